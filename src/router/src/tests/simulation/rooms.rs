@@ -100,7 +100,9 @@ impl Talk {
             }
         })
         .await;
-        // What comes from now on is news.
+        // What comes from now on is news. Presence that nobody has acknowledged, a leader that was cut off has told anew.
+        self.occupants.iter_mut().for_each(|it| it.acknowledges(&mut self.manager));
+        self.passes(Instant::now() + Duration::from_secs(5)).await;
         self.occupants.iter_mut().for_each(|it| it.movements.clear());
     }
 
