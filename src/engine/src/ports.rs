@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use smallvec::SmallVec;
-use vesta_xmpp::{BareJid, Envelope, Jid, StreamError};
+use vesta_xmpp::{BareJid, Envelope, Jid, Postmark, StreamError};
 
 use crate::log::{LogId, Mark};
 use crate::recent::{Recent, before_a_turn};
@@ -114,6 +114,9 @@ pub trait Ports: Send + Sync {
     /// The event's stanza has come before, and was dealt with: whoever waits for the event also waits until sessions of its account have got
     /// that entry of the log. Here they get everything at once.
     fn await_entry(&self, _account: &BareJid, _entry: LogId) {}
+
+    /// The same of a message that is in no log.
+    fn await_unlogged(&self, _account: &BareJid, _postmark: Postmark) {}
 
     /// What was stored within the window ([`crate::recent`]) has no id from before this moment.
     fn remembers_since(&self) -> Timestamp {

@@ -14,7 +14,8 @@
 //!
 //! What a new leader has read of the log is *inherited*: it was stored, and whether it was delivered as well only the leader before
 //! knew. When such a message comes again, it goes once more to the sessions that have not got it ([`vesta_xmpp::Flags::AGAIN`]), once.
-//! What is in no log (chat states, what is not to be stored) only the leader knows that saw it.
+//! Messages that are in no log are known to the sessions that have got them ([`vesta_xmpp::Postmark`]); chat states, presence and
+//! IQs only to the leader that saw them.
 
 use std::hash::{BuildHasher, Hash};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -147,7 +147,7 @@ fn copy(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, got
     if stanza.flags.has(Flags::AGAIN) {
         copy.flags.set(Flags::AGAIN);
     }
-    copy.logged = stanza.logged;
+    (copy.logged, copy.postmark) = (stanza.logged, stanza.postmark);
     copy.content = content.into();
     let targets: Vec<_> = targets.map(|session| session.key).collect();
     // Without `to`, it is written for each.

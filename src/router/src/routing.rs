@@ -13,7 +13,7 @@ use vesta_xmpp::{Envelope, Jid, PresenceType, StanzaError, StanzaType};
 use crate::links::parcel::Parcel;
 use crate::router::Router;
 use crate::shard::leading::{Leading, Refused};
-use crate::shard::outbox::again;
+use crate::shard::outbox::{MessageId, again};
 use crate::shard::spreading::{NotNow, Spread};
 use crate::shard::work::{Arrived, Token, Work};
 
@@ -110,12 +110,12 @@ impl Router {
         self.route(Arrived { stanza: Arc::new(probe), ingress: None, token: Token::none() });
     }
 
-    /// No manager has taken a stanza of a log that somebody waits for, and its shard is not led here any more. Whoever sent it sends it
+    /// No manager has taken a message that somebody waits for, and its shard is not led here any more. Whoever sent it sends it
     /// again to the next leader, in its order; where that is this router itself, this is it.
     pub fn return_undone(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, token: Token) {
         match token.session_frame() {
             // Who has missed something in a room finds it there.
-            Some(_) if stanza.logged_by_account() == 0 => token.done(),
+            Some(_) if MessageId::of(&stanza).is_none() => token.done(),
             Some(ingress) => {
                 self.forward(shard, Parcel::One(Arrived { stanza: again(stanza), ingress: Some(ingress), token }));
             }

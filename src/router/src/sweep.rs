@@ -14,7 +14,7 @@ use crate::router::Router;
 use crate::shard::leading::Leading;
 use crate::shard::state::Record;
 use crate::shard::work::Work;
-use crate::shard::{owing, testimony, turns};
+use crate::shard::{deposit, owing, testimony, turns};
 
 /// How often it is looked whether a manager is lost, and whose time to be resumed is over.
 const EVERY: Duration = Duration::from_secs(1);
@@ -46,6 +46,7 @@ pub async fn run(router: Arc<Router>) {
             if is_thorough {
                 owing::settle(&leading);
             }
+            deposit::withdraw(&leading);
             leading.settle_departed();
             turns::keep(&leading, now);
         }

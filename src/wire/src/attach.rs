@@ -45,7 +45,8 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | 2 | a shard remembers what sessions are owed that wait for their clients |
 /// | 3 | it does so entry by entry; generations of a shard share no session's number |
 /// | 4 | a shard that begins anew goes on with what one of its voters knew |
-pub const VERSION: u32 = 4;
+/// | 5 | messages have postmarks; a shard keeps those that are in no log while no manager has them |
+pub const VERSION: u32 = 5;
 /// The oldest version that can still be talked to: that of the release before. Who says an older one is refused.
 pub const OLDEST: u32 = 1;
 

@@ -12,13 +12,15 @@ use std::collections::VecDeque;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
+use crate::postmarks::Postmarks;
+
 /// How many entries of its account's log are remembered of a session one by one, the newest.
 const ENTRIES_MAX: usize = 32;
 /// How many that had waited in the log are remembered beside them, those that came last. A leader hands on no more than that before the log
 /// says that they wait no longer: so the next one knows of each that waits still whether it has come.
 pub const WAITED_MAX: usize = 32;
 
-/// Which entries of its account's log a session has got. One that has got none takes the space of a pointer.
+/// Which entries of its account's log a session has got, and which messages that are in no log. One that has got none takes the space of a pointer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entries(Option<Box<Got>>);
 
@@ -30,6 +32,7 @@ struct Got {
     newest: VecDeque<u64>,
     /// Those that had waited in the log, in the order in which they came: all others may be younger.
     waited: VecDeque<u64>,
+    unlogged: Postmarks,
 }
 
 impl Entries {
@@ -47,8 +50,26 @@ impl Entries {
         self
     }
 
+    /// The same with some messages that are in no log.
+    #[must_use]
+    pub fn with_unlogged(mut self, unlogged: Postmarks) -> Self {
+        if unlogged != Postmarks::NONE {
+            self.0.get_or_insert_default().unlogged.join(unlogged);
+        }
+        self
+    }
+
+    /// The messages that have come and are in no log.
+    pub fn unlogged(&self) -> &Postmarks {
+        static NONE: Postmarks = Postmarks::NONE;
+        self.0.as_ref().map_or(&NONE, |got| &got.unlogged)
+    }
+
     /// A stanza has come.
     pub fn hear(&mut self, stanza: &Envelope) {
+        if let Some(postmark) = stanza.unlogged() {
+            return self.0.get_or_insert_default().unlogged.note(postmark);
+        }
         let id = stanza.logged_by_account();
         self.note(id);
         if stanza.flags.has(Flags::DELAY) {
@@ -113,10 +134,11 @@ impl Entries {
     /// All that has come from here and from there; what is known here came later.
     pub fn join(&mut self, others: &Self) {
         let joined = Self::new(self.up_to().max(others.up_to()), others.younger().chain(self.younger()));
-        *self = joined.with_waited(others.waited().chain(self.waited()));
+        let joined = joined.with_waited(others.waited().chain(self.waited()));
+        *self = joined.with_unlogged(others.unlogged().clone()).with_unlogged(self.unlogged().clone());
     }
 
-    /// The same without some of them.
+    /// The entries of the log alone, without some of them.
     pub fn without(&self, open: &[u64]) -> Self {
         let least = open.iter().min().map_or(u64::MAX, |least| least - 1);
         let is_got = |id: &u64| !open.contains(id);

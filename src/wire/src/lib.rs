@@ -10,7 +10,8 @@
 //! | [`raft`] | the messages of a Raft group |
 //! | [`cluster`] | who is there, who is to be admitted |
 //! | [`administration`] | what an operator may ask |
-//! | [`heard`] | how far a session has come in what its rooms say |
+//! | [`heard`] | what a session has got of its account's log and of its rooms |
+//! | [`postmarks`] | and of the messages that are in no log |
 //! | [`link`] | bounded, ordered, two-way links of frames |
 //! | [`grpc`] | all of these over HTTP/2 |
 //! | [`tls`] | who a node is, and how it proves it |
@@ -27,9 +28,11 @@ pub mod grpc;
 pub mod heard;
 pub mod ids;
 pub mod link;
+pub mod postmarks;
 pub mod raft;
 pub mod tls;
 
+pub use convert::stanza::{stanza_from_bytes, stanza_to_bytes};
 pub use ids::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 
 /// What the build script generates from `proto/`: nobody but [`convert`] and [`grpc`] sees it.

@@ -254,6 +254,25 @@ impl Name {
     }
 }
 
+/// Where a message came into a cluster. It is known by that wherever it goes, also if no log has it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Postmark {
+    /// The session that has sent it, by a number that no other one has.
+    pub sender: u64,
+    /// Its place among all that this session has sent, from 1; 0: the stanza has no postmark.
+    pub sequence: u64,
+    /// A hash of how its sender calls it (XEP-0359): the same when it is sent again in another session. 0: there is none.
+    pub origin: u64,
+}
+
+impl Postmark {
+    /// Whether both are of the same message.
+    pub fn matches(self, other: Self) -> bool {
+        (self.sender, self.sequence) == (other.sender, other.sequence)
+            || (self.origin != 0 && self.origin == other.origin)
+    }
+}
+
 /// A stanza in transit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
@@ -274,6 +293,8 @@ pub struct Envelope {
     /// The id of the entry that the stanza is in the log of the account whose session gets it, or, of type `groupchat`, in the log of its
     /// room; 0: it is in none. Ids only grow, and entries come in their order: what a session has got of a log is one number.
     pub logged: u64,
+    /// Set by servers, never by a scan: see [`Envelope::unlogged`].
+    pub postmark: Postmark,
     /// Other attributes of the start tag as written, each with a space before it: prefix declarations that the content
     /// needs, attributes in foreign namespaces. Mostly empty.
     pub attributes: Bytes,
@@ -293,6 +314,7 @@ impl Envelope {
             payload: None,
             flags: Flags::default(),
             logged: 0,
+            postmark: Postmark::default(),
             attributes: Bytes::new(),
             content: Bytes::new(),
         }
@@ -321,6 +343,20 @@ impl Envelope {
     pub fn with_from(mut self, from: impl Into<Jid>) -> Self {
         self.from = Some(from.into());
         self
+    }
+
+    /// What a message is known by that is in no log, if by anything. A [copy](Flags::COPY) is not taken for the message itself.
+    pub fn unlogged(&self) -> Option<Postmark> {
+        let Postmark { sender, sequence, origin } = self.postmark;
+        (self.logged == 0 && sequence > 0).then(|| match self.flags.has(Flags::COPY) {
+            true => Postmark { sender: !sender, sequence, origin: origin.wrapping_neg() },
+            false => self.postmark,
+        })
+    }
+
+    /// Whether a session that has got the stanza is known to, should it be sent again.
+    pub fn is_recognisable(&self) -> bool {
+        self.logged > 0 || self.postmark.sequence > 0
     }
 
     /// The account that the sender belongs to.

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use vesta_client::xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaType, ns};
 use vesta_client::{Backoff, Client, Config, Error, Event, Events, Keepalive, Management, stanza};
 
+use super::check::Archives;
 use super::history::{self, Account, History, Row};
 use super::line::Line;
 use crate::deployment::{Access, DOMAIN};
@@ -299,7 +300,7 @@ impl Crew {
     ///
     /// # Panics
     /// Somebody can't log in, or an archive can't be read.
-    pub async fn history(mut self) -> History {
+    pub async fn history(mut self, archives: Archives) -> History {
         let mut history = History::default();
         for number in 0..self.plan.pairs * 2 {
             let record = &self.members[number as usize].record;
@@ -324,7 +325,9 @@ impl Crew {
             let events = self.come_late(number, open).await;
             history.0.insert(number, Account { events, ..Account::default() });
         }
-        self.read_archives(&mut history).await;
+        if archives == Archives::Kept {
+            self.read_archives(&mut history).await;
+        }
         history
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use vesta_tests::deployment::{Access, Cluster, Options, Single};
-use vesta_tests::ledger::check::{Rule, Summary, check, summary};
+use vesta_tests::ledger::check::{Archives, Rule, Summary, check, check_with, summary};
 use vesta_tests::ledger::crew::{Crew, Plan};
 use vesta_tests::ledger::history::History;
 use vesta_tests::ledger::nemesis::{self, Fault, Scene};
@@ -116,7 +116,7 @@ pub async fn live_through<F: Copy + Debug>(
     suffer: impl AsyncFnMut(&mut Scene, F),
 ) -> Summary {
     // On the heap, as all that it takes is much for a stack.
-    let history = Box::pin(history_of(scene, faults, suffer)).await;
+    let history = Box::pin(history_of(scene, Archives::Kept, faults, suffer)).await;
     judge(&history);
     summary(&history)
 }
@@ -124,6 +124,7 @@ pub async fn live_through<F: Copy + Debug>(
 /// Lets everybody write while one fault after the other happens, and gives what they have seen.
 async fn history_of<F: Copy + Debug>(
     mut scene: Scene,
+    archives: Archives,
     faults: &[F],
     mut suffer: impl AsyncFnMut(&mut Scene, F),
 ) -> History {
@@ -143,7 +144,7 @@ async fn history_of<F: Copy + Debug>(
     traffic.end(&scene.crew);
     scene.crew.quiet().await;
     clock.tell("all is quiet");
-    let history = scene.crew.history().await;
+    let history = scene.crew.history(archives).await;
     clock.tell("everything is read");
     println!("{} faults were injected, each was proved", faults.len());
     history
@@ -160,6 +161,20 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
         let seen = live_through(scene(cluster, database, url, PACE).await, &faults, Scene::suffer).await;
         let is_whole = Fault::ALL.iter().all(|fault| faults.contains(fault));
         assert!(seen.resumptions > 0 || !is_whole, "no session went on after its connection was lost: {seen:?}");
+    });
+}
+
+/// P1 where nothing is stored for those who are there: two nodes hold each message.
+#[test]
+fn nothing_acknowledged_is_lost_without_archives() {
+    run(async {
+        let faults = planned(&[Fault::KillLeader, Fault::KillManager, Fault::PauseLeader, Fault::CutLinks]);
+        let (database, url) = postgres::Server::start().await;
+        let cluster = Cluster::start_on(&Options::with_overrides("modules.archive.enabled = false"), &url).await;
+        let scene = scene(cluster, database, url, PACE).await;
+        let history = Box::pin(history_of(scene, Archives::None, &faults, Scene::suffer)).await;
+        println!("{:#?}", summary(&history));
+        assert_eq!(check_with(Archives::None, &history), []);
     });
 }
 
@@ -234,7 +249,7 @@ async fn fail_over(is_synchronous: bool) -> History {
         scene.database.restart().await;
         scene.database.acknowledges_nothing().await;
     };
-    Box::pin(history_of(scene(cluster, primary, url, PACE).await, &["failover"], fail)).await
+    Box::pin(history_of(scene(cluster, primary, url, PACE).await, Archives::Kept, &["failover"], fail)).await
 }
 
 #[test]
@@ -255,7 +270,7 @@ fn nothing_acknowledged_is_lost_when_the_one_process_is_killed() {
         }
         traffic.end(&crew);
         crew.quiet().await;
-        let history = crew.history().await;
+        let history = crew.history(Archives::Kept).await;
         println!("{kills} times the process was killed");
         assert!(summary(&history).new_sessions > 0, "the run is invalid: no client has noticed");
         judge(&history);
@@ -288,7 +303,7 @@ fn every_session_goes_on_when_connection_managers_leave_in_order() {
         }
         traffic.end(&crew);
         crew.quiet().await;
-        let history = crew.history().await;
+        let history = crew.history(Archives::Kept).await;
         let seen = summary(&history);
         assert!(seen.resumptions >= 2 * plan.pairs as usize, "the run is invalid: not everybody had to move: {seen:?}");
         assert_eq!(seen.new_sessions, 0, "{seen:?}");

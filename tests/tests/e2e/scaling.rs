@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use vesta_tests::deployment::{Cluster, DOMAIN, INTERNAL_PORT, Node, Options, SHARDS};
-use vesta_tests::ledger::check::{check, summary};
+use vesta_tests::ledger::check::{Archives, check, summary};
 use vesta_tests::ledger::crew::{Crew, Plan};
 use vesta_tests::ledger::visitors::Visitors;
 use vesta_tests::network::Network;
@@ -75,7 +75,7 @@ fn routers_and_connection_managers_come_and_go_and_no_client_notices() {
         crew.quiet().await;
         let times = crew.times();
         let late = times.iter().filter(|time| **time > LATE).count();
-        let history = crew.history().await;
+        let history = crew.history(Archives::Kept).await;
         let seen = summary(&history);
         println!("{seen:#?}");
         println!(
@@ -113,7 +113,7 @@ fn a_router_that_has_lost_its_disk_takes_its_place_again() {
         cluster.routers[1].process.kill().await;
         crew.goes_on(BETWEEN).await;
         crew.quiet().await;
-        assert_eq!(check(&crew.history().await), []);
+        assert_eq!(check(&crew.history(Archives::Kept).await), []);
     });
 }
 
@@ -136,7 +136,7 @@ fn routers_move_to_other_addresses_one_after_the_other() {
         cluster.routers[0].process.kill().await;
         crew.goes_on(BETWEEN).await;
         crew.quiet().await;
-        assert_eq!(check(&crew.history().await), []);
+        assert_eq!(check(&crew.history(Archives::Kept).await), []);
     });
 }
 
@@ -164,7 +164,7 @@ fn two_of_five_routers_are_lost_for_good_and_sessions_go_on() {
         cluster.settled().await;
         crew.goes_on(BETWEEN).await;
         crew.quiet().await;
-        let history = crew.history().await;
+        let history = crew.history(Archives::Kept).await;
         let seen = summary(&history);
         println!("{unled} of {} shards had lost their majority: {seen:#?}", status.shards.len());
         assert_eq!(check(&history), []);
@@ -227,7 +227,7 @@ fn a_cluster_that_has_lost_its_majority_is_founded_anew_with_all_that_was_stored
         cluster.settled().await;
         crew.goes_on(BETWEEN).await;
         crew.quiet().await;
-        let history = crew.history().await;
+        let history = crew.history(Archives::Kept).await;
         let seen = summary(&history);
         println!("{seen:#?}");
         assert_eq!(check(&history), []);
@@ -316,7 +316,7 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
         tell(&crew, "3 are left");
         crew.goes_on(BETWEEN).await;
         crew.quiet().await;
-        let history = crew.history().await;
+        let history = crew.history(Archives::Kept).await;
         println!("{:#?}", summary(&history));
         assert_eq!(check(&history), []);
     });
@@ -354,7 +354,7 @@ fn a_cluster_is_upgraded_node_by_node_and_may_go_back_meanwhile() {
         println!("{}", cluster.access.administer(&["cluster", "status"], "").await);
         crew.goes_on(BETWEEN).await;
         crew.quiet().await;
-        let history = crew.history().await;
+        let history = crew.history(Archives::Kept).await;
         println!("{:#?}", summary(&history));
         assert_eq!(check(&history), []);
     });

@@ -12,7 +12,7 @@ use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::RouterLink;
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
-use vesta_xmpp::{BareJid, FullJid};
+use vesta_xmpp::{BareJid, Envelope, FullJid, Postmark};
 
 use super::managers::{ManagerHandle, Next};
 use crate::clock;
@@ -20,6 +20,7 @@ use crate::router::Router;
 use crate::shard::delivery::{Announcement, Progress};
 use crate::shard::inbox::Arrival;
 use crate::shard::leading::{Leading, ShardMachine};
+use crate::shard::outbox::outlives_session;
 use crate::shard::resuming::{self, Resume};
 use crate::shard::salvage;
 use crate::shard::work::{Token, Work};
@@ -253,7 +254,9 @@ fn inbound(
     let ingress = IngressId { session, epoch, sequence, part: 0 };
     let token = || Token::of_session(&leading, ingress);
     let work = match event {
-        Inbound::Stanza(stanza) => Work::Outbound { ingress, stanza, token: token() },
+        Inbound::Stanza(stanza) => {
+            Work::Outbound { ingress, stanza: postmarked(router, stanza, ingress), token: token() }
+        }
         Inbound::Rejected(answer) => Work::Rejected { session: key, answer, token: token() },
         Inbound::Resumable(resumable) => {
             Work::MakeResumable { session: key, place: sequence, resumable, token: token() }
@@ -264,6 +267,17 @@ fn inbound(
         }
     };
     leading.submit_or_refuse(&sender.jid, work);
+}
+
+/// A message that somebody would miss gets a postmark, so that it can be sent again until its recipient's manager has it (P1). Where nobody else
+/// can lead, nobody would send it.
+fn postmarked(router: &Router, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
+    if !router.config.is_alone() && outlives_session(&stanza) && !stanza.flags.is_chat_state_alone() {
+        let SessionId { shard, number } = ingress.session;
+        let sender = number.wrapping_mul(router.shards().into()).wrapping_add(shard.0.into());
+        Arc::make_mut(&mut stanza).postmark = Postmark { sender, sequence: ingress.sequence.0, origin: 0 };
+    }
+    stanza
 }
 
 fn detached(router: &Router, session: SessionId, epoch: Epoch) {

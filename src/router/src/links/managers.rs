@@ -19,6 +19,7 @@ use vesta_xmpp::Envelope;
 use vesta_xmpp::hash::HashMap;
 
 use crate::metrics::Copies;
+use crate::shard::outbox::MessageId;
 use crate::shard::work::Token;
 
 /// Control frames that may wait for room on one link. More end the link: its manager does not read.
@@ -39,7 +40,7 @@ pub struct ManagerHandle {
     /// More waits than [`CONTROL_MAX`] or [`ON_THE_WAY_MAX`]: the link is to end.
     broken: CancellationToken,
     gone: AtomicBool,
-    /// Stanzas of a log whose receipt the manager has not given: their frames are done when it has. `None`: this process is the whole cluster,
+    /// Messages whose receipt the manager has not given: their frames are done when it has. `None`: this process is the whole cluster,
     /// and nobody would be left to know.
     on_the_way: Option<Mutex<OnTheWay>>,
     /// Told when the manager has given a receipt, and when the link is gone.
@@ -165,11 +166,11 @@ impl ManagerHandle {
         }
     }
 
-    /// Somebody else waits, too, until the manager has an entry of the log of one of the shard's accounts, if it is on its way.
-    pub fn await_entry(&self, shard: ShardId, entry: u64, token: &Token) {
+    /// Somebody else waits, too, until the manager has a message to one of the shard's accounts, if it is on its way.
+    pub fn await_message(&self, shard: ShardId, message: MessageId, token: &Token) {
         let Some(on_the_way) = &self.on_the_way else { return };
         let mut on_the_way = on_the_way.lock();
-        let is_it = |it: &&mut OnItsWay| it.shard == shard && it.stanza.logged_by_account() == entry;
+        let is_it = |it: &&mut OnItsWay| it.shard == shard && message.is(&it.stanza);
         on_the_way.stanzas.iter_mut().map(|(_, stanza)| stanza).filter(is_it).for_each(|it| it.token.join(token));
     }
 
@@ -230,8 +231,8 @@ impl ManagerHandle {
             }
             on_the_way.last += 1;
             *receipt = on_the_way.last;
-            // What is in no log, the next leader could not tell from what has come already: nobody waits, so that it never comes again.
-            if stanza.logged > 0 && token.is_awaited() {
+            // Others the next leader could not tell from what has come already: nobody waits, so that they never come again.
+            if stanza.is_recognisable() && token.is_awaited() {
                 let targets = targets.iter().cloned().collect();
                 let (shard, term, stanza, token) = (*shard, *term, stanza.clone(), token.clone());
                 let stanza = OnItsWay { shard, term, stanza, targets, token };

@@ -126,6 +126,8 @@ pub struct Leading {
     pub away: Mutex<BTreeSet<BareJid>>,
     /// Detached sessions that no manager spoke for when that was last looked at, or when they were detached. Bounded likewise.
     pub abandoned: Mutex<BTreeSet<SessionKey>>,
+    /// The numbers of sessions for which something may be deposited. Bounded likewise.
+    pub(super) depositors: Mutex<BTreeSet<u64>>,
     /// What has become durable, on its way back from the store.
     pub(super) logs: Logs,
     /// What could not be finished at once.
@@ -162,6 +164,7 @@ impl Leading {
             put_off: Mutex::default(),
             away: Mutex::default(),
             abandoned: Mutex::default(),
+            depositors: Mutex::default(),
             logs: Logs::default(),
             tasks: TaskTracker::new(),
             cancel: router.cancel.child_token(),

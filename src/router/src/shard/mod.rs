@@ -14,6 +14,7 @@
 
 pub mod codec;
 pub mod delivery;
+pub mod deposit;
 pub mod entities;
 pub mod handing_on;
 pub mod held_back;

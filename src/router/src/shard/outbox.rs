@@ -16,7 +16,7 @@ use std::sync::Arc;
 use vesta_engine::log::LogId;
 use vesta_wire::Sequence;
 use vesta_wire::heard::{Entries, Heard, RoomEntry};
-use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
+use vesta_xmpp::{Envelope, Flags, MessageType, Postmark, StanzaType};
 
 use super::work::Token;
 
@@ -43,12 +43,39 @@ pub struct Unconfirmed {
     pub others: usize,
 }
 
+/// What a message to an account is known by, whoever leads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum MessageId {
+    /// Its entry in the account's log.
+    Logged(u64),
+    /// It has none.
+    Unlogged(Postmark),
+}
+
+impl MessageId {
+    /// Of a stanza, if it is such a message.
+    pub fn of(stanza: &Envelope) -> Option<Self> {
+        match stanza.logged_by_account() {
+            0 => stanza.unlogged().map(Self::Unlogged),
+            entry => Some(Self::Logged(entry)),
+        }
+    }
+
+    /// Whether a stanza is this message.
+    pub fn is(self, stanza: &Envelope) -> bool {
+        match self {
+            Self::Logged(entry) => stanza.logged_by_account() == entry,
+            Self::Unlogged(postmark) => stanza.unlogged().is_some_and(|it| it.matches(postmark)),
+        }
+    }
+}
+
 /// Messages that may be held for several sessions of an account, and something about each: the same one is at the same place in memory.
 pub type Same<T> = BTreeMap<*const Envelope, T>;
 
 /// A stanza is sent that a session may have got by another way: marks it, so that it is passed over there.
 pub fn again(mut stanza: Arc<Envelope>) -> Arc<Envelope> {
-    // What is in no log is known by nothing.
+    // A postmark is looked at in any case.
     if stanza.logged > 0 && !stanza.flags.has(Flags::AGAIN) {
         Arc::make_mut(&mut stanza).flags.set(Flags::AGAIN);
     }
@@ -181,9 +208,9 @@ impl Outbox {
         self.stanzas.push_back(Unconfirmed { stanza, token: Token::none(), others });
     }
 
-    /// Whoever had an entry gives it up, since it is here already: should the session end before its client has got it, nobody else has.
-    pub fn answer_for(&mut self, entry: u64) {
-        let same = self.stanzas.iter_mut().filter(|it| it.stanza.logged_by_account() == entry);
+    /// Whoever had a message gives it up, since it is here already: should the session end before its client has got it, nobody else has.
+    pub fn answer_for(&mut self, message: MessageId) {
+        let same = self.stanzas.iter_mut().filter(|it| message.is(&it.stanza));
         same.for_each(|it| it.others = 0);
     }
 
@@ -217,9 +244,9 @@ impl Outbox {
         }
     }
 
-    /// Who waits until a manager has an entry of the account's log, if somebody does.
-    pub fn token_of(&mut self, entry: u64) -> Option<&mut Token> {
-        let held = self.stanzas.iter_mut().find(|it| it.stanza.logged_by_account() == entry)?;
+    /// Who waits until a manager has a message, if somebody does.
+    pub fn token_of(&mut self, message: MessageId) -> Option<&mut Token> {
+        let held = self.stanzas.iter_mut().find(|it| message.is(&it.stanza))?;
         Some(&mut held.token).filter(|token| token.is_awaited())
     }
 
@@ -245,8 +272,7 @@ impl Outbox {
 
     /// Nobody waits any longer for what was said in rooms: who is away finds it there.
     pub fn release_rooms(&mut self) -> Released {
-        let rooms = self.stanzas.iter_mut().filter(|it| it.stanza.logged_by_account() == 0);
-        rooms.map(|it| std::mem::take(&mut it.token)).filter(Token::is_awaited).collect()
+        self.release(|stanza| MessageId::of(stanza).is_none())
     }
 
     /// Who waits for the last [`Outbox::next_unsent`]: from now on that is for the link to know.
@@ -314,6 +340,7 @@ impl Outbox {
         let has_come = |stanza: &Envelope| match (RoomEntry::of(stanza), stanza.flags.has(Flags::AGAIN)) {
             (Some(entry), true) => heard.has(entry),
             (Some(entry), false) => heard.is_late(stanza, entry),
+            (None, _) if let Some(postmark) = stanza.unlogged() => entries.unlogged().has(postmark),
             (None, true) => entries.has(stanza.logged),
             (None, false) => stanza.flags.has(Flags::DELAY) && entries.names(stanza.logged),
         };
@@ -330,15 +357,23 @@ impl Outbox {
         self.entries.names(entry)
     }
 
+    /// The same of a message that is in no log.
+    pub fn has_had(&self, postmark: Postmark) -> bool {
+        self.entries.unlogged().has(postmark)
+    }
+
     /// Whether the client has yet to get an entry, and of that a copy alone is here: should the session end, nobody gets it.
     pub fn has_copy_alone(&self, entry: u64) -> bool {
         let mut open = self.stanzas.iter().filter(|it| it.stanza.logged_by_account() == entry).peekable();
         open.peek().is_some() && open.all(|it| it.stanza.flags.has(Flags::COPY))
     }
 
-    /// The entries of the account's log that the client has got, if it has got everything up to `delivered`.
+    /// The messages that the client has got, if it has got everything up to `delivered`.
     pub fn got(&self, delivered: Sequence) -> Entries {
-        self.entries.without(&self.open(delivered).map(|entry| entry.0).collect::<Vec<_>>())
+        let mut unlogged = self.entries.unlogged().clone();
+        self.behind(delivered).filter_map(|stanza| stanza.unlogged()).for_each(|open| unlogged.forget(open));
+        let open: Vec<_> = self.open(delivered).map(|entry| entry.0).collect();
+        self.entries.without(&open).with_unlogged(unlogged)
     }
 
     /// Whether something between what the client has got and what is held here is missing: only the manager has it.
@@ -362,7 +397,7 @@ impl Outbox {
         self.sent += stanzas.len();
         stanzas.iter().for_each(|stanza| self.load.add(stanza));
         // Nobody knows any more who else was handed them, so that each session answers for them alone. Others that have them pass them over
-        // should they come again, but for those that are in no log: better twice than not at all.
+        // should they come again.
         let restored = stanzas.into_iter().map(|stanza| Unconfirmed { stanza, token: Token::none(), others: 0 });
         restored.rev().for_each(|stanza| self.stanzas.push_front(stanza));
     }
@@ -412,17 +447,20 @@ impl Outbox {
         awaited
     }
 
-    /// Nobody waits for these any longer, some of [`Outbox::awaited`] in its order.
-    pub fn release(&mut self, entries: &[LogId]) -> Released {
-        let known =
-            self.stanzas.iter_mut().filter(|it| entries.binary_search(&LogId(it.stanza.logged_by_account())).is_ok());
-        known.map(|it| std::mem::take(&mut it.token)).filter(Token::is_awaited).collect()
+    /// Nobody waits for these any longer.
+    pub fn release(&mut self, is_safe: impl Fn(&Envelope) -> bool) -> Released {
+        let safe = self.stanzas.iter_mut().filter(|it| is_safe(&it.stanza));
+        safe.map(|it| std::mem::take(&mut it.token)).filter(Token::is_awaited).collect()
     }
 
-    /// The entries of the account's log that the client has not got, if it has got everything up to `delivered`.
-    pub fn open(&self, delivered: Sequence) -> impl Iterator<Item = LogId> {
+    /// What the client has not got, if it has got everything up to `delivered`.
+    pub fn behind(&self, delivered: Sequence) -> impl Iterator<Item = &Arc<Envelope>> {
         let got = self.first.map_or(0, |first| delivered.0.saturating_add(1).saturating_sub(first));
-        let open = self.stanzas.iter().skip(usize::try_from(got).unwrap_or(usize::MAX));
-        open.map(|it| LogId(it.stanza.logged_by_account())).filter(|logged| *logged > LogId(0))
+        self.stanzas.iter().skip(usize::try_from(got).unwrap_or(usize::MAX)).map(|it| &it.stanza)
+    }
+
+    /// The entries of the account's log among that.
+    pub fn open(&self, delivered: Sequence) -> impl Iterator<Item = LogId> {
+        self.behind(delivered).map(|stanza| LogId(stanza.logged_by_account())).filter(|logged| *logged > LogId(0))
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Whoever sent them waits until a manager has them, and has them sent again should the leader be lost (see [`super::outbox`]). That can't go
 //! on for as long as a session may wait for its client. So the shard remembers which entries of the account's log are owed; then nobody
-//! waits for them any more, and the next leader finds them in the log.
+//! waits for them any more, and the next leader finds them in the log. What is in no log the shard keeps itself: [`deposit`].
 //!
 //! Entry by entry, since a new leader does not know the rest: an entry may be in the log whose sender waits still, and will send it again.
 
@@ -12,6 +12,7 @@ use vesta_engine::SessionKey;
 use vesta_engine::log::LogId;
 use vesta_wire::Sequence;
 
+use super::deposit;
 use super::leading::Leading;
 use super::ports::ShardPorts;
 use super::state::{Command, Debt};
@@ -25,13 +26,16 @@ const ENTRIES_AT_ONCE: usize = 10_000;
 /// Has the shard remember what is held for these sessions and waited for, and nobody wait any longer. Where the shard can't agree, they go
 /// on waiting; so do the last ones of very many, until they are asked for again.
 pub async fn remember(leading: &Leading, sessions: &[SessionKey]) {
+    deposit::make(leading, sessions, Sequence(0)).await;
     let debt = |key: &SessionKey| Debt { key: *key, more: leading.delivery.awaited(*key), got: Vec::new() };
     let debts = first_of(sessions.iter().map(debt));
     if debts.is_empty() {
         return;
     }
     if leading.level() < LEVEL || leading.propose(Command::Owe { debts: debts.clone() }).await.is_ok() {
-        debts.iter().for_each(|debt| leading.delivery.release(debt.key, &debt.more));
+        for Debt { key, more, .. } in debts {
+            leading.delivery.release(key, |stanza| more.binary_search(&LogId(stanza.logged_by_account())).is_ok());
+        }
     }
 }
 
@@ -80,6 +84,7 @@ pub fn settle(leading: &Arc<Leading>) {
 
 /// A new leader begins with what earlier ones owed: before anything that comes now (P3).
 pub fn begin(leading: &Arc<Leading>) {
+    deposit::inherit(leading);
     for key in owing(leading) {
         if let Some(account) = leading.account_of(key) {
             leading.submit_or_refuse(&account, Work::Repay { session: key.number });

@@ -14,10 +14,11 @@ use vesta_engine::store::{Change, Fence, Store};
 use vesta_engine::{Hosts, Logged, Ports, Session, SessionChange, SessionKey, Timestamp};
 use vesta_wire::Epoch;
 use vesta_wire::forward::IngressId;
-use vesta_xmpp::{BareJid, Envelope, Jid, StreamError};
+use vesta_xmpp::{BareJid, Envelope, Jid, Postmark, StreamError};
 
 use super::entities::in_pieces;
 use super::leading::{Leading, RETRY_AFTER};
+use super::outbox::MessageId;
 use super::state::{Command, Outcome, Record};
 use super::waiting;
 use super::work::{Arrived, Token, Work};
@@ -79,6 +80,13 @@ impl<'a> ShardPorts<'a> {
     /// Whether the engine knows the event's stanza from now on, by its entry in the log.
     pub fn is_in_log(&self) -> bool {
         self.is_in_log.load(Ordering::Relaxed)
+    }
+
+    /// The event's message has come before: whoever waits for the event waits until the managers of the account's sessions have that.
+    fn await_message(&self, account: &BareJid, message: MessageId) {
+        for session in self.sessions(account) {
+            self.leading.delivery.await_message(session.key.number, message, &self.token);
+        }
     }
 
     /// The event is over. Whether it was to some effect: if not, the leadership had ended, and the event is the next leader's.
@@ -264,10 +272,12 @@ impl Ports for ShardPorts<'_> {
         if entry != LogId(0) && self.token.is_awaited() {
             // Should it come yet again, that is waited for too.
             self.is_in_log.store(true, Ordering::Relaxed);
-            for session in self.sessions(account) {
-                self.leading.delivery.await_entry(session.key.number, entry.0, &self.token);
-            }
+            self.await_message(account, MessageId::Logged(entry.0));
         }
+    }
+
+    fn await_unlogged(&self, account: &BareJid, postmark: Postmark) {
+        self.await_message(account, MessageId::Unlogged(postmark));
     }
 
     fn recent(&self) -> &Recent {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vesta_engine::engine::Undelivered;
 use vesta_engine::ports::Undecided;
-use vesta_engine::{Account, Session, SessionKey};
+use vesta_engine::{Account, Ports, Session, SessionKey};
 use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
@@ -145,11 +145,15 @@ async fn inbound(leading: &Arc<Leading>, account: &mut Account, arrived: Arrived
     // A session that is resumed goes on with its numbers in another epoch. One frame may bring forth stanzas for several accounts.
     let name = ingress
         .map(|IngressId { session, sequence, part, .. }| leading.recent.name((&account.jid, session, sequence, part)));
+    let ports = ShardPorts::of_stanza(leading, &token, ingress);
     if name.is_some_and(|name| leading.recent.contains(name)) {
         leading.router.metrics.recognised();
+        if let Some(postmark) = stanza.unlogged() {
+            ports.await_unlogged(&account.jid, postmark);
+        }
+        ports.finish();
         return token.done();
     }
-    let ports = ShardPorts::of_stanza(leading, &token, ingress);
     leading.router.engine.inbound(account, stanza.clone(), &ports).await;
     let is_in_log = ports.is_in_log();
     if !ports.finish() {

@@ -29,7 +29,7 @@ use super::delivery::Settled;
 use super::leading::Leading;
 use super::state::{Command, Outcome, Record, Resumption};
 use super::work::Work;
-use super::{owing, testimony};
+use super::{deposit, owing, testimony};
 use crate::clock;
 use crate::links::managers::ManagerHandle;
 use crate::sweep;
@@ -179,6 +179,9 @@ pub async fn resume(leading: &Arc<Leading>, account: &BareJid, key: SessionKey, 
     }
     let delivered = Sequence(counters.acknowledged());
     // Only this leader has what is sent again from here on, until the new manager has it.
+    if !deposit::make(leading, &[key], delivered).await {
+        return leading.not_leader(&resume.manager, resume.request);
+    }
     let owed = owing::on_resumption(leading, key, delivered);
     let command = Command::Resume { key, manager: resume.manager.name.clone(), stream: resume.stream, owed };
     match leading.propose(command).await {
@@ -249,6 +252,7 @@ pub fn made_resumable(key: SessionKey, place: Sequence, resumable: &vesta_wire::
         sent_before: resumable.sent_before.0,
         detached_at: None,
         owed: Vec::new(),
+        deposit: Vec::new(),
         testimony: Vec::new(),
     };
     Command::MakeResumable { key, resumption }

@@ -26,6 +26,7 @@ use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, FullJid, Jid};
 
+use super::deposit::Deposit;
 use super::entities::Entities;
 use super::testimony::Testimony;
 use super::turns::Turns;
@@ -63,6 +64,8 @@ pub struct Resumption {
     pub detached_at: Option<Timestamp>,
     /// The entries of its account's log that a leader alone may have for the session, oldest first: see [`super::owing`].
     pub owed: Vec<LogId>,
+    /// Likewise messages that are in no log: see [`super::deposit`].
+    pub deposit: Vec<Bytes>,
     /// What its connection manager would say of it, were it not lost ([`super::testimony`]); nothing while it can speak for itself.
     pub testimony: Vec<Bytes>,
 }
@@ -118,7 +121,7 @@ impl ShardState {
             Command::MakeResumable { key, mut resumption } => self.change(key, |record| {
                 // What it is owed may have been remembered since whoever proposes this has looked.
                 if let Some(before) = record.resumption.take() {
-                    resumption.owed = before.owed;
+                    (resumption.owed, resumption.deposit) = (before.owed, before.deposit);
                 }
                 record.resumption = Some(Box::new(resumption));
             }),
@@ -127,6 +130,12 @@ impl ShardState {
             }),
             Command::Owe { debts } => {
                 debts.into_iter().for_each(|debt| self.owe(debt));
+                Outcome::Changed
+            }
+            Command::Deposit { deposits } => {
+                for Deposit { key, messages } in deposits {
+                    self.change_resumption(key, |resumption| resumption.deposit = messages);
+                }
                 Outcome::Changed
             }
             Command::Testify { given } => {

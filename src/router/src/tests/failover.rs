@@ -18,6 +18,11 @@ fn ids(count: usize) -> Vec<String> {
     (0..count).map(|number| number.to_string()).collect()
 }
 
+/// A message that is accepted as soon as it is on its way to a manager.
+fn headline(to: &BareJid, id: &str) -> String {
+    format!("<message type='headline' id='{id}' to='{to}'/>")
+}
+
 /// P1, P2, P3: the manager announces the session to the next leader and sends again what was not accepted; the recipient's shard
 /// recognises what it has had.
 #[tokio::test(start_paused = true)]
@@ -33,7 +38,7 @@ async fn when_the_sender_s_leader_is_killed_every_stanza_arrives_once_and_in_ord
     for id in &ids[30..] {
         first.says(sending, &chat(&recipient, id));
     }
-    first.all_accepted(sending).await;
+    second.while_waiting("all to be accepted", first.all_accepted(sending)).await;
     assert_eq!(second.next_ids(receiving, 50).await, ids[10..]);
     second.nothing_more(receiving).await;
 }
@@ -76,7 +81,7 @@ async fn order_is_kept_while_leaders_hand_over() {
     manager.nothing_more(receiving).await;
 }
 
-/// P1: no log has them. The recipient's manager hears of the next leader before it has what the last one has sent.
+/// P1: nobody sends them again. The recipient's manager hears of the next leader before it has what the last one has sent.
 #[tokio::test(start_paused = true)]
 async fn what_a_leader_has_sent_has_come_before_another_one_leads() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -84,7 +89,7 @@ async fn what_a_leader_has_sent_has_come_before_another_one_leads() {
     world.wires.set_late("cm-2", NAMES[1]);
     let ids = ids(5);
     for id in &ids {
-        first.says(sending, &chat(&recipient, id));
+        first.says(sending, &headline(&recipient, id));
     }
     first.all_accepted(sending).await;
     let router = world.router(NAMES[1]);
@@ -101,7 +106,7 @@ async fn what_a_leader_has_sent_has_come_before_its_shard_moves_away() {
     world.wires.set_late("cm-2", NAMES[1]);
     let ids = ids(5);
     for id in &ids {
-        first.says(sending, &chat(&recipient, id));
+        first.says(sending, &headline(&recipient, id));
     }
     first.all_accepted(sending).await;
     let (shard, router) = (shard(&recipient), world.router(NAMES[1]));

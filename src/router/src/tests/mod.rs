@@ -14,6 +14,7 @@
 //! | `failover` | leaders that are killed, hand over, or are left without a majority |
 //! | `scaling` | routers that join, leave, lose their disks, and shards that lose their voters |
 //! | `logging` | messages that are accepted when they are durable |
+//! | `unlogged` | and those that no log keeps: when a second node has them |
 //! | `forwarding` | the order of frames from router to router |
 //! | [`simulation`] | all of it together under a seed, judged by the ledger |
 //! | `rooms` | rooms whose leaders change while everybody talks |
@@ -36,4 +37,5 @@ mod rooms;
 mod scaling;
 mod sessions;
 mod simulation;
+mod unlogged;
 mod world;

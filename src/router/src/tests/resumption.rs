@@ -53,8 +53,8 @@ impl Verona {
         for id in ids {
             self.second.says(self.contact, &chat(&self.juliet, id));
         }
-        self.second.all_accepted(self.contact).await;
         assert_eq!(self.first.next_ids(self.session, ids.len()).await, ids);
+        self.second.all_accepted(self.contact).await;
     }
 
     /// She has got three and a word of her own, and has acknowledged one.
@@ -338,7 +338,7 @@ async fn a_session_goes_on_after_its_manager_and_then_its_leader_are_gone() {
             tokio::time::sleep(GRACE * 3).await;
             it.world.kill(NAMES[0]);
         } else {
-            // In no log: the leader hands it on.
+            // In no log: the shard keeps it.
             it.second.says(it.contact, &chat(&it.juliet, "4"));
             missed.push("4");
             it.second.all_accepted(it.contact).await;

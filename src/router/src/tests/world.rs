@@ -32,6 +32,7 @@ use vesta_xmpp::BareJid;
 
 use super::module::TestModule;
 use super::simulation::epochs::Epochs;
+use super::simulation::members::Members;
 use crate::meta::join::{JoinError, join};
 use crate::meta::shards::hand_over;
 use crate::meta::{placer, plan};
@@ -80,6 +81,8 @@ pub(super) struct Wires {
     links: Mutex<HashMap<String, CancellationToken>>,
     /// A planted bug: nobody can tell old epochs from new ones.
     pub(super) epochs: OnceLock<Arc<Epochs>>,
+    /// What routers have confirmed to each other.
+    pub(super) members: Members,
     /// Says how long a frame hesitates on its way, and all behind it. Without: not at all.
     pub(super) hesitation: OnceLock<Box<dyn Fn() -> Duration + Send + Sync>>,
     /// Two names between which a frame takes [`LATE`].
@@ -234,7 +237,9 @@ impl Wire {
 #[async_trait]
 impl RaftDialer for Wire {
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
+        let witness = self.wires.members.asked(&request);
         let reply = self.raft(to)?.append(request).await?;
+        witness(&reply);
         self.hears(to)?;
         Ok(reply)
     }

@@ -67,6 +67,7 @@ impl From<ToRouter> for proto::ToRouter {
                     logged: entries.up_to(),
                     logged_later: entries.younger().collect(),
                     logged_waited: entries.waited().collect(),
+                    unlogged: Some(entries.unlogged().into()),
                     heard: heard
                         .0
                         .into_iter()
@@ -151,7 +152,9 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 received: Sequence(announce.received),
                 delivered: Sequence(announce.delivered),
                 accepted: Sequence(announce.accepted),
-                entries: Entries::new(announce.logged, announce.logged_later).with_waited(announce.logged_waited),
+                entries: Entries::new(announce.logged, announce.logged_later)
+                    .with_waited(announce.logged_waited)
+                    .with_unlogged(announce.unlogged.unwrap_or_default().try_into()?),
                 heard: Heard(
                     announce.heard.into_iter().map(|it| RoomEntry { room: it.room, logged: it.logged }).collect(),
                 ),
@@ -498,6 +501,7 @@ impl From<ResumedSession> for to_manager::resumed::Session {
             logged: resumed.entries.up_to(),
             logged_later: resumed.entries.younger().collect(),
             logged_waited: resumed.entries.waited().collect(),
+            unlogged: Some(resumed.entries.unlogged().into()),
             term: resumed.bound.term.0,
         }
     }
@@ -519,7 +523,9 @@ impl TryFrom<to_manager::resumed::Session> for ResumedSession {
             received_before: Sequence(resumed.received_before),
             delivered: Sequence(resumed.delivered),
             sent_before: Sequence(resumed.sent_before),
-            entries: Entries::new(resumed.logged, resumed.logged_later).with_waited(resumed.logged_waited),
+            entries: Entries::new(resumed.logged, resumed.logged_later)
+                .with_waited(resumed.logged_waited)
+                .with_unlogged(resumed.unlogged.unwrap_or_default().try_into()?),
         })
     }
 }

@@ -4,7 +4,9 @@ use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{IqType, MessageType, PresenceType, StanzaError, StanzaType, StreamError};
 
+use super::Malformed;
 use crate::attach::{Leader, RouterInfo};
+use crate::postmarks::{OfSender, Postmarks};
 use crate::{NodeId, SessionId, ShardId, Term, proto};
 
 impl From<SessionId> for proto::SessionId {
@@ -106,5 +108,23 @@ impl From<proto::StreamError> for StreamError {
     fn from(error: proto::StreamError) -> Self {
         let condition = StreamCondition::from_name(&error.condition).unwrap_or(StreamCondition::UndefinedCondition);
         Self { condition, text: error.text, detail: None }
+    }
+}
+
+impl From<&Postmarks> for proto::Postmarks {
+    fn from(Postmarks { senders, origins }: &Postmarks) -> Self {
+        let one = |&OfSender { sender, newest, come }| proto::postmarks::OfSender { sender, newest, come: come.into() };
+        Self { senders: senders.iter().map(one).collect(), origins: origins.clone().into() }
+    }
+}
+
+impl TryFrom<proto::Postmarks> for Postmarks {
+    type Error = Malformed;
+
+    fn try_from(proto::Postmarks { senders, origins }: proto::Postmarks) -> Result<Self, Malformed> {
+        let one = |proto::postmarks::OfSender { sender, newest, come }| {
+            Ok(OfSender { sender, newest, come: come.try_into().map_err(|_| Malformed("postmarks.come"))? })
+        };
+        Ok(Self { senders: senders.into_iter().map(one).collect::<Result<_, Malformed>>()?, origins: origins.into() })
     }
 }

@@ -12,7 +12,7 @@ use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{
-    BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, StreamError,
+    BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, Postmark, Secret, StanzaError, StanzaType, StreamError,
 };
 
 use super::Malformed;
@@ -58,6 +58,7 @@ fn message() -> Envelope {
         payload: Some(Name { namespace: "jabber:client".into(), name: "body".into() }),
         flags: Flags(1),
         logged: 9,
+        postmark: Postmark { sender: 3, sequence: 4, origin: 5 },
         attributes: " xmlns:x='urn:x'".into(),
         content: "<body>Art thou not Romeo?</body>".into(),
         ..Envelope::new(StanzaType::Message(MessageType::Chat))
@@ -120,7 +121,9 @@ fn what_managers_say_to_routers_is_read_as_it_was_meant() {
             received: Sequence(7),
             delivered: Sequence(6),
             accepted: Sequence(8),
-            entries: Entries::new(9, [12]).with_waited([5]),
+            entries: Entries::new(9, [12])
+                .with_waited([5])
+                .with_unlogged([Postmark { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
             heard: Heard(vec![RoomEntry { room: 0x0123_4567, logged: 10 }]),
         },
         ToRouter::Restore { session: SESSION, epoch, last: Sequence(7), stanzas: vec![Arc::new(message())] },
@@ -141,7 +144,9 @@ fn what_routers_say_to_managers_is_read_as_it_was_meant() {
         received_before: Sequence(1),
         delivered: Sequence(6),
         sent_before: Sequence(1),
-        entries: Entries::new(9, [12]).with_waited([5]),
+        entries: Entries::new(9, [12])
+            .with_waited([5])
+            .with_unlogged([Postmark { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
     };
     let refused = StanzaError::new(Condition::ResourceConstraint).with_text("too many");
     let answers = [

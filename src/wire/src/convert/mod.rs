@@ -10,7 +10,7 @@ mod common;
 mod formats;
 mod forward;
 mod raft;
-mod stanza;
+pub(crate) mod stanza;
 #[cfg(test)]
 mod tests;
 

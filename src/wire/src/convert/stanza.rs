@@ -10,11 +10,21 @@ use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{self, DecodeContext, WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 use prost::{DecodeError, Message};
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::{Envelope, Flags, Jid};
+use vesta_xmpp::{Envelope, Flags, Jid, Postmark};
 
 use super::common::{stanza_type_from_proto, stanza_type_to_proto};
 use super::{Malformed, jid};
 use crate::proto;
+
+/// A stanza as it goes over a link, to be kept.
+pub fn stanza_to_bytes(stanza: Arc<Envelope>) -> Bytes {
+    WireEnvelope::from(stanza).encode_to_vec().into()
+}
+
+/// From [`stanza_to_bytes`]; `None`: it can't be read.
+pub fn stanza_from_bytes(bytes: Bytes) -> Option<Arc<Envelope>> {
+    WireEnvelope::decode(bytes).ok()?.try_into().ok()
+}
 
 /// See the module's documentation.
 #[derive(Clone)]
@@ -46,6 +56,7 @@ pub struct Received {
     attributes: Bytes,
     content: Bytes,
     logged: u64,
+    postmark: Postmark,
 }
 
 /// The numbers of the fields.
@@ -60,6 +71,9 @@ mod tag {
     pub(super) const ATTRIBUTES: u32 = 8;
     pub(super) const CONTENT: u32 = 9;
     pub(super) const LOGGED: u32 = 10;
+    pub(super) const SENDER: u32 = 11;
+    pub(super) const SEQUENCE: u32 = 12;
+    pub(super) const ORIGIN: u32 = 13;
     /// Of `ElementName`.
     pub(super) const NAMESPACE: u32 = 1;
     pub(super) const NAME: u32 = 2;
@@ -73,7 +87,7 @@ struct Fields<'a> {
     payload: Option<[(u32, &'a [u8]); 2]>,
     flags: u32,
     bytes: [(u32, &'a [u8]); 2],
-    logged: u64,
+    numbers: [(u32, u64); 4],
 }
 
 impl WireEnvelope {
@@ -107,7 +121,7 @@ impl WireEnvelope {
                 payload: received.payload.as_ref().map(|it| payload(&it.namespace, &it.name)),
                 flags: received.flags,
                 bytes: [(tag::ATTRIBUTES, &received.attributes), (tag::CONTENT, &received.content)],
-                logged: received.logged,
+                numbers: numbers(received.logged, received.postmark),
             },
         }
     }
@@ -119,6 +133,15 @@ fn jid_bytes(jid: &Jid) -> &[u8] {
 
 fn payload<'a>(namespace: &'a str, name: &'a str) -> [(u32, &'a [u8]); 2] {
     [(tag::NAMESPACE, namespace.as_bytes()), (tag::NAME, name.as_bytes())]
+}
+
+fn numbers(logged: u64, postmark: Postmark) -> [(u32, u64); 4] {
+    [
+        (tag::LOGGED, logged),
+        (tag::SENDER, postmark.sender),
+        (tag::SEQUENCE, postmark.sequence),
+        (tag::ORIGIN, postmark.origin),
+    ]
 }
 
 impl<'a> Fields<'a> {
@@ -134,7 +157,7 @@ impl<'a> Fields<'a> {
             payload: envelope.payload.as_ref().map(|it| payload(&it.namespace, &it.name)),
             flags: envelope.flags.0,
             bytes: [(tag::ATTRIBUTES, &envelope.attributes), (tag::CONTENT, &envelope.content)],
-            logged: envelope.logged,
+            numbers: numbers(envelope.logged, envelope.postmark),
         }
     }
 }
@@ -158,9 +181,11 @@ impl Fields<'_> {
             encoding::uint32::encode(tag::FLAGS, &self.flags, out);
         }
         write_all(self.bytes, out);
-        if self.logged != 0 {
-            encoding::uint64::encode(tag::LOGGED, &self.logged, out);
-        }
+        self.numbers().for_each(|(tag, number)| encoding::uint64::encode(tag, &number, out));
+    }
+
+    fn numbers(&self) -> impl Iterator<Item = (u32, u64)> {
+        self.numbers.into_iter().filter(|(_, number)| *number != 0)
     }
 
     fn length(&self) -> usize {
@@ -168,8 +193,8 @@ impl Fields<'_> {
         let texts = self.texts.iter().filter_map(|(tag, text)| text.map(|text| length(*tag, text.len())));
         let payload = self.payload.map_or(0, |payload| length(tag::PAYLOAD, length_of_all(payload)));
         let flags = if self.flags == 0 { 0 } else { encoding::uint32::encoded_len(tag::FLAGS, &self.flags) };
-        let logged = if self.logged == 0 { 0 } else { encoding::uint64::encoded_len(tag::LOGGED, &self.logged) };
-        kind + texts.sum::<usize>() + payload + flags + length_of_all(self.bytes) + logged
+        let numbers = self.numbers().map(|(tag, number)| encoding::uint64::encoded_len(tag, &number));
+        kind + texts.sum::<usize>() + payload + flags + length_of_all(self.bytes) + numbers.sum::<usize>()
     }
 }
 
@@ -250,6 +275,9 @@ impl Message for WireEnvelope {
             tag::ATTRIBUTES => encoding::bytes::merge(wire_type, &mut it.attributes, buf, ctx),
             tag::CONTENT => encoding::bytes::merge(wire_type, &mut it.content, buf, ctx),
             tag::LOGGED => encoding::uint64::merge(wire_type, &mut it.logged, buf, ctx),
+            tag::SENDER => encoding::uint64::merge(wire_type, &mut it.postmark.sender, buf, ctx),
+            tag::SEQUENCE => encoding::uint64::merge(wire_type, &mut it.postmark.sequence, buf, ctx),
+            tag::ORIGIN => encoding::uint64::merge(wire_type, &mut it.postmark.origin, buf, ctx),
             _ => encoding::skip_field(wire_type, tag, buf, ctx),
         }
     }
@@ -311,6 +339,7 @@ impl TryFrom<Received> for Envelope {
             }),
             flags: Flags(received.flags),
             logged: received.logged,
+            postmark: received.postmark,
             attributes: received.attributes,
             content: received.content,
         })

@@ -15,8 +15,8 @@ use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{
-    BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, PresenceType, Secret, StanzaError, StanzaType,
-    StreamError,
+    BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, Postmark, PresenceType, Secret, StanzaError,
+    StanzaType, StreamError,
 };
 
 use super::{Malformed, WireEnvelope};
@@ -76,18 +76,21 @@ fn envelope() -> impl Strategy<Value = Envelope> {
     let payload = option::of((text(), text()).prop_map(|(namespace, name)| Name { namespace, name }));
     let addresses = (option::of(jid()), option::of(jid()));
     let words = (option::of(text()), option::of(text()));
-    (stanza_type(), addresses, words, payload, any::<(u32, u64)>(), bytes(), bytes()).prop_map(
-        |(kind, (from, to), (id, lang), payload, (flags, logged), attributes, content)| Envelope {
-            kind,
-            from,
-            to,
-            id,
-            lang,
-            payload,
-            flags: Flags(flags),
-            logged,
-            attributes: attributes.into(),
-            content: content.into(),
+    (stanza_type(), addresses, words, payload, any::<(u32, u64, u64, u64, u64)>(), bytes(), bytes()).prop_map(
+        |(kind, (from, to), (id, lang), payload, (flags, logged, sender, sequence, origin), attributes, content)| {
+            Envelope {
+                kind,
+                from,
+                to,
+                id,
+                lang,
+                payload,
+                flags: Flags(flags),
+                logged,
+                postmark: Postmark { sender, sequence, origin },
+                attributes: attributes.into(),
+                content: content.into(),
+            }
         },
     )
 }
@@ -193,7 +196,9 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
                     received,
                     delivered: Sequence(delivered),
                     accepted: Sequence(accepted),
-                    entries: Entries::new(logged / 2, [logged]).with_waited([logged / 3]),
+                    entries: Entries::new(logged / 2, [logged])
+                        .with_waited([logged / 3])
+                        .with_unlogged([Postmark { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
                     heard: Heard(heard.into_iter().map(|(room, logged)| RoomEntry { room, logged }).collect()),
                 }
             }
@@ -260,7 +265,9 @@ fn resumed() -> impl Strategy<Value = ResumedSession> {
             received_before: Sequence(received_before),
             delivered: Sequence(delivered),
             sent_before: Sequence(sent_before),
-            entries: Entries::new(logged / 2, [logged]).with_waited([logged / 3]),
+            entries: Entries::new(logged / 2, [logged])
+                .with_waited([logged / 3])
+                .with_unlogged([Postmark { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
         },
     )
 }
@@ -451,6 +458,12 @@ struct Generated {
     content: Vec<u8>,
     #[prost(uint64, tag = "10")]
     logged: u64,
+    #[prost(uint64, tag = "11")]
+    sender: u64,
+    #[prost(uint64, tag = "12")]
+    sequence: u64,
+    #[prost(uint64, tag = "13")]
+    origin: u64,
 }
 
 /// `ElementName` likewise.

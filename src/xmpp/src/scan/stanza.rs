@@ -131,6 +131,7 @@ impl Summary {
             payload: self.payload,
             flags: self.flags,
             logged: 0,
+            postmark: Default::default(),
             attributes: other_attributes(root, bytes, scope, stream),
             content: Bytes::copy_from_slice(content.of(bytes)),
         }))

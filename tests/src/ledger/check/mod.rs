@@ -89,6 +89,22 @@ pub fn check(history: &History) -> Vec<Violation> {
     Rule::ALL.into_iter().flat_map(broken).collect()
 }
 
+/// Whether accounts have archives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Archives {
+    /// All messages are kept there.
+    Kept,
+    /// A message is nowhere but on its way.
+    None,
+}
+
+/// As [`check`], where there may be no archives for messages to be in.
+pub fn check_with(archives: Archives, history: &History) -> Vec<Violation> {
+    let mut violations = check(history);
+    violations.retain(|it| archives == Archives::Kept || it.rule != Rule::NothingLost);
+    violations
+}
+
 /// A history, and what all accounts together have seen.
 struct Books<'a> {
     history: &'a History,

@@ -114,8 +114,16 @@ pub(super) async fn received(
         return append(context, &stanza, new, step);
     }
     messages(context).insert(LogId(0), marks);
-    message::hand_out(context, &stanza).await;
+    message::hand_out(context, &with_origin(stanza, marks)).await;
     Ok(())
+}
+
+/// No log will tell the next leader how its sender calls a message: its postmark does, where it has one.
+fn with_origin(mut stanza: Arc<Envelope>, marks: Marks) -> Arc<Envelope> {
+    if let Some(Mark(origin)) = marks.origin.filter(|_| stanza.unlogged().is_some()) {
+        Arc::make_mut(&mut stanza).postmark.origin = origin as u64;
+    }
+    stanza
 }
 
 /// Whether the stanza must not be handled yet, because something older of its sender is not durable. Who asks for the archive is to find there
@@ -145,7 +153,7 @@ pub(super) fn stay_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     }
     messages(context).insert(LogId(0), marks);
     let from = stanza.from.clone().map(|from| (from, Way::In));
-    line_up(context, from, Step::Behind { stanza });
+    line_up(context, from, Step::Behind { stanza: with_origin(stanza, marks) });
 }
 
 /// Sees to a stanza that has come before; `archived`: its entry is one that the archive shows.
@@ -157,6 +165,8 @@ fn is_again(context: &mut Context<'_>, stanza: &Arc<Envelope>, marks: Marks, arc
     } else if archived && messages(context).claim(marks) {
         let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
         once_more(context, stanza, Way::In, first, step);
+    } else if let (LogId(0), Some(postmark)) = (first, with_origin(stanza.clone(), marks).unlogged()) {
+        context.ports.await_unlogged(&context.account.jid, postmark);
     } else {
         context.ports.await_entry(&context.account.jid, first);
     }

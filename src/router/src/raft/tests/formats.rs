@@ -49,6 +49,7 @@ fn shard_commands() -> Vec<Command> {
         sent_before: 2,
         detached_at: None,
         owed: Vec::new(),
+        deposit: Vec::new(),
         testimony: Vec::new(),
     };
     let change = |change| Command::Change { key, change };

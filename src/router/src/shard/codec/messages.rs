@@ -56,7 +56,7 @@ pub(super) struct AvailableMessage {
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct CommandMessage {
-    #[prost(oneof = "CommandKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18")]
+    #[prost(oneof = "CommandKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19")]
     pub(super) kind: Option<CommandKind>,
 }
 
@@ -99,6 +99,8 @@ pub(super) enum CommandKind {
     Turn(u64),
     #[prost(message, tag = "18")]
     Testify(TestifyMessage),
+    #[prost(message, tag = "19")]
+    Deposit(DepositsMessage),
 }
 
 /// An entity, and records of it.
@@ -166,6 +168,22 @@ pub(super) struct ResumptionMessage {
     pub(super) owed: Vec<u64>,
     #[prost(bytes = "bytes", repeated, tag = "8")]
     pub(super) testimony: Vec<Bytes>,
+    #[prost(bytes = "bytes", repeated, tag = "9")]
+    pub(super) deposit: Vec<Bytes>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct DepositsMessage {
+    #[prost(message, repeated, tag = "1")]
+    pub(super) deposits: Vec<DepositMessage>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct DepositMessage {
+    #[prost(message, optional, tag = "1")]
+    pub(super) key: Option<KeyMessage>,
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub(super) messages: Vec<Bytes>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -382,6 +400,7 @@ impl ResumptionMessage {
             sent_before: self.sent_before,
             detached_at: self.detached_at_ms.map(Timestamp),
             owed: entries(self.owed),
+            deposit: self.deposit,
             testimony: self.testimony,
         })
     }
@@ -396,6 +415,7 @@ impl From<&Resumption> for ResumptionMessage {
             sent_before: resumption.sent_before,
             detached_at_ms: resumption.detached_at.map(|at| at.0),
             owed: numbers(&resumption.owed),
+            deposit: resumption.deposit.clone(),
             testimony: resumption.testimony.clone(),
         }
     }

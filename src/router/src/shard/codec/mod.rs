@@ -13,11 +13,12 @@ use vesta_xmpp::Jid;
 
 use messages::{
     BindMessage, BoundMessage, CarbonsMessage, ChangeMessage, CommandKind, CommandMessage, DebtMessage,
-    DepartedMessage, DetachMessage, EntityMessage, KeyMessage, KeysMessage, MakeResumableMessage, OutcomeKind,
-    OutcomeMessage, OweMessage, ReadsArchiveMessage, RecordMessage, ResumeMessage, SnapshotMessage, TestifyMessage,
-    TestimonyMessage, entries, full_jid, jid, key, numbers,
+    DepartedMessage, DepositMessage, DepositsMessage, DetachMessage, EntityMessage, KeyMessage, KeysMessage,
+    MakeResumableMessage, OutcomeKind, OutcomeMessage, OweMessage, ReadsArchiveMessage, RecordMessage, ResumeMessage,
+    SnapshotMessage, TestifyMessage, TestimonyMessage, entries, full_jid, jid, key, numbers,
 };
 
+use super::deposit::Deposit;
 use super::entities::Entities;
 use super::state::{Command, Debt, Outcome, ShardState};
 use super::testimony::Testimony;
@@ -76,6 +77,10 @@ impl Command {
             Command::ChangeRecords { entity, changes } => {
                 CommandKind::ChangeRecords(EntityMessage::new(entity, changes.clone()))
             }
+            Command::Deposit { deposits } => {
+                let message = |it: &Deposit| DepositMessage { key: Some(it.key.into()), messages: it.messages.clone() };
+                CommandKind::Deposit(DepositsMessage { deposits: deposits.iter().map(message).collect() })
+            }
             Command::Testify { given } => {
                 let message = |it: &Testimony| TestimonyMessage { key: Some(it.key.into()), frames: it.frames.clone() };
                 CommandKind::Testify(TestifyMessage { given: given.iter().map(message).collect() })
@@ -133,6 +138,11 @@ impl Command {
             CommandKind::ChangeRecords(message) => {
                 let (entity, changes) = message.decode()?;
                 Ok(Command::ChangeRecords { entity, changes })
+            }
+            CommandKind::Deposit(message) => {
+                let deposit = |it: DepositMessage| Ok(Deposit { key: key(it.key)?, messages: it.messages });
+                let deposits = message.deposits.into_iter().map(deposit).collect::<Result<_, CodecError>>()?;
+                Ok(Command::Deposit { deposits })
             }
             CommandKind::Testify(message) => {
                 let testimony = |it: TestimonyMessage| Ok(Testimony { key: key(it.key)?, frames: it.frames });
@@ -300,10 +310,12 @@ mod tests {
                     sent_before: 2,
                     detached_at: Some(Timestamp(7)),
                     owed: vec![LogId(6), LogId(8)],
+                    deposit: vec![Bytes::from_static(b"a message")],
                     testimony: vec![Bytes::from_static(b"an announcement")],
                 },
             },
             Command::Detach { key, at: Timestamp(8) },
+            Command::Deposit { deposits: vec![Deposit { key, messages: vec![Bytes::from_static(b"another")] }] },
             Command::Owe { debts: vec![Debt { key, more: vec![LogId(9)], got: vec![LogId(6), LogId(7)] }] },
             Command::Resume {
                 key,

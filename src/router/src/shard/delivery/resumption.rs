@@ -16,6 +16,7 @@ use super::held::{Held, Witness};
 use super::{Delivery, Progress, end_all};
 use crate::links::managers::ManagerHandle;
 use crate::shard::inbox::Inbox;
+use crate::shard::outbox::MessageId;
 
 /// A session of which nothing is under way: it can go on over another stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,11 +56,11 @@ impl Delivery {
         sessions.as_ref().and_then(|held| held.get(&key.number)).map(|held| held.outbox.awaited()).unwrap_or_default()
     }
 
-    /// Nobody waits any longer until a manager has these entries.
-    pub fn release(&self, key: SessionKey, entries: &[LogId]) {
+    /// Nobody waits any longer until a manager has these stanzas.
+    pub fn release(&self, key: SessionKey, is_safe: impl Fn(&Envelope) -> bool) {
         let mut sessions = self.sessions.lock();
         let held = sessions.as_mut().and_then(|sessions| sessions.get_mut(&key.number));
-        let released = held.map(|held| held.outbox.release(entries)).unwrap_or_default();
+        let released = held.map(|held| held.outbox.release(is_safe)).unwrap_or_default();
         drop(sessions);
         end_all(released);
     }
@@ -69,6 +70,14 @@ impl Delivery {
         let sessions = self.sessions.lock();
         let held = sessions.as_ref().and_then(|held| held.get(&key.number));
         held.map(|held| held.outbox.open(delivered).collect()).unwrap_or_default()
+    }
+
+    /// Likewise the messages to the account, be they in its log or not, oldest first.
+    pub fn open_messages(&self, key: SessionKey, delivered: Sequence) -> Vec<Arc<Envelope>> {
+        let sessions = self.sessions.lock();
+        let held = sessions.as_ref().and_then(|held| held.get(&key.number));
+        let open = held.into_iter().flat_map(|held| held.outbox.behind(delivered));
+        open.filter(|stanza| MessageId::of(stanza).is_some()).cloned().collect()
     }
 
     /// How far the session has come, if all that its client had sent is done. `None`: not yet, or nobody has announced it here.

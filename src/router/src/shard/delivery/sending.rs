@@ -13,6 +13,7 @@ use vesta_xmpp::{Envelope, Flags};
 use super::held::Held;
 use super::{Delivery, Overflowing};
 use crate::links::managers::ManagerHandle;
+use crate::shard::outbox::MessageId;
 use crate::shard::work::Token;
 
 /// A stanza that is being sent.
@@ -37,7 +38,7 @@ impl Delivery {
     /// have to end, once each; `None`: the leadership is over, nobody gets the stanza.
     /// `token`: of what brought the stanza forth. It is not done before a manager has the stanza, where the next leader could see to it.
     pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, token: &Token) -> Option<Overflowing> {
-        let (entry, is_waited_for) = (RoomEntry::of(stanza), token.is_awaited() && stanza.logged > 0);
+        let (entry, is_waited_for) = (RoomEntry::of(stanza), token.is_awaited() && stanza.is_recognisable());
         let outgoing = Outgoing { stanza, entry, targets: targets.len(), token, is_waited_for };
         let (mut overflowing, mut frames) = (Overflowing::new(), Frames::new());
         let mut sessions = self.sessions.lock();
@@ -73,6 +74,16 @@ impl Delivery {
     /// Whether a session is not sent a stanza, because that has come to it, or comes late from a leader of its room that is over.
     fn is_passed_over(&self, number: u64, held: &mut Held, outgoing: Outgoing<'_>) -> bool {
         let Outgoing { stanza, entry, .. } = outgoing;
+        if let Some(postmark) = stanza.unlogged() {
+            let (has_come, message) = (held.outbox.has_had(postmark), MessageId::Unlogged(postmark));
+            if has_come && outgoing.is_waited_for {
+                held.await_message(self.shard, message, outgoing.token);
+            }
+            if has_come && outgoing.targets == 1 {
+                held.outbox.answer_for(message);
+            }
+            return has_come;
+        }
         let is_again = stanza.flags.has(Flags::AGAIN);
         if !is_again && entry.is_some_and(|entry| held.is_late(stanza, entry)) {
             return true;
@@ -94,7 +105,7 @@ impl Delivery {
         }
         match entry {
             Some(_) if outgoing.is_waited_for => held.outbox.join_first(stanza, outgoing.token),
-            None if outgoing.targets == 1 => held.outbox.answer_for(stanza.logged),
+            None if outgoing.targets == 1 => held.outbox.answer_for(MessageId::Logged(stanza.logged)),
             _ => {}
         }
         true
@@ -119,13 +130,10 @@ impl Delivery {
         }
     }
 
-    /// A stanza has come again that was sent to a session: where somebody waits until a manager has it, this token does too.
-    pub fn await_entry(&self, number: u64, entry: u64, token: &Token) {
-        let mut sessions = self.sessions.lock();
-        let Some(held) = sessions.as_mut().and_then(|sessions| sessions.get_mut(&number)) else { return };
-        match held.outbox.token_of(entry) {
-            Some(waiting) => waiting.join(token),
-            None => held.link.iter().for_each(|link| link.await_entry(self.shard, entry, token)),
+    /// A message has come again that was sent to a session: where somebody waits until a manager has it, this token does too.
+    pub fn await_message(&self, number: u64, message: MessageId, token: &Token) {
+        if let Some(held) = self.sessions.lock().as_mut().and_then(|sessions| sessions.get_mut(&number)) {
+            held.await_message(self.shard, message, token);
         }
     }
 

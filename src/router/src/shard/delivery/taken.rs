@@ -42,7 +42,7 @@ impl Delivery {
     }
 
     /// Waits until a session's manager has all that the session was handed. `false`: some of it is here alone.
-    async fn has_taken(&self, key: SessionKey) -> (SessionKey, bool) {
+    pub async fn has_taken(&self, key: SessionKey) -> (SessionKey, bool) {
         let Some(link) = self.link_of(key) else { return (key, false) };
         // What came for a session that had ended there was refused, but a manager says first that it has.
         (key, link.all_taken().await && self.link_of(key).is_some())

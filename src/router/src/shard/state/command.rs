@@ -6,6 +6,7 @@ use vesta_engine::{SessionChange, SessionKey, Timestamp};
 use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::{BareJid, FullJid};
 
+use super::super::deposit::Deposit;
 use super::super::testimony::Testimony;
 use super::super::turns::Turns;
 use super::{Departed, Record, Resumption};
@@ -44,6 +45,11 @@ pub enum Command {
     Owe {
         /// Which, and what.
         debts: Vec<Debt>,
+    },
+    /// The same of messages that are in no log.
+    Deposit {
+        /// Which, and what.
+        deposits: Vec<Deposit>,
     },
     /// The managers of these sessions are lost.
     Testify {

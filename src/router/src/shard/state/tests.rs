@@ -52,6 +52,7 @@ fn resumption() -> Resumption {
         sent_before: 0,
         detached_at: None,
         owed: Vec::new(),
+        deposit: Vec::new(),
         testimony: Vec::new(),
     }
 }

@@ -10,13 +10,13 @@
 //! | [`talker`] | accounts that write to each other and remember what they see |
 //! | [`rooms`] | the same for rooms, in runs of their own |
 //! | [`nemesis`] | what goes wrong behind the managers |
-//! | [`leaders`] | who leads |
+//! | [`leaders`], [`members`] | who leads, and what those who follow remember |
 //! | [`one_order`], [`occupants`] | what is heard in rooms, and who is in them |
 //! | [`bugs`], [`epochs`] | bugs that are planted, and have to be found |
 //!
 //! `VESTA_SIMULATION_SEEDS=300..400 cargo test -p vesta-router promises_hold -- --nocapture` runs other seeds than the usual ones, with
 //! `VESTA_SIMULATION_BUG=NoFence` until they find that bug; `VESTA_SIMULATION_LOG=vesta_router=debug` shows what the routers say meanwhile.
-//! With `rooms_hold` in place of `promises_hold` rooms are played.
+//! With `rooms_hold` in place of `promises_hold` rooms are played, with `no_archive_come` accounts that have no archives.
 //!
 //! A hash map seeds itself with a count of those before it. One more in what all runs do gives every seed another run, and planted bugs have to
 //! be looked for anew.
@@ -25,6 +25,7 @@ mod bugs;
 mod chance;
 pub(super) mod epochs;
 mod leaders;
+pub(super) mod members;
 mod nemesis;
 mod occupants;
 mod one_order;
@@ -44,8 +45,9 @@ use tokio::time::{Instant, sleep_until};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 use vesta_engine::log::LogEntry;
+use vesta_engine::module::Module;
 use vesta_modules::{xep0160_offline, xep0280_carbons, xep0313_archive};
-use vesta_tests::ledger::check::{check, summary};
+use vesta_tests::ledger::check::{Archives, check_with, summary};
 use vesta_tests::ledger::history::{Account, History, Row};
 use vesta_xmpp::{BareJid, Envelope};
 
@@ -59,6 +61,7 @@ use talker::Talker;
 
 /// Who plays a seed: the tests that do so when they are started in a process of their own.
 const ACCOUNTS: &str = "tests::simulation::one_seed";
+const NO_ARCHIVE: &str = "tests::simulation::one_seed_without_archives";
 const ROOMS: &str = "tests::simulation::one_seed_in_rooms";
 /// Accounts that take part, in pairs of contacts.
 const TALKERS: u32 = 8;
@@ -98,13 +101,16 @@ struct Stage {
 }
 
 impl Stage {
-    async fn set(seed: u64, bug: Option<Bug>) -> Self {
-        let world = World::with_disks(vec![
-            Arc::new(xep0313_archive::Archive::new(&xep0313_archive::Config { page_max: 500, ..Default::default() })),
+    async fn set(seed: u64, bug: Option<Bug>, archives: Archives) -> Self {
+        let mut modules: Vec<Arc<dyn Module>> = vec![
             Arc::new(xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default())),
             Arc::new(xep0280_carbons::Carbons),
-        ])
-        .await;
+        ];
+        if archives == Archives::Kept {
+            let config = xep0313_archive::Config { page_max: 500, ..Default::default() };
+            modules.insert(0, Arc::new(xep0313_archive::Archive::new(&config)));
+        }
+        let world = World::with_disks(modules).await;
         for number in (0..TALKERS).step_by(2) {
             world.befriend(&account(number), &account(number + 1)).await;
         }
@@ -287,9 +293,20 @@ fn taken_for_away(world: &World, talkers: &[Talker]) -> Vec<Breach> {
 }
 
 /// Plays one seed.
-async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
+async fn play(seed: u64, bug: Option<Bug>, archives: Archives) -> Outcome {
     let begun = Instant::now();
-    let mut stage = Stage::set(seed, bug).await;
+    let stage = Stage::set(seed, bug, archives).await;
+    let wires = stage.world.wires.clone();
+    let (breaches, history) = tokio::select! {
+        biased;
+        breach = wires.members.breach() => (vec![breach], History::default()),
+        seen = live_through(stage, seed, archives) => seen,
+    };
+    outcome(seed, begun, breaches, &history)
+}
+
+/// Lets everybody talk through the faults of a seed. Gives the rules that were broken, and what all have seen.
+async fn live_through(mut stage: Stage, seed: u64, archives: Archives) -> (Vec<Breach>, History) {
     let scene = (stage.world.clone(), stage.said.clone());
     let suffered = nemesis::during(nemesis::ANY, seed, scene, async || {
         let pause = stage.chance.milliseconds(0..60);
@@ -301,8 +318,9 @@ async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
     stage.comes_right().await;
     let mut breaches = broken_by_routers(&stage.world, std::mem::take(&mut stage.leaders), &stage.talkers);
     let history = stage.history();
-    breaches.extend(check(&history).into_iter().map(|it| Breach::new(format!("{:?}", it.rule), it.what)));
-    outcome(seed, begun, breaches, &history)
+    breaches
+        .extend(check_with(archives, &history).into_iter().map(|it| Breach::new(format!("{:?}", it.rule), it.what)));
+    (breaches, history)
 }
 
 /// Says what was seen and which rules were broken in a run that began then.
@@ -357,7 +375,13 @@ fn perform<P: Future<Output = Outcome> + 'static>(play: impl FnOnce(u64) -> P + 
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
 fn one_seed() {
-    perform(|seed| play(seed, runs::bug()));
+    perform(|seed| play(seed, runs::bug(), Archives::Kept));
+}
+
+#[test]
+#[ignore = "the other tests start it, in a process for each seed"]
+fn one_seed_without_archives() {
+    perform(|seed| play(seed, runs::bug(), Archives::None));
 }
 
 #[test]
@@ -386,6 +410,11 @@ fn the_promises_hold_whatever_the_seed() {
 }
 
 #[test]
+fn messages_in_no_archive_come_whatever_the_seed() {
+    hold(NO_ARCHIVE, 0..4);
+}
+
+#[test]
 fn rooms_hold_whatever_the_seed() {
     hold(ROOMS, 0..2);
 }
@@ -396,7 +425,7 @@ fn planted_bugs_are_found() {
     const ENOUGH: Range<u64> = 0..40;
     for (bug, rule, found_last) in [
         (Bug::NoDeduplication, "NothingDoubled", 0),
-        (Bug::IdReused, "OneLeader", 103),
+        (Bug::IdReused, "NothingForgotten", 1),
         (Bug::HastyAcknowledgement, "NothingLost", 2),
         (Bug::NoFence, "NothingDoubled", 11),
         (Bug::EpochNotChecked, "SessionKept", 39),

@@ -1,0 +1,133 @@
+//! Messages that no archive keeps, while no connection manager has them: the shard's replicas are the second place (P1).
+//!
+//! That is so while a session's manager is lost, and for a moment when it is resumed. What an archive keeps need only be named
+//! ([`super::owing`]); among others it is deposited too, so that the next leader has all in their order (P3).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use tokio::time::timeout;
+use vesta_engine::SessionKey;
+use vesta_wire::{Sequence, stanza_from_bytes, stanza_to_bytes};
+use vesta_xmpp::hash::HashSet;
+use vesta_xmpp::{Envelope, Flags};
+
+use super::leading::Leading;
+use super::outbox::again;
+use super::state::{Command, Record};
+use super::work::Token;
+
+/// The feature level at which every router can read that (`vesta_wire::attach::VERSION`).
+const LEVEL: u32 = 5;
+/// What is deposited for a session may weigh so much (P7). What comes beyond that is with the leader alone.
+const BYTES_MAX: usize = 128 * 1024;
+/// How many sessions one proposal speaks of. All together they weigh less than a message between nodes may.
+const AT_ONCE: usize = 32;
+/// How long a manager's receipt is waited for. Then it is, again, with the next sweep.
+const TAKEN_WITHIN: Duration = Duration::from_millis(500);
+
+/// All that the shard keeps for one session from now on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Deposit {
+    /// Which.
+    pub key: SessionKey,
+    /// Oldest first, as [`stanza_to_bytes`] writes them.
+    pub messages: Vec<Bytes>,
+}
+
+/// Has the shard keep what the clients of these sessions lack if they have everything up to `delivered`, and nobody wait for it any longer.
+/// `false`: the shard can't agree, and some go on waiting.
+pub async fn make(leading: &Leading, sessions: &[SessionKey], delivered: Sequence) -> bool {
+    let open = |key: &SessionKey| (*key, leading.delivery.open_messages(*key, delivered));
+    let mut needy = sessions.iter().map(open).filter(|(_, open)| open.iter().any(|it| may_be_nowhere_else(it)));
+    loop {
+        let some: Vec<_> = needy.by_ref().take(AT_ONCE).collect();
+        if some.is_empty() {
+            return true;
+        }
+        let deposits = some.iter().map(|(key, open)| Deposit { key: *key, messages: first_of(open) });
+        if !propose(leading, deposits.collect()).await {
+            return false;
+        }
+        for (key, open) in some {
+            let safe: HashSet<_> = open.iter().filter_map(|stanza| stanza.unlogged()).collect();
+            leading.delivery.release(key, |stanza| stanza.unlogged().is_some_and(|it| safe.contains(&it)));
+        }
+    }
+}
+
+/// A new leader begins with what is deposited. Sessions that have got it are passed over.
+pub fn inherit(leading: &Arc<Leading>) {
+    let deposits: Vec<_> = leading.group.read(|machine| {
+        let records = machine.0.all().filter(|record| !deposited(record).is_empty());
+        records.map(|record| (record.session.key, deposited(record).to_vec())).collect()
+    });
+    for (key, messages) in deposits {
+        leading.depositors.lock().insert(key.number);
+        for message in messages {
+            match stanza_from_bytes(message) {
+                Some(stanza) => drop(leading.deliver(&[key], &again(stanza), &Token::none())),
+                None => tracing::error!(shard = %leading.shard, session = key.number, "a deposit can't be read"),
+            }
+        }
+    }
+}
+
+/// Has the shard forget what managers have by now.
+pub fn withdraw(leading: &Arc<Leading>) {
+    let mut sessions = Vec::new();
+    leading.depositors.lock().retain(|number| {
+        let key = leading.group.read(|machine| machine.0.of_number(*number).map(|record| record.session.key));
+        sessions.extend(key);
+        key.is_some()
+    });
+    sessions.retain(|key| leading.delivery.knows(*key));
+    if sessions.is_empty() {
+        return;
+    }
+    let leader = leading.clone();
+    leading.spawn(async move {
+        let delivery = &leader.delivery;
+        let answers = join_all(sessions.iter().map(|key| timeout(TAKEN_WITHIN, delivery.has_taken(*key)))).await;
+        // One that is being resumed is about to leave that manager.
+        let stays = |key| delivery.knows(key) && !delivery.is_fenced(key);
+        let taken = answers.into_iter().flatten().filter(|(key, has_taken)| *has_taken && stays(*key));
+        propose(&leader, taken.map(|(key, _)| Deposit { key, messages: Vec::new() }).collect()).await;
+    });
+}
+
+/// Has the shard agree on those that are news. `false`: it can't.
+async fn propose(leading: &Leading, mut deposits: Vec<Deposit>) -> bool {
+    deposits.retain(|Deposit { key, messages }| {
+        let is_other = |record: &Record| deposited(record) != messages;
+        let is_news = leading.group.read(|machine| machine.0.record(*key).map(is_other));
+        match is_news {
+            Some(true) => drop(leading.depositors.lock().insert(key.number)),
+            Some(false) if messages.is_empty() => drop(leading.depositors.lock().remove(&key.number)),
+            _ => {}
+        }
+        is_news == Some(true)
+    });
+    deposits.is_empty() || leading.level() < LEVEL || leading.propose(Command::Deposit { deposits }).await.is_ok()
+}
+
+/// Without an archive, a log forgets what has waited there when it is handed on.
+fn may_be_nowhere_else(message: &Envelope) -> bool {
+    message.logged == 0 || message.flags.has(Flags::DELAY)
+}
+
+/// As many as there is room for.
+fn first_of(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
+    let mut bytes = 0;
+    let has_room = |message: &&Arc<Envelope>| {
+        bytes += message.weight();
+        bytes <= BYTES_MAX
+    };
+    messages.iter().take_while(has_room).cloned().map(stanza_to_bytes).collect()
+}
+
+fn deposited(record: &Record) -> &[Bytes] {
+    record.resumption.as_ref().map_or(&[], |resumption| &resumption.deposit)
+}

@@ -1,0 +1,103 @@
+//! P1 and P2 for messages that no log keeps: counted when two nodes have them, and known to sessions that have got them.
+
+use std::time::Duration;
+
+use vesta_wire::SessionId;
+use vesta_wire::attach::Digest;
+
+use super::cast::Cast;
+use super::manager::{Manager, chat};
+use super::world::{NAMES, World, soon};
+
+const PROOF: Digest = Digest([7; 32]);
+const A_WHILE: Duration = Duration::from_secs(1);
+/// Who leads the recipient's shard at first, and who the sender's.
+const RECIPIENT_S: &str = NAMES[0];
+const SENDER_S: &str = NAMES[1];
+
+async fn cast() -> (Cast, Manager) {
+    Cast::apart(SENDER_S, RECIPIENT_S).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_only_the_leader_had_is_not_counted_and_comes_from_the_next_one() {
+    let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) = cast().await;
+    second.withhold_receipts();
+    first.says(sending, &chat(&recipient, "has come"));
+    assert_eq!(second.next_ids(receiving, 1).await, ["has come"]);
+    second.set_deaf(true);
+    first.says(sending, &chat(&recipient, "has not"));
+    tokio::join!(second.take_frames_for(A_WHILE), first.take_frames_for(A_WHILE));
+    assert_eq!(first.unaccepted(sending), 2, "the leader has heard of neither");
+
+    world.kill(RECIPIENT_S);
+    second.leader_but(receiving.shard, RECIPIENT_S).await;
+    second.set_deaf(false);
+    second.give_receipts();
+    let (ids, ()) = tokio::join!(second.next_ids(receiving, 1), first.all_accepted(sending));
+    assert_eq!(ids, ["has not"]);
+    second.nothing_more(receiving).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_is_sent_again_in_another_session_does_not_come_again_from_the_next_leader() {
+    let (Cast { world, manager: mut first, sender, sending, recipient, receiving }, mut second) = cast().await;
+    let content = "<body>Hist!</body><origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
+    let message = format!("<message type='chat' id='1' to='{recipient}'>{content}</message>");
+    first.says(sending, &message);
+    tokio::join!(second.next_ids(receiving, 1), first.all_accepted(sending));
+
+    world.kill(RECIPIENT_S);
+    let successor = first.bind_as(&sender, None).await;
+    first.says(successor, &message);
+    first.says(successor, &chat(&recipient, "2"));
+    assert_eq!(second.next_ids(receiving, 1).await, ["2"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_was_counted_while_its_manager_was_lost_outlives_the_leader_as_well() {
+    let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) = cast().await;
+    second.counts(receiving, PROOF).await;
+    drop(second);
+    for id in ["1", "log-2", "3"] {
+        first.says(sending, &chat(&recipient, id));
+        first.all_accepted(sending).await;
+    }
+    assert_eq!(deposited(&world, receiving), 3);
+
+    world.kill(RECIPIENT_S);
+    let (session, _) = first.resumes(&recipient, receiving.number, PROOF, 0).await.expect("it is there");
+    assert_eq!(first.next_ids(session, 3).await, ["1", "log-2", "3"]);
+    first.nothing_more(session).await;
+    soon("the shard forgets what a manager has", async {
+        while deposited(&world, session) > 0 {
+            first.take_frames_for(A_WHILE).await;
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_is_on_its_way_from_one_manager_to_another_outlives_the_leader() {
+    let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) = cast().await;
+    second.counts(receiving, PROOF).await;
+    first.says(sending, &chat(&recipient, "1"));
+    tokio::join!(second.next_ids(receiving, 1), first.all_accepted(sending));
+    first.set_deaf(true);
+    let (session, _) = first.resumes(&recipient, receiving.number, PROOF, 0).await.expect("it is there");
+
+    world.kill(RECIPIENT_S);
+    first.leader_but(session.shard, RECIPIENT_S).await;
+    first.set_deaf(false);
+    assert_eq!(first.next_ids(session, 1).await, ["1"]);
+    first.nothing_more(session).await;
+}
+
+/// How many messages the shard keeps for a session.
+fn deposited(world: &World, session: SessionId) -> usize {
+    let router = world.router(world.leader(session.shard).unwrap_or(SENDER_S));
+    router.group(session.shard).expect("each router has each shard").read(|machine| {
+        let resumption = machine.0.of_number(session.number).and_then(|record| record.resumption.as_ref());
+        resumption.expect("the session can be resumed").deposit.len()
+    })
+}
