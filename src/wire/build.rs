@@ -11,6 +11,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .bytes(".")
         // The one message that is written by hand: see there.
         .extern_path(".vesta.v1.Envelope", "crate::convert::WireEnvelope")
+        // Every frame is as large as the largest, and these are rare.
+        .boxed(".vesta.v1.ToRouter.frame.announce")
+        .boxed(".vesta.v1.ToManager.frame.resumed")
         // Passwords and messages of users are never printed.
         .skip_debug(["."])
         .compile_fds(protox::compile(files, [directory])?)?;

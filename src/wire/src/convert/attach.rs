@@ -55,7 +55,7 @@ impl From<ToRouter> for proto::ToRouter {
                 stanza: Some(stanza.into()),
             }),
             ToRouter::Announce { term, session, epoch, jid, stream, received, delivered, accepted, entries, heard } => {
-                Frame::Announce(to_router::Announce {
+                Frame::Announce(Box::new(to_router::Announce {
                     term: term.0,
                     session: Some(session.into()),
                     epoch: epoch.0,
@@ -73,7 +73,7 @@ impl From<ToRouter> for proto::ToRouter {
                         .into_iter()
                         .map(|RoomEntry { room, logged }| to_router::Heard { room, logged })
                         .collect(),
-                })
+                }))
             }
             ToRouter::Inbound { session, epoch, sequence, event } => Frame::Inbound(to_router::Inbound {
                 session: Some(session.into()),
@@ -332,13 +332,13 @@ impl From<ToManager> for proto::ToManager {
                     Err(error) => to_manager::bound::Result::Error(error.into()),
                 }),
             }),
-            ToManager::Resumed { request, result } => Frame::Resumed(to_manager::Resumed {
+            ToManager::Resumed { request, result } => Frame::Resumed(Box::new(to_manager::Resumed {
                 request: request.0,
                 result: Some(match result {
                     Ok(session) => to_manager::resumed::Result::Session(session.into()),
                     Err(refusal) => refusal.into(),
                 }),
-            }),
+            })),
             ToManager::Registered { request, stanza } => {
                 Frame::Registered(to_manager::Registered { request: request.0, stanza: Some(stanza.into()) })
             }

@@ -1,7 +1,8 @@
 //! A stanza on the wire: `Envelope` of `common.proto`, written by hand.
 //!
 //! The generated type would hold a copy of each address and name, made for every link that a stanza goes over. This one writes an
-//! envelope as it is, and reads one with its addresses in the buffer that they came in.
+//! envelope as it is, and reads one into the place where it stays. So a frame holds no more than a pointer: frames are moved several
+//! times on each link, and all are as large as the largest.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -10,10 +11,10 @@ use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{self, DecodeContext, WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 use prost::{DecodeError, Message};
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::{Envelope, Flags, Jid, Postmark};
+use vesta_xmpp::{Envelope, Jid, MessageType, Postmark, StanzaType};
 
+use super::Malformed;
 use super::common::{stanza_type_from_proto, stanza_type_to_proto};
-use super::{Malformed, jid};
 use crate::proto;
 
 /// A stanza as it goes over a link, to be kept.
@@ -28,35 +29,14 @@ pub fn stanza_from_bytes(bytes: Bytes) -> Option<Arc<Envelope>> {
 
 /// See the module's documentation.
 #[derive(Clone)]
-#[allow(clippy::large_enum_variant, reason = "half of them are large; a box would be an allocation for each")]
-pub enum WireEnvelope {
-    /// To be sent.
-    Sent(Sent),
-    /// As it came.
-    Received(Received),
-}
-
-/// An envelope that is to be sent, and how many bytes it takes: a batch asks for that at each of its levels.
-#[derive(Clone)]
-pub struct Sent {
+pub struct WireEnvelope {
     envelope: Arc<Envelope>,
-    length: usize,
-}
-
-/// The fields of an envelope as they came, unchecked.
-#[derive(Clone, Default)]
-pub struct Received {
-    kind: i32,
-    from: Option<Bytes>,
-    to: Option<Bytes>,
-    id: Option<String>,
-    lang: Option<String>,
-    payload: Option<proto::ElementName>,
-    flags: u32,
-    attributes: Bytes,
-    content: Bytes,
-    logged: u64,
-    postmark: Postmark,
+    /// How many bytes it takes, where it is to be sent: a batch asks for that at each of its levels.
+    length: Option<usize>,
+    /// Whether its kind has come, and is known.
+    has_kind: bool,
+    /// Whether an address has come that is none.
+    has_bad_address: bool,
 }
 
 /// The numbers of the fields.
@@ -79,7 +59,7 @@ mod tag {
     pub(super) const NAME: u32 = 2;
 }
 
-/// What there is to write, wherever it lies. Fields without presence are left out where they are empty.
+/// What there is to write. Fields without presence are left out where they are empty.
 #[derive(PartialEq, Hash)]
 struct Fields<'a> {
     kind: i32,
@@ -93,37 +73,16 @@ struct Fields<'a> {
 impl WireEnvelope {
     /// Whether it is without `to`: whoever gets it is named beside it.
     pub(crate) fn is_for_many(&self) -> bool {
-        match self {
-            WireEnvelope::Sent(sent) => sent.envelope.to.is_none(),
-            WireEnvelope::Received(received) => received.to.is_none(),
-        }
+        self.envelope.to.is_none()
     }
 
-    /// Whether both are to be sent and are the very same.
+    /// Whether both are the very same.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        match (self, other) {
-            (WireEnvelope::Sent(one), WireEnvelope::Sent(other)) => Arc::ptr_eq(&one.envelope, &other.envelope),
-            _ => false,
-        }
+        Arc::ptr_eq(&self.envelope, &other.envelope)
     }
 
     fn fields(&self) -> Fields<'_> {
-        match self {
-            WireEnvelope::Sent(sent) => Fields::of(&sent.envelope),
-            WireEnvelope::Received(received) => Fields {
-                kind: received.kind,
-                texts: [
-                    (tag::FROM, received.from.as_deref()),
-                    (tag::TO, received.to.as_deref()),
-                    (tag::ID, received.id.as_deref().map(str::as_bytes)),
-                    (tag::LANG, received.lang.as_deref().map(str::as_bytes)),
-                ],
-                payload: received.payload.as_ref().map(|it| payload(&it.namespace, &it.name)),
-                flags: received.flags,
-                bytes: [(tag::ATTRIBUTES, &received.attributes), (tag::CONTENT, &received.content)],
-                numbers: numbers(received.logged, received.postmark),
-            },
-        }
+        Fields::of(&self.envelope)
     }
 }
 
@@ -222,7 +181,8 @@ fn length_of_all(fields: [(u32, &[u8]); 2]) -> usize {
 
 impl Default for WireEnvelope {
     fn default() -> Self {
-        WireEnvelope::Received(Received::default())
+        let envelope = Arc::new(Envelope::new(StanzaType::Message(MessageType::Normal)));
+        Self { envelope, length: None, has_kind: false, has_bad_address: false }
     }
 }
 
@@ -247,10 +207,7 @@ impl Message for WireEnvelope {
     }
 
     fn encoded_len(&self) -> usize {
-        match self {
-            WireEnvelope::Sent(sent) => sent.length,
-            WireEnvelope::Received(_) => self.fields().length(),
-        }
+        self.length.unwrap_or_else(|| self.fields().length())
     }
 
     fn merge_field(
@@ -260,18 +217,25 @@ impl Message for WireEnvelope {
         buf: &mut impl Buf,
         ctx: DecodeContext,
     ) -> Result<(), DecodeError> {
-        if let WireEnvelope::Sent(_) = self {
-            self.clear();
-        }
-        let WireEnvelope::Received(it) = self else { return Ok(()) };
+        self.length = None;
+        let it = Arc::make_mut(&mut self.envelope);
         match tag {
-            tag::KIND => encoding::int32::merge(wire_type, &mut it.kind, buf, ctx),
-            tag::FROM => encoding::bytes::merge(wire_type, it.from.get_or_insert_default(), buf, ctx),
-            tag::TO => encoding::bytes::merge(wire_type, it.to.get_or_insert_default(), buf, ctx),
-            tag::ID => encoding::string::merge(wire_type, it.id.get_or_insert_default(), buf, ctx),
-            tag::LANG => encoding::string::merge(wire_type, it.lang.get_or_insert_default(), buf, ctx),
-            tag::PAYLOAD => encoding::message::merge(wire_type, it.payload.get_or_insert_default(), buf, ctx),
-            tag::FLAGS => encoding::uint32::merge(wire_type, &mut it.flags, buf, ctx),
+            tag::KIND => read(encoding::int32::merge, wire_type, buf, ctx).map(|kind| {
+                let kind = proto::StanzaType::try_from(kind).ok().and_then(stanza_type_from_proto);
+                self.has_kind = kind.is_some();
+                it.kind = kind.unwrap_or(it.kind);
+            }),
+            tag::FROM | tag::TO => read(encoding::bytes::merge, wire_type, buf, ctx).map(|text: Bytes| {
+                let address = if tag == tag::FROM { &mut it.from } else { &mut it.to };
+                *address = std::str::from_utf8(&text).ok().and_then(|text| Jid::from_prepared(text).ok());
+                self.has_bad_address |= address.is_none();
+            }),
+            tag::ID => read(encoding::string::merge, wire_type, buf, ctx).map(|id| it.id = Some(id.into())),
+            tag::LANG => read(encoding::string::merge, wire_type, buf, ctx).map(|lang| it.lang = Some(lang.into())),
+            tag::PAYLOAD => read(encoding::message::merge, wire_type, buf, ctx).map(|payload: proto::ElementName| {
+                it.payload = Some(Name { namespace: payload.namespace.into(), name: payload.name.into() });
+            }),
+            tag::FLAGS => encoding::uint32::merge(wire_type, &mut it.flags.0, buf, ctx),
             tag::ATTRIBUTES => encoding::bytes::merge(wire_type, &mut it.attributes, buf, ctx),
             tag::CONTENT => encoding::bytes::merge(wire_type, &mut it.content, buf, ctx),
             tag::LOGGED => encoding::uint64::merge(wire_type, &mut it.logged, buf, ctx),
@@ -287,10 +251,21 @@ impl Message for WireEnvelope {
     }
 }
 
+/// The value of a field, by one of prost's functions that merge.
+fn read<T: Default, B: Buf>(
+    merge: impl FnOnce(WireType, &mut T, &mut B, DecodeContext) -> Result<(), DecodeError>,
+    wire_type: WireType,
+    buf: &mut B,
+    ctx: DecodeContext,
+) -> Result<T, DecodeError> {
+    let mut value = T::default();
+    merge(wire_type, &mut value, buf, ctx).map(|()| value)
+}
+
 impl From<Arc<Envelope>> for WireEnvelope {
     fn from(envelope: Arc<Envelope>) -> Self {
         let length = Fields::of(&envelope).length();
-        WireEnvelope::Sent(Sent { envelope, length })
+        Self { envelope, length: Some(length), has_kind: true, has_bad_address: false }
     }
 }
 
@@ -303,10 +278,11 @@ impl From<Envelope> for WireEnvelope {
 impl TryFrom<WireEnvelope> for Arc<Envelope> {
     type Error = Malformed;
 
-    fn try_from(envelope: WireEnvelope) -> Result<Self, Malformed> {
-        match envelope {
-            WireEnvelope::Sent(sent) => Ok(sent.envelope),
-            WireEnvelope::Received(received) => received.try_into().map(Arc::new),
+    fn try_from(came: WireEnvelope) -> Result<Self, Malformed> {
+        match came {
+            WireEnvelope { has_kind: false, .. } => Err(Malformed("envelope.kind")),
+            WireEnvelope { has_bad_address: true, .. } => Err(Malformed("envelope.from or envelope.to")),
+            WireEnvelope { envelope, .. } => Ok(envelope),
         }
     }
 }
@@ -314,38 +290,7 @@ impl TryFrom<WireEnvelope> for Arc<Envelope> {
 impl TryFrom<WireEnvelope> for Envelope {
     type Error = Malformed;
 
-    fn try_from(envelope: WireEnvelope) -> Result<Self, Malformed> {
-        match envelope {
-            WireEnvelope::Sent(sent) => Ok(Arc::unwrap_or_clone(sent.envelope)),
-            WireEnvelope::Received(received) => received.try_into(),
-        }
+    fn try_from(came: WireEnvelope) -> Result<Self, Malformed> {
+        came.try_into().map(Arc::unwrap_or_clone)
     }
-}
-
-impl TryFrom<Received> for Envelope {
-    type Error = Malformed;
-
-    fn try_from(received: Received) -> Result<Self, Malformed> {
-        let kind = proto::StanzaType::try_from(received.kind).ok().and_then(stanza_type_from_proto);
-        Ok(Self {
-            kind: kind.ok_or(Malformed("envelope.kind"))?,
-            from: received.from.map(|from| address(&from, "envelope.from")).transpose()?,
-            to: received.to.map(|to| address(&to, "envelope.to")).transpose()?,
-            id: received.id.map(String::into_boxed_str),
-            lang: received.lang.map(String::into_boxed_str),
-            payload: received.payload.map(|payload| Name {
-                namespace: payload.namespace.into_boxed_str(),
-                name: payload.name.into_boxed_str(),
-            }),
-            flags: Flags(received.flags),
-            logged: received.logged,
-            postmark: received.postmark,
-            attributes: received.attributes,
-            content: received.content,
-        })
-    }
-}
-
-fn address(bytes: &[u8], field: &'static str) -> Result<Jid, Malformed> {
-    jid(std::str::from_utf8(bytes).map_err(|_| Malformed(field))?, field)
 }

@@ -491,6 +491,15 @@ proptest! {
 }
 
 #[test]
+fn an_envelope_without_kind_or_with_a_bad_address_is_malformed() {
+    let read = |kind, to: &str| {
+        let bytes = Generated { kind, to: Some(to.into()), ..Generated::default() }.encode_to_vec();
+        Envelope::try_from(WireEnvelope::decode(bytes.as_slice()).expect("encoded")).is_ok()
+    };
+    assert_eq!([read(1, "a@b"), read(0, "a@b"), read(99, "a@b"), read(1, "a@")], [true, false, false, false]);
+}
+
+#[test]
 fn what_must_be_there_is_missed() {
     let malformed = |frame| ToRouter::try_from(proto::ToRouter { frame }).expect_err("malformed").0;
     use proto::to_router::{Announce, Ask, Bind, Frame, Inbound};
@@ -500,7 +509,7 @@ fn what_must_be_there_is_missed() {
     assert_eq!(malformed(Some(Frame::Bind(Bind::default()))), "bind.account");
     assert_eq!(malformed(Some(Frame::Inbound(Inbound::default()))), "inbound.session");
     let announce = Announce { session: Some(proto::SessionId::default()), jid: "a@b".into(), ..Announce::default() };
-    assert_eq!(malformed(Some(Frame::Announce(announce))), "announce.jid");
+    assert_eq!(malformed(Some(Frame::Announce(announce.into()))), "announce.jid");
 }
 
 #[test]

@@ -4,12 +4,10 @@
 //! it once: it is left out of all but the first.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use prost::Message;
-use vesta_xmpp::Envelope;
 
-use crate::convert::{Malformed, WireEnvelope};
+use crate::convert::WireEnvelope;
 use crate::proto::{self, from_owner, to_manager, to_router};
 
 /// How many frames one batch carries at most.
@@ -95,29 +93,24 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
 }
 
 /// Takes a batch apart, each frame whole again.
-///
-/// # Errors
-/// A stanza for many can't be read.
-pub(super) fn open<B: Batch>(batch: B) -> Result<(Vec<B::Frame>, u32), Malformed> {
+pub(super) fn open<B: Batch>(batch: B) -> (Vec<B::Frame>, u32) {
     let (mut frames, credits) = batch.into_parts();
     let mut last = None;
     for place in frames.iter_mut().filter_map(B::stanza) {
         match place {
             None => place.clone_from(&last),
-            Some(stanza) if stanza.is_for_many() => {
-                // Read once, for all that share it.
-                *stanza = Arc::<Envelope>::try_from(std::mem::take(stanza))?.into();
-                last = Some(stanza.clone());
-            }
+            Some(stanza) if stanza.is_for_many() => last = Some(stanza.clone()),
             Some(_) => {}
         }
     }
-    Ok((frames, credits))
+    (frames, credits)
 }
 
 #[cfg(test)]
 mod tests {
-    use vesta_xmpp::{Jid, MessageType, StanzaType};
+    use std::sync::Arc;
+
+    use vesta_xmpp::{Envelope, Jid, MessageType, StanzaType};
 
     use super::*;
     use crate::attach::ToManager;
@@ -159,7 +152,7 @@ mod tests {
         let bytes = batch.encode_to_vec();
         assert_eq!(bytes.windows(4).filter(|it| it == b"mew'").count(), 1);
         let batch = proto::ToManagerBatch::decode(&*bytes).expect("a batch");
-        let (frames, _) = open(batch).expect("whole frames");
+        let (frames, _) = open(batch);
         let came: Vec<_> = frames.into_iter().map(|frame| ToManager::try_from(frame).expect("a frame")).collect();
         let came = came.iter().map(|frame| match frame {
             ToManager::Deliver { stanza, .. } => stanza,

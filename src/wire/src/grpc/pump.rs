@@ -87,7 +87,7 @@ where
             () = stop.cancelled() => return Ok(()),
             batch = incoming.next() => {
                 let Some(batch) = batch else { return Ok(()) };
-                let (frames, granted) = open(batch?)?;
+                let (frames, granted) = open(batch?);
                 credits += granted as usize;
                 places.fill(frames)?;
             }
