@@ -1,14 +1,14 @@
 //! What a router counts.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use vesta_xmpp::Envelope;
+use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
 /// Why something was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -22,22 +22,27 @@ struct Loss {
     loss: &'static str,
 }
 
-/// Counts how often stanzas for many go over one link: frames that follow each other with the same one carry it once.
+/// Counts how often messages of rooms go over one link: frames that follow each other with the same one carry it once.
 #[derive(Debug, Default)]
 pub struct Copies {
     count: Counter,
-    /// Where the last one lay. Another one that comes to lie there is taken for it, now and then.
-    last: AtomicUsize,
+    /// Where the last stanza for many lay, and its id in the room's log: the next one may come to lie in the same place.
+    last: AtomicU64,
 }
 
 impl Copies {
     /// A frame with this stanza goes over the link.
     pub fn sent(&self, stanza: &Arc<Envelope>) {
-        let place = Arc::as_ptr(stanza) as usize;
-        if stanza.to.is_none() && self.last.swap(place, Ordering::Relaxed) != place {
+        let name = Arc::as_ptr(stanza) as u64 ^ stanza.logged;
+        if stanza.to.is_none() && self.last.swap(name, Ordering::Relaxed) != name && is_said_in_room(stanza) {
             self.count.inc();
         }
     }
+}
+
+/// Not so who comes and goes, nor what is told to who enters.
+fn is_said_in_room(stanza: &Envelope) -> bool {
+    stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.logged > 0 && !stanza.flags.has(Flags::COPY)
 }
 
 /// See the module's documentation.
@@ -82,7 +87,7 @@ impl RouterMetrics {
         registry.register("archive_entries_pruned", "Entries of archives that were too old", self.pruned.clone());
         registry.register("stanzas_routed", "Stanzas given to the owner of their address", self.routed.clone());
         registry.register("stanzas_forwarded", "Stanzas sent to other routers", self.forwarded.clone());
-        registry.register("stanzas_spread", "Stanzas for many: what rooms say", self.spread.clone());
+        registry.register("stanzas_spread", "Messages that rooms have sent to their occupants", self.spread.clone());
         registry.register(
             "stanzas_spread_copies",
             "Copies of them that went to other routers and to connection managers",
@@ -155,13 +160,15 @@ impl RouterMetrics {
     }
 
     /// A stanza goes to many.
-    pub fn spread(&self) {
-        self.spread.inc();
+    pub fn spread(&self, stanza: &Envelope) {
+        if is_said_in_room(stanza) {
+            self.spread.inc();
+        }
     }
 
     /// For a new link.
     pub fn copies(&self) -> Copies {
-        Copies { count: self.copies.clone(), last: AtomicUsize::default() }
+        Copies { count: self.copies.clone(), last: AtomicU64::default() }
     }
 
     /// A stanza came back as an error.

@@ -88,7 +88,7 @@ impl Router {
 
     /// Gives a stanza without `to` to each of these full JIDs: once to the leader of each shard. `term`: of the room's leader, who says it.
     pub fn spread(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, token: Token) {
-        self.metrics.spread();
+        self.metrics.spread(stanza);
         let mut by_shard: HashMap<ShardId, Vec<Jid>> = HashMap::default();
         for to in to.iter().filter(|to| self.hosts.reaches(to.domain())) {
             by_shard.entry(shard_of(to.bare_str(), self.shards())).or_default().push(to.clone());
