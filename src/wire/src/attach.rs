@@ -129,7 +129,7 @@ pub enum ToRouter {
         accepted: Sequence,
         /// The entries of the account's log among what came in.
         entries: Entries,
-        /// Likewise, of the rooms that the session is in. Only told of sessions whose clients count (XEP-0198).
+        /// Likewise, of the rooms that the session is in.
         heard: Heard,
     },
     /// Every [`ToManager::Deliver`] up to this receipt has come, and what has to be kept is kept: it is held by two nodes.
@@ -406,6 +406,8 @@ pub struct ResumedSession {
     pub sent_before: Sequence,
     /// The entries of the account's log among what the client has got.
     pub entries: Entries,
+    /// Likewise, of the rooms that the session is in.
+    pub heard: Heard,
 }
 
 /// What became of an announced session.

@@ -75,6 +75,11 @@ impl Entries {
         if stanza.flags.has(Flags::DELAY) {
             self.note_waited(id);
         }
+        if let Some(got) = &mut self.0
+            && !stanza.flags.has(Flags::COPY)
+        {
+            got.unlogged.note_origin(stanza.postmark.origin);
+        }
     }
 
     fn note_waited(&mut self, id: u64) {

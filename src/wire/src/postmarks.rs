@@ -51,7 +51,8 @@ impl Postmarks {
         self.note_origin(origin);
     }
 
-    fn note_origin(&mut self, origin: u64) {
+    /// One has come of which nothing is known but its [origin](Postmark::origin).
+    pub fn note_origin(&mut self, origin: u64) {
         if origin == 0 || self.origins.contains(&origin) {
             return;
         }

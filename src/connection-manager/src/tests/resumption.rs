@@ -54,6 +54,7 @@ async fn let_go_on(router: &Router, request: vesta_wire::attach::RequestId, acce
         delivered: Sequence(delivered),
         sent_before: Sequence(0),
         entries: Entries::default(),
+        heard: Default::default(),
     };
     router.send(ToManager::Resumed { request, result: Ok(resumed) }).await;
 }

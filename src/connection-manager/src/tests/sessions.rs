@@ -1,11 +1,14 @@
 //! Sessions on their links: windows, changes of leader, duplicates, slow readers.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
 use vesta_wire::attach::{Announced, EndReason, Inbound, Leader, OLDEST, RouterInfo, Target, ToManager, ToRouter};
+use vesta_wire::heard::RoomEntry;
 use vesta_wire::{Epoch, NodeId, Sequence, Term};
 use vesta_xmpp::client_state::ClientState;
+use vesta_xmpp::{Envelope, Jid, MessageType, Postmark, StanzaType};
 
 use super::client::{Clear, handshake, tls_config};
 use super::router::{Router, SHARD, chat, leader, session};
@@ -119,6 +122,29 @@ fn a_gap_is_announced_and_filled() {
         let all = juliet.expect("three</body></message>").await;
         let places: Vec<_> = ["one", "two", "three"].map(|body| all.find(body).expect("each")).to_vec();
         assert!(places.is_sorted() && all.matches("two").count() == 1, "{all}");
+    });
+}
+
+/// Also of a client that counts nothing (XEP-0198): what is said again in its rooms would be taken for heard.
+#[test]
+fn p2_a_new_leader_is_told_which_messages_have_come() {
+    run(async {
+        let world = World::start();
+        let mut router = world.router().await;
+        let _juliet = world.juliet(&mut router).await;
+        let witch = Jid::parse("coven@rooms.capulet.example/witch").expect("a JID");
+        let said =
+            Envelope { logged: 9, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(witch) };
+        let postmark = Postmark { sender: 3, sequence: 4, origin: 0 };
+        router.deliver(7, 1, 1, Arc::new(said.clone())).await;
+        router.deliver(7, 1, 2, Arc::new(Envelope { postmark, ..Envelope::clone(&chat("in no log")) })).await;
+        router.send(ToManager::Leaders(vec![Leader { shard: SHARD, term: Term(4), node: Some(NodeId(1)) }])).await;
+        loop {
+            if let ToRouter::Announce { entries, heard, term: Term(4), .. } = router.next().await {
+                assert_eq!(heard.0, RoomEntry::of(&said).as_slice());
+                return assert!(entries.unlogged().has(postmark));
+            }
+        }
     });
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use vesta_wire::attach::{Announced, Leader, Target, ToManager};
+use vesta_wire::heard::RoomEntry;
 use vesta_wire::{Epoch, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 
@@ -133,7 +134,8 @@ impl Uplink {
         target: &Target,
         xml: &mut Shared<'_>,
     ) -> Delivery {
-        let delivery = session.deliver(leader, target, xml.stanza, self.outgoing_limits, |out| xml.write(out, session));
+        let delivery = session
+            .deliver(leader, target, (xml.stanza, xml.entry), self.outgoing_limits, |out| xml.write(out, session));
         match delivery {
             Delivery::Taken => {
                 self.metrics.stanzas_out.inc();
@@ -158,13 +160,15 @@ impl Uplink {
 /// A stanza for one session or several: written once, where there are several and it has a `to` of its own.
 struct Shared<'a> {
     stanza: &'a Arc<Envelope>,
+    /// What it is in the log of its room.
+    entry: Option<RoomEntry>,
     sessions: usize,
     xml: Vec<u8>,
 }
 
 impl<'a> Shared<'a> {
     fn new(stanza: &'a Arc<Envelope>, sessions: usize) -> Self {
-        Self { stanza, sessions, xml: Vec::new() }
+        Self { stanza, entry: RoomEntry::of(stanza), sessions, xml: Vec::new() }
     }
 
     fn write(&mut self, out: &mut Vec<u8>, session: &Session) {

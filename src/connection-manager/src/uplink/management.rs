@@ -7,7 +7,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use vesta_wire::Sequence;
-use vesta_wire::heard::{Heard, RoomEntry};
 use vesta_xmpp::Envelope;
 use vesta_xmpp::management::{Counters, Resumable, TooMany};
 
@@ -30,8 +29,6 @@ pub(super) struct Management {
     /// What the client has not acknowledged, oldest first, up to the last frame that came in: the twin of the router's outbox, which
     /// bounds it.
     twin: VecDeque<Arc<Envelope>>,
-    /// What has come of rooms: a new leader does not know it.
-    heard: Heard,
     resumption: Resumption,
     /// What is to be given back to a router: everything up to here.
     restoring: Option<Sequence>,
@@ -57,8 +54,8 @@ impl Management {
     /// Goes on counting on another stream.
     pub(super) fn counting(counters: Counters, resumption: Resumption) -> Self {
         let asked = counters.acknowledged();
-        let (owes, awaits, twin, heard, restoring) = (false, false, VecDeque::new(), Heard::default(), None);
-        Self { counters, owes, awaits, asked, twin, heard, resumption, restoring }
+        let (owes, awaits, twin, restoring) = (false, false, VecDeque::new(), None);
+        Self { counters, owes, awaits, asked, twin, resumption, restoring }
     }
 
     /// The client asks. What to answer, if everything up to `accepted` is done, and more has come where it `is_behind`.
@@ -153,15 +150,7 @@ impl Management {
 
     /// A frame to the client has come.
     pub(super) fn keep(&mut self, stanza: Arc<Envelope>) {
-        if let Some(entry) = RoomEntry::of(&stanza) {
-            self.heard.hear(&stanza, entry);
-        }
         self.twin.push_back(stanza);
-    }
-
-    /// What has come of rooms.
-    pub(super) fn heard(&self) -> &Heard {
-        &self.heard
     }
 
     /// A new leader lacks what the client has not acknowledged, or does not.

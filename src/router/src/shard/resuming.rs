@@ -216,6 +216,7 @@ fn take_over(
         delivered,
         sent_before: Sequence(resumption.sent_before),
         entries: leading.delivery.got(key, delivered),
+        heard: leading.delivery.heard(key, delivered),
     }));
     if leading.delivery.resumed(key, resume.manager.clone(), resume.wish, delivered) {
         refresh(leading, key);

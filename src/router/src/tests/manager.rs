@@ -371,6 +371,7 @@ impl Manager {
         session.accepted = resumed.accepted.0;
         session.received = resumed.delivered.0;
         session.entries = resumed.entries.clone();
+        session.heard = resumed.heard.clone();
         session.twin = Some(VecDeque::new());
         self.sessions.insert(resumed.bound.session, session);
     }

@@ -16,6 +16,7 @@ use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::{BareJid, Envelope, FullJid, MessageType, PresenceType, StanzaType};
 
 use super::manager::{Manager, printed};
+use super::resumption::DIGEST;
 use super::world::{NAMES, SHARDS, World, shard, soon};
 use crate::meta::shards::{hand_over, set_acting};
 
@@ -360,6 +361,27 @@ async fn a_room_that_is_not_to_stay_stays_while_somebody_is_there_whoever_leads_
     tokio::join!(one.while_waiting("a while", a_while()), other.while_waiting("a while", a_while()));
     talk.all_say(1);
     talk.end().await;
+}
+
+/// P2, P5: its new manager can tell the next leader how far it has come, though nothing was said since.
+#[tokio::test(start_paused = true)]
+async fn who_has_resumed_a_session_misses_nothing_when_its_leader_is_killed() {
+    let mut talk = Talk::begin().await;
+    talk.settle().await;
+    let (at, session, _) = talk.occupants.pop().expect("an occupant");
+    let account = talk.managers[at].jid(session).to_bare();
+    talk.managers[at].counts(session, DIGEST).await;
+    let mut third = Manager::attach(&talk.world, "cm-3").await;
+    third.resumes(&account, session.number, DIGEST, 0).await.expect("it is there");
+    third.set_deaf(true);
+    talk.all_say(1);
+    tokio::join!(talk.settle(), third.take_frames_for(Duration::from_secs(1)));
+
+    talk.world.kill(NAMES[2]);
+    third.set_deaf(false);
+    let mut heard = third.next_ids(session, talk.occupants.len()).await;
+    heard.sort();
+    assert_eq!(heard, (0..talk.occupants.len()).map(|number| format!("{number}-0")).collect::<Vec<_>>());
 }
 
 /// A session that is lost leaves the room, once, for all that are there.

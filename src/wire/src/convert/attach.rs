@@ -13,7 +13,7 @@ use crate::attach::{
     Announced, BoundSession, Digest, EndReason, Inbound, RequestId, Resumable, ResumedSession, Target, ToManager,
     ToRouter,
 };
-use crate::heard::{Entries, Heard, RoomEntry};
+use crate::heard::Entries;
 use crate::proto::{to_manager, to_router};
 use crate::{Epoch, ManagerName, NodeId, Sequence, ShardId, StreamId, Term, proto};
 
@@ -68,11 +68,7 @@ impl From<ToRouter> for proto::ToRouter {
                     logged_later: entries.younger().collect(),
                     logged_waited: entries.waited().collect(),
                     unlogged: Some(entries.unlogged().into()),
-                    heard: heard
-                        .0
-                        .into_iter()
-                        .map(|RoomEntry { room, logged }| to_router::Heard { room, logged })
-                        .collect(),
+                    heard: heard.into(),
                 }))
             }
             ToRouter::Inbound { session, epoch, sequence, event } => Frame::Inbound(to_router::Inbound {
@@ -155,9 +151,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 entries: Entries::new(announce.logged, announce.logged_later)
                     .with_waited(announce.logged_waited)
                     .with_unlogged(announce.unlogged.unwrap_or_default().try_into()?),
-                heard: Heard(
-                    announce.heard.into_iter().map(|it| RoomEntry { room: it.room, logged: it.logged }).collect(),
-                ),
+                heard: announce.heard.into(),
             },
             Frame::Inbound(inbound) => ToRouter::Inbound {
                 session: required(inbound.session, "inbound.session")?,
@@ -502,6 +496,7 @@ impl From<ResumedSession> for to_manager::resumed::Session {
             logged_later: resumed.entries.younger().collect(),
             logged_waited: resumed.entries.waited().collect(),
             unlogged: Some(resumed.entries.unlogged().into()),
+            heard: resumed.heard.into(),
             term: resumed.bound.term.0,
         }
     }
@@ -526,6 +521,7 @@ impl TryFrom<to_manager::resumed::Session> for ResumedSession {
             entries: Entries::new(resumed.logged, resumed.logged_later)
                 .with_waited(resumed.logged_waited)
                 .with_unlogged(resumed.unlogged.unwrap_or_default().try_into()?),
+            heard: resumed.heard.into(),
         })
     }
 }

@@ -6,6 +6,7 @@ use vesta_xmpp::{IqType, MessageType, PresenceType, StanzaError, StanzaType, Str
 
 use super::Malformed;
 use crate::attach::{Leader, RouterInfo};
+use crate::heard::{Heard, RoomEntry};
 use crate::postmarks::{OfSender, Postmarks};
 use crate::{NodeId, SessionId, ShardId, Term, proto};
 
@@ -126,5 +127,17 @@ impl TryFrom<proto::Postmarks> for Postmarks {
             Ok(OfSender { sender, newest, come: come.try_into().map_err(|_| Malformed("postmarks.come"))? })
         };
         Ok(Self { senders: senders.into_iter().map(one).collect::<Result<_, Malformed>>()?, origins: origins.into() })
+    }
+}
+
+impl From<Heard> for Vec<proto::to_router::Heard> {
+    fn from(heard: Heard) -> Self {
+        heard.0.into_iter().map(|RoomEntry { room, logged }| proto::to_router::Heard { room, logged }).collect()
+    }
+}
+
+impl From<Vec<proto::to_router::Heard>> for Heard {
+    fn from(rooms: Vec<proto::to_router::Heard>) -> Self {
+        Self(rooms.into_iter().map(|it| RoomEntry { room: it.room, logged: it.logged }).collect())
     }
 }

@@ -144,6 +144,7 @@ fn what_routers_say_to_managers_is_read_as_it_was_meant() {
         received_before: Sequence(1),
         delivered: Sequence(6),
         sent_before: Sequence(1),
+        heard: Heard(vec![RoomEntry { room: 0x0123_4567, logged: 10 }]),
         entries: Entries::new(9, [12])
             .with_waited([5])
             .with_unlogged([Postmark { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),

@@ -265,6 +265,7 @@ fn resumed() -> impl Strategy<Value = ResumedSession> {
             received_before: Sequence(received_before),
             delivered: Sequence(delivered),
             sent_before: Sequence(sent_before),
+            heard: Heard(vec![RoomEntry { room: 1, logged }]),
             entries: Entries::new(logged / 2, [logged])
                 .with_waited([logged / 3])
                 .with_unlogged([Postmark { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),

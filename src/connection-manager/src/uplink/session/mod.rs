@@ -8,6 +8,7 @@
 //! outbox, until its client has resumed it anywhere or its time is over.
 
 mod activity;
+mod got;
 mod managed;
 
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use std::task::{Context, Waker};
 
 use parking_lot::Mutex;
 use vesta_wire::attach::{Announced, BoundSession, EndReason, Inbound, ResumedSession, Target, ToRouter};
-use vesta_wire::heard::Entries;
+use vesta_wire::heard::RoomEntry;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId, Term};
 use vesta_xmpp::management::{self, Counters};
 use vesta_xmpp::stream_error::StreamCondition;
@@ -26,6 +27,7 @@ use super::link::{NoPermit, RouterLink};
 use super::management::{Management, Resumption};
 use super::outgoing::{Batch, Outgoing, OutgoingLimits};
 use super::window::Window;
+use got::Got;
 pub(crate) use managed::ResumptionConfig;
 
 /// See the module's documentation.
@@ -51,8 +53,7 @@ struct State {
     outgoing: Outgoing,
     /// The last frame that came in.
     received: Sequence,
-    /// The entries of the account's log among what came in: a new leader does not know them.
-    entries: Entries,
+    got: Got,
     /// The last frame that the client has got: acknowledged by it, or without XEP-0198 written to its socket.
     delivered: Sequence,
     /// The last frame that the router was told of as delivered.
@@ -181,13 +182,14 @@ impl Session {
 
     /// A session that goes on over another stream, at `link`'s router.
     pub(super) fn resumed(resumed: ResumedSession, link: &Arc<RouterLink>, now_s: u32) -> Arc<Self> {
-        let ResumedSession { bound, seconds, accepted, received_before, delivered, sent_before, entries } = resumed;
+        let ResumedSession { bound, seconds, accepted, received_before, delivered, sent_before, entries, heard } =
+            resumed;
         let counters = Counters::new(received_before.0, sent_before.0).with_acknowledged(delivered.0);
         let state = State {
             attachment: Attachment::Attached(link.clone()),
             window: Window::from(accepted),
             received: delivered,
-            entries,
+            got: Got::new(entries, heard),
             delivered,
             acknowledged: delivered,
             management: Some(Box::new(Management::counting(counters, Resumption::Granted(seconds)))),
@@ -212,7 +214,7 @@ impl Session {
         &self,
         (link, term): (&Arc<RouterLink>, Term),
         target: &Target,
-        stanza: &Arc<Envelope>,
+        (stanza, entry): (&Arc<Envelope>, Option<RoomEntry>),
         limits: OutgoingLimits,
         write: impl FnOnce(&mut Vec<u8>),
     ) -> Delivery {
@@ -253,7 +255,7 @@ impl Session {
             management.keep(stanza.clone());
         }
         state.received = target.sequence;
-        state.entries.hear(stanza);
+        state.got.hear(stanza, entry);
         if overflows { Delivery::Overflow { is_kept: true } } else { Delivery::Taken }
     }
 
@@ -542,6 +544,7 @@ impl State {
         if let Attachment::ToAnnounce(to) = &self.attachment {
             let (to, term) = (to.clone(), to.1);
             self.attachment = Attachment::Announced(to);
+            let (entries, heard) = self.got.told();
             return ToRouter::Announce {
                 term,
                 session: session.id,
@@ -551,8 +554,8 @@ impl State {
                 received: self.received,
                 delivered: self.delivered,
                 accepted: self.window.accepted(),
-                entries: self.entries.clone(),
-                heard: self.management.as_ref().map(|management| management.heard().clone()).unwrap_or_default(),
+                entries,
+                heard,
             };
         }
         if self.delivered > self.acknowledged {

@@ -17,9 +17,9 @@ use vesta_xmpp::payload::stanza_id::StanzaId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaError, StanzaType};
 
-use super::{New, append, hand_over, marks, written};
+use super::{New, append, hand_over, marks, origin, written};
 use crate::hooks::Context;
-use crate::log::{LogEntry, LogId, LogQuery, LoggedMessage, View};
+use crate::log::{LogEntry, LogId, LogQuery, LoggedMessage, Mark, View};
 use crate::logging::{HANDED_ON_MAX, Step, Wait, Way};
 use crate::routing::message::{self, Fate, Reach};
 use crate::routing::{bounce, deliver};
@@ -272,6 +272,12 @@ fn hand_out(context: &Context<'_>, message: &LoggedMessage, alone: Option<&Sessi
         tracing::error!(account = %context.account.jid, id = %message.id, "a message can't be read");
         return Vec::new();
     };
+    // The log is about to forget it: should its sender send it again, the sessions that have got it know.
+    if !message.archived
+        && let Some(Mark(origin)) = origin(&stanza)
+    {
+        stanza.postmark.origin = origin as u64;
+    }
     message.id.stamp(&mut stanza, &context.account.jid, Some("Offline Storage"));
     let mut takers = message::takers(context, &stanza).1;
     let mut stanza = Arc::new(stanza);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 use vesta_engine::SessionKey;
 use vesta_wire::heard::{Entries, Heard, RoomEntry};
-use vesta_wire::{Epoch, SessionId, ShardId};
+use vesta_wire::{Epoch, Sequence, SessionId, ShardId};
 use vesta_xmpp::{Envelope, Flags};
 
 use super::super::held_back::HeldBack;
@@ -171,15 +171,12 @@ impl Held {
         }
     }
 
-    /// What it has of rooms, without what the outbox has not sent.
-    pub(super) fn heard_before_unsent(&self) -> Heard {
+    /// What its client has of rooms, if it has everything up to `delivered`.
+    pub(super) fn heard_up_to(&self, delivered: Sequence) -> Heard {
         let mut heard = self.heard.as_deref().cloned().unwrap_or_default();
-        for unsent in self.outbox.unsent().filter_map(|stanza| RoomEntry::of(stanza)) {
-            heard
-                .0
-                .iter_mut()
-                .filter(|it| it.room == unsent.room)
-                .for_each(|it| it.logged = it.logged.min(unsent.logged - 1));
+        for open in self.outbox.behind(delivered).filter_map(|stanza| RoomEntry::of(stanza)) {
+            let of_room = heard.0.iter_mut().filter(|it| it.room == open.room);
+            of_room.for_each(|it| it.logged = it.logged.min(open.logged - 1));
         }
         heard
     }

@@ -96,6 +96,13 @@ impl Delivery {
         held.map(|held| held.outbox.got(delivered)).unwrap_or_default()
     }
 
+    /// The same of the rooms that it is in.
+    pub fn heard(&self, key: SessionKey, delivered: Sequence) -> Heard {
+        let sessions = self.sessions.lock();
+        let held = sessions.as_ref().and_then(|held| held.get(&key.number));
+        held.map(|held| held.heard_up_to(delivered)).unwrap_or_default()
+    }
+
     /// Whether it is known here what came from the session's client, and all is here that it has not got.
     pub fn is_whole(&self, key: SessionKey) -> bool {
         let sessions = self.sessions.lock();
@@ -141,7 +148,7 @@ impl Delivery {
             delivered: confirmed,
             accepted: inbox.accepted(),
             entries: held.outbox.got(sent),
-            heard: held.heard_before_unsent(),
+            heard: held.heard_up_to(sent),
         };
         Some((progress, held.outbox.sent().cloned().collect()))
     }

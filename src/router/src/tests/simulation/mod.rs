@@ -425,7 +425,7 @@ fn planted_bugs_are_found() {
     const ENOUGH: Range<u64> = 0..40;
     for (bug, rule, found_last) in [
         (Bug::NoDeduplication, "NothingDoubled", 0),
-        (Bug::IdReused, "NothingForgotten", 1),
+        (Bug::IdReused, "NothingForgotten", 2),
         (Bug::HastyAcknowledgement, "NothingLost", 2),
         (Bug::NoFence, "NothingDoubled", 11),
         (Bug::EpochNotChecked, "SessionKept", 39),

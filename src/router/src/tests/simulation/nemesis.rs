@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use vesta_wire::ShardId;
 
+use super::TELLING;
 use super::chance::Chance;
 use crate::clock;
 use crate::tests::world::{LATER, NAMES, SHARDS, World, decommission, soon};
@@ -58,8 +59,10 @@ pub(super) const FOR_ROOMS: Rows = [
 
 /// How many faults there are at least in a row.
 const LEAST: usize = 4;
+/// After this time it is enough that the run shows something.
+const LONG: Duration = Duration::from_secs(60);
 /// It is over after this time, though hardly anybody got to say something: what comes again much later is not recognised any more (P2).
-const LONGEST: Duration = Duration::from_secs(60);
+const LONGEST: Duration = Duration::from_secs(200);
 /// How long all faults together may take. Mostly it is a minute and a half.
 const ENDLESS: Duration = Duration::from_secs(600);
 /// How long a successor is waited for.
@@ -96,7 +99,10 @@ async fn torment(
     mut chance: Chance,
 ) -> Vec<String> {
     let (begun, mut suffered) = (Instant::now(), Vec::new());
-    let is_enough = || said.load(Ordering::Relaxed) >= ENOUGH || begun.elapsed() > LONGEST;
+    let is_enough = || {
+        let enough = if begun.elapsed() > LONG { TELLING } else { ENOUGH };
+        said.load(Ordering::Relaxed) >= enough || begun.elapsed() > LONGEST
+    };
     while suffered.len() < LEAST || !is_enough() {
         sleep(chance.milliseconds(0..8_000)).await;
         let fault = faults[chance.of(faults.len())];
