@@ -13,7 +13,8 @@ use vesta_xmpp::{Envelope, Jid, PresenceType, StanzaError, StanzaType};
 use crate::links::parcel::Parcel;
 use crate::router::Router;
 use crate::shard::leading::{Leading, Refused};
-use crate::shard::outbox::{MessageId, again};
+use crate::shard::message_id::MessageId;
+use crate::shard::outbox::again;
 use crate::shard::spreading::{NotNow, Spread};
 use crate::shard::work::{Arrived, Token, Work};
 
@@ -115,7 +116,7 @@ impl Router {
     pub fn return_undone(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, token: Token) {
         match token.session_frame() {
             // Who has missed something in a room finds it there.
-            Some(_) if MessageId::of(&stanza).is_none() => token.done(),
+            Some(_) if MessageId::to_account(&stanza).is_none() => token.done(),
             Some(ingress) => {
                 self.forward(shard, Parcel::One(Arrived { stanza: again(stanza), ingress: Some(ingress), token }));
             }

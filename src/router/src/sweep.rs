@@ -136,10 +136,11 @@ fn is_abandoned(leading: &Leading, record: &Record, is_lost: bool, now: Instant)
     is_lost || is_silent(leading, record.session.key, &record.manager, now)
 }
 
-/// Whether the manager that a session was last at is lost.
+/// Whether the manager that a session was last at is lost, or has nothing of it.
 pub fn is_without_manager(leading: &Leading, key: SessionKey) -> bool {
     let manager = leading.group.read(|machine| machine.0.record(key).map(|record| record.manager.clone()));
-    manager.is_some_and(|manager| is_lost(leading, &manager, clock::instant()))
+    let now = clock::instant();
+    manager.is_some_and(|manager| is_lost(leading, &manager, now) || is_silent(leading, key, &manager, now))
 }
 
 fn is_lost(leading: &Leading, manager: &ManagerName, now: Instant) -> bool {

@@ -19,7 +19,7 @@ use vesta_xmpp::Envelope;
 use vesta_xmpp::hash::HashMap;
 
 use crate::metrics::Copies;
-use crate::shard::outbox::MessageId;
+use crate::shard::message_id::MessageId;
 use crate::shard::work::Token;
 
 /// Control frames that may wait for room on one link. More end the link: its manager does not read.

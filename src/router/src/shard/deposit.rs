@@ -20,7 +20,7 @@ use super::state::{Command, Record};
 use super::work::Token;
 
 /// The feature level at which every router can read that (`vesta_wire::attach::VERSION`).
-const LEVEL: u32 = 5;
+pub const LEVEL: u32 = 5;
 /// What is deposited for a session may weigh so much (P7). What comes beyond that is with the leader alone.
 const BYTES_MAX: usize = 128 * 1024;
 /// How many sessions one proposal speaks of. All together they weigh less than a message between nodes may.
@@ -61,7 +61,7 @@ pub async fn make(leading: &Leading, sessions: &[SessionKey], delivered: Sequenc
 /// A new leader begins with what is deposited. Sessions that have got it are passed over.
 pub fn inherit(leading: &Arc<Leading>) {
     let deposits: Vec<_> = leading.group.read(|machine| {
-        let records = machine.0.all().filter(|record| !deposited(record).is_empty());
+        let records = machine.0.all().filter(|record| is_depositor(record));
         records.map(|record| (record.session.key, deposited(record).to_vec())).collect()
     });
     for (key, messages) in deposits {
@@ -79,7 +79,8 @@ pub fn inherit(leading: &Arc<Leading>) {
 pub fn withdraw(leading: &Arc<Leading>) {
     let mut sessions = Vec::new();
     leading.depositors.lock().retain(|number| {
-        let key = leading.group.read(|machine| machine.0.of_number(*number).map(|record| record.session.key));
+        let key_of = |record: &Record| is_depositor(record).then_some(record.session.key);
+        let key = leading.group.read(|machine| machine.0.of_number(*number).and_then(key_of));
         sessions.extend(key);
         key.is_some()
     });
@@ -94,23 +95,24 @@ pub fn withdraw(leading: &Arc<Leading>) {
         // One that is being resumed is about to leave that manager.
         let stays = |key| delivery.knows(key) && !delivery.is_fenced(key);
         let taken = answers.into_iter().flatten().filter(|(key, has_taken)| *has_taken && stays(*key));
-        propose(&leader, taken.map(|(key, _)| Deposit { key, messages: Vec::new() }).collect()).await;
+        let keys: Vec<_> = taken.map(|(key, _)| key).collect();
+        if !keys.is_empty() {
+            // Where the shard can't agree, with the next sweep.
+            drop(leader.propose(Command::Withdraw { keys }).await);
+        }
     });
 }
 
 /// Has the shard agree on those that are news. `false`: it can't.
 async fn propose(leading: &Leading, mut deposits: Vec<Deposit>) -> bool {
-    deposits.retain(|Deposit { key, messages }| {
-        let is_other = |record: &Record| deposited(record) != messages;
-        let is_news = leading.group.read(|machine| machine.0.record(*key).map(is_other));
-        match is_news {
-            Some(true) => drop(leading.depositors.lock().insert(key.number)),
-            Some(false) if messages.is_empty() => drop(leading.depositors.lock().remove(&key.number)),
-            _ => {}
-        }
-        is_news == Some(true)
+    let numbers: Vec<_> = deposits.iter().map(|it| it.key.number).collect();
+    leading.group.read(|machine| {
+        deposits.retain(|it| machine.0.record(it.key).is_some_and(|record| deposited(record) != it.messages));
     });
-    deposits.is_empty() || leading.level() < LEVEL || leading.propose(Command::Deposit { deposits }).await.is_ok()
+    let is_agreed =
+        deposits.is_empty() || leading.level() < LEVEL || leading.propose(Command::Deposit { deposits }).await.is_ok();
+    leading.depositors.lock().extend(numbers);
+    is_agreed
 }
 
 /// Without an archive, a log forgets what has waited there when it is handed on.
@@ -130,4 +132,9 @@ fn first_of(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
 
 fn deposited(record: &Record) -> &[Bytes] {
     record.resumption.as_ref().map_or(&[], |resumption| &resumption.deposit)
+}
+
+/// Whether the shard keeps something for a session that it need not, once its manager has taken everything.
+fn is_depositor(record: &Record) -> bool {
+    record.resumption.as_ref().is_some_and(|it| !it.deposit.is_empty() || !it.resumed_from.is_empty())
 }

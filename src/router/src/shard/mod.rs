@@ -21,6 +21,7 @@ pub mod held_back;
 pub mod inbox;
 pub mod leading;
 pub mod logging;
+pub mod message_id;
 pub mod outbox;
 pub mod owing;
 pub mod ports;

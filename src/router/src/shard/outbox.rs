@@ -18,6 +18,7 @@ use vesta_wire::Sequence;
 use vesta_wire::heard::{Entries, Heard, RoomEntry};
 use vesta_xmpp::{Envelope, Flags, MessageType, Postmark, StanzaType};
 
+use super::message_id::MessageId;
 use super::work::Token;
 
 /// The limit of an outbox: a client that is further behind loses its session, its stanzas are routed again (P7).
@@ -41,33 +42,6 @@ pub struct Unconfirmed {
     /// How many other sessions were handed it, but for those that have ended without having got it. Where there is one, it has it or answers
     /// for it.
     pub others: usize,
-}
-
-/// What a message to an account is known by, whoever leads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum MessageId {
-    /// Its entry in the account's log.
-    Logged(u64),
-    /// It has none.
-    Unlogged(Postmark),
-}
-
-impl MessageId {
-    /// Of a stanza, if it is such a message.
-    pub fn of(stanza: &Envelope) -> Option<Self> {
-        match stanza.logged_by_account() {
-            0 => stanza.unlogged().map(Self::Unlogged),
-            entry => Some(Self::Logged(entry)),
-        }
-    }
-
-    /// Whether a stanza is this message.
-    pub fn is(self, stanza: &Envelope) -> bool {
-        match self {
-            Self::Logged(entry) => stanza.logged_by_account() == entry,
-            Self::Unlogged(postmark) => stanza.unlogged().is_some_and(|it| it.matches(postmark)),
-        }
-    }
 }
 
 /// Messages that may be held for several sessions of an account, and something about each: the same one is at the same place in memory.
@@ -250,15 +224,6 @@ impl Outbox {
         Some(&mut held.token).filter(|token| token.is_awaited())
     }
 
-    /// What a room has said comes again. Where somebody waits until a manager has the first one, this token does too: who has sent that may be
-    /// lost by now.
-    pub fn join_first(&mut self, again: &Envelope, token: &Token) {
-        let is_it = |it: &&mut Unconfirmed| it.stanza.logged == again.logged && it.stanza.from == again.from;
-        if let Some(first) = self.stanzas.iter_mut().find(is_it).filter(|it| it.token.is_awaited()) {
-            first.token.join(token);
-        }
-    }
-
     /// A stanza that was sent at this place need not have come: it is waited for again, unless it is confirmed.
     pub fn hold_sent(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, token: &Token) {
         let at = self.first.and_then(|first| usize::try_from(sequence.0.checked_sub(first)?).ok());
@@ -272,7 +237,7 @@ impl Outbox {
 
     /// Nobody waits any longer for what was said in rooms: who is away finds it there.
     pub fn release_rooms(&mut self) -> Released {
-        self.release(|stanza| MessageId::of(stanza).is_none())
+        self.release(|stanza| MessageId::to_account(stanza).is_none())
     }
 
     /// Who waits for the last [`Outbox::next_unsent`]: from now on that is for the link to know.

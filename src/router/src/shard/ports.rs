@@ -18,7 +18,7 @@ use vesta_xmpp::{BareJid, Envelope, Jid, Postmark, StreamError};
 
 use super::entities::in_pieces;
 use super::leading::{Leading, RETRY_AFTER};
-use super::outbox::MessageId;
+use super::message_id::MessageId;
 use super::state::{Command, Outcome, Record};
 use super::waiting;
 use super::work::{Arrived, Token, Work};

@@ -100,6 +100,10 @@ pub fn begin(leading: &Arc<Leading>, account: BareJid, resume: Resume) {
 /// Waits until the session is settled, then has the account's event take it over.
 async fn prepare(leading: &Arc<Leading>, account: BareJid, resume: Resume) {
     let Some((key, _)) = find(leading, &account, &resume) else { return resume.refuse(leading) };
+    if testimony::hear_of_resumption(leading, key, &resume.manager.name, resume.stream) {
+        // Of what its client had not got, only messages were kept.
+        refresh(leading, key);
+    }
     let settled = timeout(SETTLE_PATIENCE, settle(leading, key)).await;
     match settled {
         Ok(true) => leading.submit_or_refuse(&account, Work::Resume { key, resume }),
@@ -167,14 +171,14 @@ pub async fn resume(leading: &Arc<Leading>, account: &BareJid, key: SessionKey, 
     };
     let counters = Counters::new(resumption.received_before, resumption.sent_before);
     let mut counters = counters.with_acknowledged(settled.confirmed.0.max(resumption.sent_before));
-    let before = leading.group.read(|machine| machine.0.record(key).cloned());
+    let Some(before) = leading.group.read(|machine| machine.0.record(key).cloned()) else {
+        return resume.refuse(leading);
+    };
     if let Err(too_many) = counters.acknowledge(resume.handled, settled.sent.0) {
         // Its client has left the old stream all the same.
         detach(leading, account, key).await;
         leading.delivery.left(key);
-        if let Some(before) = before {
-            close_before(leading, before);
-        }
+        close_before(leading, before);
         return resume.answer(Err(Refusal::TooMany(too_many)));
     }
     let delivered = Sequence(counters.acknowledged());
@@ -183,11 +187,12 @@ pub async fn resume(leading: &Arc<Leading>, account: &BareJid, key: SessionKey, 
         return leading.not_leader(&resume.manager, resume.request);
     }
     let owed = owing::on_resumption(leading, key, delivered);
-    let command = Command::Resume { key, manager: resume.manager.name.clone(), stream: resume.stream, owed };
+    let from = testimony::on_resumption(leading, &before, settled.accepted, delivered);
+    let command = Command::Resume { key, manager: resume.manager.name.clone(), stream: resume.stream, owed, from };
     match leading.propose(command).await {
         Ok(Outcome::Resumed { session }) => {
             take_over(leading, session, &resumption, &resume, (settled, delivered));
-            if let Some(before) = before.filter(|before| before.session.key != session) {
+            if before.session.key != session {
                 close_before(leading, before);
             }
         }
@@ -206,6 +211,7 @@ fn take_over(
 ) {
     let Some(jid) = leading.session(key).map(|session| session.jid.clone()) else { return };
     leading.attached_again(&jid.to_bare(), key);
+    leading.depositors.lock().insert(key.number);
     leading.router.metrics.resumed();
     // Before the stanzas that are sent again.
     resume.answer(Ok(ResumedSession {
@@ -254,6 +260,7 @@ pub fn made_resumable(key: SessionKey, place: Sequence, resumable: &vesta_wire::
         detached_at: None,
         owed: Vec::new(),
         deposit: Vec::new(),
+        resumed_from: Default::default(),
         testimony: Vec::new(),
     };
     Command::MakeResumable { key, resumption }

@@ -68,6 +68,8 @@ pub struct Resumption {
     pub deposit: Vec<Bytes>,
     /// What its connection manager would say of it, were it not lost ([`super::testimony`]); nothing while it can speak for itself.
     pub testimony: Vec<Bytes>,
+    /// Likewise where it stood when it was resumed a moment ago: its manager may not have heard of that.
+    pub resumed_from: Bytes,
 }
 
 impl Record {
@@ -138,13 +140,19 @@ impl ShardState {
                 }
                 Outcome::Changed
             }
+            Command::Withdraw { keys } => {
+                for key in keys {
+                    self.change_resumption(key, |it| (it.deposit, it.resumed_from) = Default::default());
+                }
+                Outcome::Changed
+            }
             Command::Testify { given } => {
                 for Testimony { key, frames } in given {
                     self.change_resumption(key, |resumption| resumption.testimony = frames);
                 }
                 Outcome::Changed
             }
-            Command::Resume { key, manager, stream, owed } => self.resume(key, manager, stream, owed),
+            Command::Resume { key, manager, stream, owed, from } => self.resume(key, (manager, stream), owed, from),
             Command::End { key } => self.end(key),
             Command::Forget { keys } => {
                 for key in keys {
@@ -214,7 +222,13 @@ impl ShardState {
         }
     }
 
-    fn resume(&mut self, key: SessionKey, manager: ManagerName, stream: StreamId, owed: Vec<LogId>) -> Outcome {
+    fn resume(
+        &mut self,
+        key: SessionKey,
+        (manager, stream): (ManagerName, StreamId),
+        owed: Vec<LogId>,
+        from: Bytes,
+    ) -> Outcome {
         let Some(record) = self.sessions.get_mut(&key.number) else { return Outcome::Unknown };
         if record.manager == manager && record.stream == stream {
             return Outcome::Resumed { session: record.session.key };
@@ -224,6 +238,7 @@ impl ShardState {
         };
         resumption.detached_at = None;
         resumption.owed = owed;
+        resumption.resumed_from = from;
         resumption.testimony = Vec::new();
         let session = Arc::make_mut(&mut record.session);
         session.key.epoch += 1;

@@ -4,15 +4,19 @@
 //! is gone, and its clients come back one after the other, the leader would be the only one for as long as they may take. So it has the shard
 //! remember the frames in which the manager would announce them. The next leader hears those when a client wants to resume its session,
 //! unless the manager is there again and speaks for itself.
+//!
+//! The same is remembered with each resumption, for a moment: should the leader die before its answer has come, the old manager has lost the
+//! session and the new one has not got it.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_engine::SessionKey;
 use vesta_wire::attach::ToRouter;
-use vesta_wire::{Epoch, SessionId};
+use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, StreamId};
 
 use super::delivery::Progress;
+use super::deposit;
 use super::leading::Leading;
 use super::state::{Command, Record};
 use super::work::Work;
@@ -69,25 +73,46 @@ pub async fn give_all(leading: &Arc<Leading>) {
 
 fn of(leading: &Leading, key: SessionKey) -> Option<Testimony> {
     let is_open = |record: &&Record| record.resumption.as_deref().is_some_and(|it| it.testimony.is_empty());
-    let (jid, stream) = leading.group.read(|machine| {
-        let open = machine.0.record(key).filter(is_open);
-        open.map(|record| (record.session.jid.clone(), record.stream))
-    })?;
+    let record = leading.group.read(|machine| machine.0.record(key).filter(is_open).cloned())?;
     let (progress, unacknowledged) = leading.delivery.last_of(key)?;
     if unacknowledged.iter().map(|stanza| stanza.weight()).sum::<usize>() > BYTES_MAX {
         return None;
     }
     let (session, epoch) = (SessionId { shard: leading.shard, number: key.number }, Epoch(key.epoch));
     let last = progress.received;
-    let Progress { received, delivered, accepted, entries, heard } = progress;
-    let term = leading.term();
-    let announcement =
-        ToRouter::Announce { term, session, epoch, jid, stream, received, delivered, accepted, entries, heard };
-    let mut frames = vec![announcement.to_bytes()];
+    let mut frames = vec![announcement(leading, &record, progress)];
     if !unacknowledged.is_empty() {
         frames.push(ToRouter::Restore { session, epoch, last, stanzas: unacknowledged }.to_bytes());
     }
     Some(Testimony { key, frames })
+}
+
+fn announcement(leading: &Leading, record: &Record, progress: Progress) -> Bytes {
+    let SessionKey { number, epoch } = record.session.key;
+    let (session, epoch) = (SessionId { shard: leading.shard, number }, Epoch(epoch));
+    let (term, jid, stream) = (leading.term(), record.session.jid.clone(), record.stream);
+    let Progress { received, delivered, accepted, entries, heard } = progress;
+    ToRouter::Announce { term, session, epoch, jid, stream, received, delivered, accepted, entries, heard }.to_bytes()
+}
+
+/// Where a session stands that is being resumed, to be remembered with that.
+pub fn on_resumption(leading: &Leading, record: &Record, accepted: Sequence, delivered: Sequence) -> Bytes {
+    if leading.level() < deposit::LEVEL {
+        return Bytes::new();
+    }
+    let key = record.session.key;
+    let (entries, heard) = (leading.delivery.got(key, delivered), leading.delivery.heard(key, delivered));
+    announcement(leading, record, Progress { received: delivered, delivered, accepted, entries, heard })
+}
+
+/// Hears that, where the stream asks again that it was resumed by: it has had no answer, so that nothing has happened since. `false`: it
+/// is another one, or more is known here.
+pub fn hear_of_resumption(leading: &Leading, key: SessionKey, manager: &ManagerName, stream: StreamId) -> bool {
+    let from = leading.group.read(|machine| {
+        let record = machine.0.record(key).filter(|it| it.manager == *manager && it.stream == stream)?;
+        Some(record.resumption.as_ref()?.resumed_from.clone()).filter(|from| !from.is_empty())
+    });
+    hear_frames(leading, key, from)
 }
 
 /// Hears what is remembered of a session whose manager is not linked. `false`: nothing is, or it was heard.
@@ -97,11 +122,12 @@ pub fn hear(leading: &Leading, key: SessionKey) -> bool {
     else {
         return false;
     };
-    if leading.router.managers.link(&manager).is_some() {
-        return false;
-    }
+    leading.router.managers.link(&manager).is_none() && hear_frames(leading, key, resumption.testimony)
+}
+
+fn hear_frames(leading: &Leading, key: SessionKey, frames: impl IntoIterator<Item = Bytes>) -> bool {
     let mut is_news = false;
-    for frame in resumption.testimony {
+    for frame in frames {
         match ToRouter::from_bytes(frame) {
             Some(ToRouter::Announce { received, delivered, accepted, entries, heard, .. }) => {
                 let progress = Progress { received, delivered, accepted, entries, heard };

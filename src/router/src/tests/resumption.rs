@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use vesta_engine::SessionKey;
 use vesta_wire::SessionId;
 use vesta_wire::attach::Digest;
 use vesta_xmpp::management::{Refusal, TooMany};
@@ -325,6 +326,24 @@ async fn a_session_goes_on_after_its_leader_was_killed() {
     assert_eq!(handled, 0);
     assert_eq!(it.second.next_ids(session, 3).await, ["2", "3", "4"]);
     it.second.nothing_more(it.contact).await;
+}
+
+/// P4: the shard has agreed, so that the old manager has lost the session, and the new one has not heard of it.
+#[tokio::test(start_paused = true)]
+async fn a_session_goes_on_when_its_leader_is_killed_before_it_has_answered() {
+    let Verona { world, mut second, juliet, session, .. } = Verona::in_the_middle().await;
+    world.wires.set_late("cm-2", NAMES[0]);
+    let leader = world.router(NAMES[0]).leading(session.shard).expect("it leads");
+    let killing = async {
+        while leader.session(SessionKey { number: session.number, epoch: 2 }).is_none() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        world.kill(NAMES[0]);
+    };
+    let (resumed, ()) = tokio::join!(second.resumes(&juliet, session.number, DIGEST, 2), killing);
+    assert_eq!(resumed, Ok((session, 1)));
+    assert_eq!(second.next_ids(session, 2).await, ["3", "to herself"]);
+    second.nothing_more_but_presence(session).await;
 }
 
 /// P4: first its manager is lost, and then its leader too, which is killed or stops.

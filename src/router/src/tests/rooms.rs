@@ -363,6 +363,26 @@ async fn a_room_that_is_not_to_stay_stays_while_somebody_is_there_whoever_leads_
     talk.end().await;
 }
 
+/// P1: the room's next leader says it again while the first copy is still on its way to a manager, and that copy is lost.
+#[tokio::test(start_paused = true)]
+async fn what_is_said_again_is_not_done_while_the_first_copy_is_on_its_way() {
+    let mut talk = Talk::begin().await;
+    talk.settle().await;
+    let account = talk.world.account_at(NAMES[2]).await;
+    let mut third = Manager::attach(&talk.world, "cm-3").await;
+    let session = third.online(&account, "tablet").await;
+    enter(&mut third, session, &talk.room).await;
+    tokio::join!(talk.settle(), third.take_frames_for(Duration::from_secs(1)));
+    // From now on it takes nothing.
+    let (at, speaker, _) = talk.occupants[2];
+    talk.managers[at].says(speaker, &format!("<message type='groupchat' to='{}'><body>!</body></message>", talk.room));
+    talk.settle().await;
+    talk.world.kill(NAMES[0]);
+    talk.managers[at].leader_but(shard(&talk.room), NAMES[0]).await;
+    talk.settle().await;
+    assert_eq!(talk.unaccepted(), 1);
+}
+
 /// P2, P5: its new manager can tell the next leader how far it has come, though nothing was said since.
 #[tokio::test(start_paused = true)]
 async fn who_has_resumed_a_session_misses_nothing_when_its_leader_is_killed() {

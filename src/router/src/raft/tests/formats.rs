@@ -18,6 +18,7 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, PresenceType, StanzaType};
 use super::super::codec;
 use super::super::types::{Entry, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Vote, log_id};
 use crate::meta::state::{FOUNDER, MetaCommand, MetaState, RouterEntry, Standing};
+use crate::shard::deposit::Deposit;
 use crate::shard::state::{Command, Departed, Resumption, ShardState};
 use crate::shard::testimony::Testimony;
 use crate::shard::turns::Turns;
@@ -50,6 +51,7 @@ fn shard_commands() -> Vec<Command> {
         detached_at: None,
         owed: Vec::new(),
         deposit: Vec::new(),
+        resumed_from: Default::default(),
         testimony: Vec::new(),
     };
     let change = |change| Command::Change { key, change };
@@ -75,7 +77,15 @@ fn shard_commands() -> Vec<Command> {
         change(SessionChange::AddDirected(romeo)),
         Command::Detach { key, at: Timestamp(1_700_000_002_000) },
         Command::Testify { given: vec![Testimony { key, frames: vec![Bytes::from_static(b"frames of a link")] }] },
-        Command::Resume { key, manager: manager("cm-2"), stream: StreamId(6), owed: vec![LogId(7)] },
+        Command::Resume {
+            key,
+            manager: manager("cm-2"),
+            stream: StreamId(6),
+            owed: vec![LogId(7)],
+            from: "where it stood".into(),
+        },
+        Command::Deposit { deposits: vec![Deposit { key, messages: vec!["a message".into()] }] },
+        Command::Withdraw { keys: vec![key] },
         bind(7),
         Command::Forget { keys: vec![resumed] },
         Command::Change { key: next, change: SessionChange::Presence(None) },

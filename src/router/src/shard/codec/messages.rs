@@ -56,7 +56,7 @@ pub(super) struct AvailableMessage {
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct CommandMessage {
-    #[prost(oneof = "CommandKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19")]
+    #[prost(oneof = "CommandKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20")]
     pub(super) kind: Option<CommandKind>,
 }
 
@@ -101,6 +101,8 @@ pub(super) enum CommandKind {
     Testify(TestifyMessage),
     #[prost(message, tag = "19")]
     Deposit(DepositsMessage),
+    #[prost(message, tag = "20")]
+    Withdraw(KeysMessage),
 }
 
 /// An entity, and records of it.
@@ -148,6 +150,8 @@ pub(super) struct ResumeMessage {
     /// 4 was the first of them.
     #[prost(fixed64, repeated, tag = "5")]
     pub(super) owed: Vec<u64>,
+    #[prost(bytes = "bytes", tag = "6")]
+    pub(super) from: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -170,6 +174,8 @@ pub(super) struct ResumptionMessage {
     pub(super) testimony: Vec<Bytes>,
     #[prost(bytes = "bytes", repeated, tag = "9")]
     pub(super) deposit: Vec<Bytes>,
+    #[prost(bytes = "bytes", tag = "10")]
+    pub(super) resumed_from: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -402,6 +408,7 @@ impl ResumptionMessage {
             owed: entries(self.owed),
             deposit: self.deposit,
             testimony: self.testimony,
+            resumed_from: self.resumed_from,
         })
     }
 }
@@ -417,6 +424,7 @@ impl From<&Resumption> for ResumptionMessage {
             owed: numbers(&resumption.owed),
             deposit: resumption.deposit.clone(),
             testimony: resumption.testimony.clone(),
+            resumed_from: resumption.resumed_from.clone(),
         }
     }
 }

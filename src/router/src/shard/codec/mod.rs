@@ -63,13 +63,17 @@ impl Command {
                 };
                 CommandKind::Owe(OweMessage { debts: debts.iter().map(message).collect() })
             }
-            Command::Resume { key, manager, stream, owed } => CommandKind::Resume(ResumeMessage {
+            Command::Resume { key, manager, stream, owed, from } => CommandKind::Resume(ResumeMessage {
                 key: Some((*key).into()),
                 manager: Some(manager.into()),
                 stream: stream.0,
                 owed: numbers(owed),
+                from: from.clone(),
             }),
             Command::End { key } => CommandKind::End((*key).into()),
+            Command::Withdraw { keys } => {
+                CommandKind::Withdraw(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
+            }
             Command::Forget { keys } => {
                 CommandKind::Forget(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
             }
@@ -130,8 +134,12 @@ impl Command {
                 manager: message.manager.ok_or_else(|| missing("the manager"))?.into(),
                 stream: StreamId(message.stream),
                 owed: entries(message.owed),
+                from: message.from,
             }),
             CommandKind::End(key) => Ok(Command::End { key: key.into() }),
+            CommandKind::Withdraw(message) => {
+                Ok(Command::Withdraw { keys: message.keys.into_iter().map(SessionKey::from).collect() })
+            }
             CommandKind::Forget(message) => {
                 Ok(Command::Forget { keys: message.keys.into_iter().map(SessionKey::from).collect() })
             }
@@ -312,6 +320,7 @@ mod tests {
                     owed: vec![LogId(6), LogId(8)],
                     deposit: vec![Bytes::from_static(b"a message")],
                     testimony: vec![Bytes::from_static(b"an announcement")],
+                    resumed_from: Bytes::from_static(b"an earlier one"),
                 },
             },
             Command::Detach { key, at: Timestamp(8) },
@@ -322,7 +331,9 @@ mod tests {
                 manager: ManagerName { name: "cm-2".into(), incarnation: 1 },
                 stream: StreamId(u64::MAX),
                 owed: vec![LogId(5)],
+                from: Bytes::from_static(b"where it stood"),
             },
+            Command::Withdraw { keys: vec![key] },
             Command::End { key },
             Command::Forget { keys: vec![key, SessionKey { number: 4, epoch: 1 }] },
             change(SessionChange::Presence(None)),

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 use vesta_engine::SessionKey;
 use vesta_wire::heard::{Entries, Heard, RoomEntry};
-use vesta_wire::{Epoch, Sequence, SessionId, ShardId};
+use vesta_wire::{Epoch, Sequence, SessionId};
 use vesta_xmpp::{Envelope, Flags};
 
 use super::super::held_back::HeldBack;
 use super::super::inbox::Inbox;
-use super::super::outbox::{MessageId, Outbox, Released, Unconfirmed};
+use super::super::outbox::{Outbox, Released, Unconfirmed};
 use super::super::work::Token;
 use crate::links::managers::ManagerHandle;
 
@@ -104,14 +104,6 @@ impl Held {
         let link = self.link.take()?;
         link.on_its_way_to(id, |place, it| self.outbox.hold_sent(place, &it.stanza, &it.token));
         Some(link)
-    }
-
-    /// See [`Delivery::await_message`](super::Delivery::await_message).
-    pub(super) fn await_message(&mut self, shard: ShardId, message: MessageId, token: &Token) {
-        match self.outbox.token_of(message) {
-            Some(waiting) => waiting.join(token),
-            None => self.link.iter().for_each(|link| link.await_message(shard, message, token)),
-        }
     }
 
     /// A message of a room is among what the session is sent.

@@ -16,7 +16,7 @@ use super::held::{Held, Witness};
 use super::{Delivery, Progress, end_all};
 use crate::links::managers::ManagerHandle;
 use crate::shard::inbox::Inbox;
-use crate::shard::outbox::MessageId;
+use crate::shard::message_id::MessageId;
 
 /// A session of which nothing is under way: it can go on over another stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,7 +77,7 @@ impl Delivery {
         let sessions = self.sessions.lock();
         let held = sessions.as_ref().and_then(|held| held.get(&key.number));
         let open = held.into_iter().flat_map(|held| held.outbox.behind(delivered));
-        open.filter(|stanza| MessageId::of(stanza).is_some()).cloned().collect()
+        open.filter(|stanza| MessageId::to_account(stanza).is_some()).cloned().collect()
     }
 
     /// How far the session has come, if all that its client had sent is done. `None`: not yet, or nobody has announced it here.

@@ -13,7 +13,7 @@ use vesta_xmpp::{Envelope, Flags};
 use super::held::Held;
 use super::{Delivery, Overflowing};
 use crate::links::managers::ManagerHandle;
-use crate::shard::outbox::MessageId;
+use crate::shard::message_id::MessageId;
 use crate::shard::work::Token;
 
 /// A stanza that is being sent.
@@ -41,12 +41,16 @@ impl Delivery {
         let (entry, is_waited_for) = (RoomEntry::of(stanza), token.is_awaited() && stanza.is_recognisable());
         let outgoing = Outgoing { stanza, entry, targets: targets.len(), token, is_waited_for };
         let (mut overflowing, mut frames) = (Overflowing::new(), Frames::new());
+        let mut asked = Vec::new();
         let mut sessions = self.sessions.lock();
         let sessions = sessions.as_mut()?;
         for key in targets {
             // Whatever its epoch: the session is the same when another stream takes it over meanwhile.
             let held = sessions.entry(key.number).or_insert_with(|| Held::inherited(*key));
             if self.is_passed_over(key.number, held, outgoing) {
+                if is_waited_for {
+                    self.await_first(held, outgoing, &mut asked);
+                }
                 continue;
             }
             if held.held_back.as_mut().is_some_and(|held_back| held_back.keep(stanza)) {
@@ -75,12 +79,9 @@ impl Delivery {
     fn is_passed_over(&self, number: u64, held: &mut Held, outgoing: Outgoing<'_>) -> bool {
         let Outgoing { stanza, entry, .. } = outgoing;
         if let Some(postmark) = stanza.unlogged() {
-            let (has_come, message) = (held.outbox.has_had(postmark), MessageId::Unlogged(postmark));
-            if has_come && outgoing.is_waited_for {
-                held.await_message(self.shard, message, outgoing.token);
-            }
+            let has_come = held.outbox.has_had(postmark);
             if has_come && outgoing.targets == 1 {
-                held.outbox.answer_for(message);
+                held.outbox.answer_for(MessageId::Unlogged(postmark));
             }
             return has_come;
         }
@@ -103,12 +104,25 @@ impl Delivery {
             self.recent.insert(name);
             return false;
         }
-        match entry {
-            Some(_) if outgoing.is_waited_for => held.outbox.join_first(stanza, outgoing.token),
-            None if outgoing.targets == 1 => held.outbox.answer_for(MessageId::Logged(stanza.logged)),
-            _ => {}
+        if entry.is_none() && outgoing.targets == 1 {
+            held.outbox.answer_for(MessageId::Logged(stanza.logged));
         }
         true
+    }
+
+    /// A session is passed over. While the first copy has not come to its manager, this one is not done either: who has sent that may be lost by
+    /// now, and what follows would overtake it at the next leader. `asked`: the links on which it has been looked for.
+    fn await_first(&self, held: &mut Held, outgoing: Outgoing<'_>, asked: &mut Vec<Arc<ManagerHandle>>) {
+        let Some(message) = outgoing.entry.map(MessageId::Said).or_else(|| MessageId::to_account(outgoing.stanza))
+        else {
+            return;
+        };
+        if let Some(waiting) = held.outbox.token_of(message) {
+            waiting.join(outgoing.token);
+        } else if let Some(link) = held.link.as_ref().filter(|_| !asked.iter().any(|link| held.is_behind(link))) {
+            link.await_message(self.shard, message, outgoing.token);
+            asked.push(link.clone());
+        }
     }
 
     fn send(&self, frames: Frames, sessions: &mut HashMap<u64, Held>, outgoing: Outgoing<'_>) {
@@ -132,8 +146,11 @@ impl Delivery {
 
     /// A message has come again that was sent to a session: where somebody waits until a manager has it, this token does too.
     pub fn await_message(&self, number: u64, message: MessageId, token: &Token) {
-        if let Some(held) = self.sessions.lock().as_mut().and_then(|sessions| sessions.get_mut(&number)) {
-            held.await_message(self.shard, message, token);
+        let mut sessions = self.sessions.lock();
+        let Some(held) = sessions.as_mut().and_then(|sessions| sessions.get_mut(&number)) else { return };
+        match held.outbox.token_of(message) {
+            Some(waiting) => waiting.join(token),
+            None => held.link.iter().for_each(|link| link.await_message(self.shard, message, token)),
         }
     }
 

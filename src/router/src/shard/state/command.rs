@@ -1,5 +1,6 @@
 //! What may happen to a shard's state, and what it comes to.
 
+use bytes::Bytes;
 use vesta_engine::log::LogId;
 use vesta_engine::service::RecordChange;
 use vesta_engine::{SessionChange, SessionKey, Timestamp};
@@ -51,6 +52,11 @@ pub enum Command {
         /// Which, and what.
         deposits: Vec<Deposit>,
     },
+    /// The managers of these sessions have all that the shard has kept in their place.
+    Withdraw {
+        /// Which.
+        keys: Vec<SessionKey>,
+    },
     /// The managers of these sessions are lost.
     Testify {
         /// What they would say.
@@ -66,6 +72,8 @@ pub enum Command {
         stream: StreamId,
         /// See [`Resumption::owed`].
         owed: Vec<LogId>,
+        /// See [`Resumption::resumed_from`].
+        from: Bytes,
     },
     /// Ends a session: it has departed.
     End {

@@ -53,12 +53,19 @@ fn resumption() -> Resumption {
         detached_at: None,
         owed: Vec::new(),
         deposit: Vec::new(),
+        resumed_from: Default::default(),
         testimony: Vec::new(),
     }
 }
 
 fn resume(state: &mut ShardState, key: SessionKey, by: &str, stream: u64) -> Outcome {
-    state.apply(Command::Resume { key, manager: manager(by), stream: StreamId(stream), owed: vec![LogId(8)] })
+    state.apply(Command::Resume {
+        key,
+        manager: manager(by),
+        stream: StreamId(stream),
+        owed: vec![LogId(8)],
+        from: Bytes::new(),
+    })
 }
 
 #[test]
