@@ -7,6 +7,8 @@ use vesta_wire::attach::Inbound;
 
 /// Stanzas not yet accepted above which the client's socket is read no further.
 pub(crate) const STANZAS_MAX: usize = 256;
+// All of them may be sent again, and their recipients have to know them.
+const _: () = assert!(STANZAS_MAX as u64 <= vesta_wire::postmarks::SPAN);
 /// Bytes not yet accepted above which the client's socket is read no further.
 pub(crate) const BYTES_MAX: usize = 1024 * 1024;
 /// The room that an empty window may keep, in events.

@@ -62,6 +62,7 @@ struct Gathering {
 }
 
 /// What was read, and how many bytes it took.
+#[allow(clippy::large_enum_variant, reason = "most are items; a box would be an allocation for each stanza")]
 enum Read {
     /// There are not enough bytes.
     Starved,
