@@ -91,6 +91,7 @@ impl Account {
     /// The store's.
     pub async fn roster(&mut self, ports: &dyn Ports) -> Result<&mut Roster, StoreError> {
         if self.roster.is_none() || self.roster_in_doubt {
+            ports.heed(ports.fence_off(&self.jid).await)?;
             self.roster = Some(Roster::from(ports.store().roster(&self.jid).await?));
             self.roster_in_doubt = false;
         }

@@ -146,6 +146,14 @@ pub trait Ports: Send + Sync {
     /// What proves to the store that no newer leader owns the account.
     fn fence(&self) -> Fence;
 
+    /// Waits until no write of an earlier leader can come any more: what is read from then on may be cached.
+    ///
+    /// # Errors
+    /// The store's.
+    async fn fence_off(&self, _account: &BareJid) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     /// The store knows of a newer leader: the event is that one's, and nothing that follows from it here is said to anybody.
     fn yield_to_next(&self) {}
 }

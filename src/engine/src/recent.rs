@@ -14,8 +14,8 @@
 //!
 //! What a new leader has read of the log is *inherited*: it was stored, and whether it was delivered as well only the leader before
 //! knew. When such a message comes again, it goes once more to the sessions that have not got it ([`vesta_xmpp::Flags::AGAIN`]), once.
-//! Messages that are in no log are known to the sessions that have got them ([`vesta_xmpp::Postmark`]); chat states, presence and
-//! IQs only to the leader that saw them.
+//! Messages that are in no log, and requests to clients, are known to the sessions that have got them ([`vesta_xmpp::Postmark`]);
+//! all else only to the leader that saw them.
 
 use std::hash::{BuildHasher, Hash};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -44,7 +44,7 @@ pub struct Recent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Name(u64);
 
-/// By name: the entry of the log, or 0. [`INHERITED`] may be set in it.
+/// By name: the entry of the log, a number that was noted, or 0. [`INHERITED`] may be set in it.
 #[derive(Debug, Default)]
 struct Names {
     young: HashMap<u64, u64>,
@@ -93,7 +93,17 @@ impl Recent {
 
     /// It has come.
     pub fn insert(&self, name: Name) {
-        self.names().insert(name, 0);
+        self.note(name, 0);
+    }
+
+    /// Of several that have one name, that with this number has come.
+    pub fn note(&self, name: Name, number: u64) {
+        self.names().insert(name, number);
+    }
+
+    /// The number that was noted last.
+    pub fn newest(&self, name: Name) -> Option<u64> {
+        self.names().get(name)
     }
 
     /// Forgets what came before the last call.

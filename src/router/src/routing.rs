@@ -8,7 +8,7 @@ use vesta_wire::ids::shard_of;
 use vesta_wire::{ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Jid, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{Envelope, Flags, Jid, Postmark, PresenceType, StanzaError, StanzaType};
 
 use crate::links::parcel::Parcel;
 use crate::router::Router;
@@ -102,13 +102,23 @@ impl Router {
         token.done();
     }
 
+    /// What a client's frame is known by at the session that it comes to. Nothing where nobody else can lead: nobody would send it again.
+    pub fn postmark(&self, IngressId { session, sequence, .. }: IngressId) -> Option<Postmark> {
+        let sender = || session.number.wrapping_mul(self.shards().into()).wrapping_add(session.shard.0.into());
+        (!self.config.is_alone()).then(|| Postmark { sender: sender(), sequence: sequence.0, origin: 0 })
+    }
+
     /// Has `from` ask for the presence of `to`, which it may have missed (RFC 6121 §4.3): later, where too much waits already.
     pub fn probe(self: &Arc<Self>, from: impl Into<Jid>, to: impl Into<Jid>) {
         if self.lanes.is_crowded() {
             return self.lanes.put_off(from.into(), to.into());
         }
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(from).with_to(to);
-        self.route(Arrived { stanza: Arc::new(probe), ingress: None, token: Token::none() });
+        self.route(Arrived {
+            stanza: Arc::new(Envelope { flags: Flags::REPEATED, ..probe }),
+            ingress: None,
+            token: Token::none(),
+        });
     }
 
     /// No manager has taken a message that somebody waits for, and its shard is not led here any more. Whoever sent it sends it

@@ -127,6 +127,8 @@ pub enum ToRouter {
         delivered: Sequence,
         /// The last [`ToRouter::Inbound`] that was accepted.
         accepted: Sequence,
+        /// The last one that a leader may have been sent: it may have done a part of each up to here. 0 from managers that do not say.
+        sent: Sequence,
         /// The entries of the account's log among what came in.
         entries: Entries,
         /// Likewise, of the rooms that the session is in.

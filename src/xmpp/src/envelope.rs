@@ -201,6 +201,9 @@ impl Flags {
     /// A copy for one session (a carbon, a page of an archive, a room's subject for who enters): where that has gone, nobody needs
     /// it. Set by servers, never by a scan.
     pub const COPY: Flags = Flags(1 << 18);
+    /// An earlier leader may have stored what the stanza changes, and told nobody: that it changes nothing now is no reason to keep silent. Set by
+    /// servers, never by a scan.
+    pub const REPEATED: Flags = Flags(1 << 19);
 
     /// Whether a message is a chat state and nothing that anybody would miss.
     pub fn is_chat_state_alone(self) -> bool {
@@ -254,7 +257,7 @@ impl Name {
     }
 }
 
-/// Where a message came into a cluster. It is known by that wherever it goes, also if no log has it.
+/// Where a message or a request came into a cluster. It is known by that wherever it goes, also if no log has it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Postmark {
     /// The session that has sent it, by a number that no other one has.
@@ -357,6 +360,15 @@ impl Envelope {
     /// Whether a session that has got the stanza is known to, should it be sent again.
     pub fn is_recognisable(&self) -> bool {
         self.logged > 0 || self.postmark.sequence > 0
+    }
+
+    /// Whether it tells how its sender is just now, and the next of its kind takes its place: presence or a chat state.
+    pub fn is_fleeting(&self) -> bool {
+        match self.kind {
+            StanzaType::Presence(kind) => matches!(kind, PresenceType::Available | PresenceType::Unavailable),
+            StanzaType::Message(kind) => kind != MessageType::Error && self.flags.is_chat_state_alone(),
+            StanzaType::Iq(_) => false,
+        }
     }
 
     /// The account that the sender belongs to.

@@ -1,6 +1,7 @@
 //! The end-to-end tests, one binary: `cargo test -p vesta-tests`. They need the binary `vesta` and PostgreSQL; `tests/run`
 //! sees to both.
 
+mod contacts;
 mod disks;
 mod faults;
 mod ledger;

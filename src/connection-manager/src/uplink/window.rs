@@ -45,6 +45,11 @@ impl Window {
         self.accepted
     }
 
+    /// The last event of all.
+    pub(super) fn last(&self) -> Sequence {
+        Sequence(self.accepted.0 + self.events.len() as u64)
+    }
+
     /// How many events are kept.
     pub(super) fn len(&self) -> usize {
         self.events.len()

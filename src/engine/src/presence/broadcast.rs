@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use vesta_xmpp::{Envelope, Jid, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
 
 use super::priority;
 use crate::hooks::{Context, SessionAvailable, SessionUnavailable};
@@ -28,8 +28,10 @@ pub(super) async fn available(
     let change = SessionChange::Presence(Some(presence));
     let Some(session_now) = ports.change(&context.account.jid, session.key, change).await? else { return Ok(()) };
     tell_contacts(ports, context.account.roster(ports).await?, &stanza);
+    // An earlier leader may have made it available, and come no further.
+    let may_be_initial = session.available.is_none() || stanza.flags.has(Flags::REPEATED);
     deliver(context, &available_sessions(context), stanza);
-    if session.available.is_none() {
+    if may_be_initial {
         introduce(context, &session_now).await?;
     }
     let hooks = context.hooks;
@@ -88,36 +90,42 @@ pub(super) async fn unavailable(
 ) -> Result<(), StanzaError> {
     let ports = context.ports;
     context.account.roster(ports).await?;
+    // First: once the shard has agreed, no other leader knows who they are.
+    tell_directed(context, session, &stanza);
     ports.change(&context.account.jid, session.key, SessionChange::Presence(None)).await?;
-    farewell(context, session, stanza).await;
+    if session.available.is_some() || stanza.flags.has(Flags::REPEATED) {
+        farewell(context, session, stanza).await;
+    }
     Ok(())
 }
 
 /// The session has ended, in whatever way: the server says for it what it can say no longer (§4.5.2).
 pub(crate) async fn ended(context: &mut Context<'_>, session: &Arc<Session>) {
-    let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
-    farewell(context, session, Arc::new(stanza)).await;
-}
-
-async fn farewell(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
-    let was_available = session.available.is_some();
-    if !was_available && session.directed.is_empty() {
+    if session.available.is_none() && session.directed.is_empty() {
         return;
     }
-    let ports = context.ports;
-    if let Err(error) = context.account.roster(ports).await {
+    if let Err(error) = context.account.roster(context.ports).await {
         tracing::warn!(session = %session.jid, %error, "a session's end is told by the roster as last known");
     }
-    let roster = context.account.last_known_roster();
-    if let Some(roster) = roster.filter(|_| was_available) {
-        tell_contacts(ports, roster, &stanza);
+    let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
+    tell_directed(context, session, &stanza);
+    if session.available.is_some() {
+        farewell(context, session, Arc::new(stanza)).await;
     }
-    let told = |entity: &Jid| was_available && roster.is_some_and(|roster| roster.sees_us(entity));
-    for entity in session.directed.iter().filter(|entity| !told(entity)) {
-        send(ports, (*stanza).clone().with_to(entity.clone()));
+}
+
+/// Tells those who have its directed presence, and are not told as contacts.
+fn tell_directed(context: &Context<'_>, session: &Session, stanza: &Envelope) {
+    let roster = context.account.last_known_roster().filter(|_| session.available.is_some());
+    for entity in session.directed.iter().filter(|entity| !roster.is_some_and(|roster| roster.sees_us(entity))) {
+        send(context.ports, stanza.clone().with_to(entity.clone()));
     }
-    if !was_available {
-        return;
+}
+
+/// Tells the contacts, the account's resources and the modules that a resource is available no longer.
+async fn farewell(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
+    if let Some(roster) = context.account.last_known_roster() {
+        tell_contacts(context.ports, roster, &stanza);
     }
     let heard = context.sessions().into_iter().filter(|it| it.available.is_some() || it.key == session.key);
     deliver(context, &heard.collect::<Sessions>(), stanza.clone());

@@ -1,6 +1,6 @@
 //! Presence probes (RFC 6121 §4.3.2): a contact's server asks.
 
-use vesta_xmpp::{Envelope, Jid, PresenceType, StanzaType};
+use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaType};
 
 use super::broadcast::{send, show_to};
 use crate::hooks::Context;
@@ -18,6 +18,10 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
             return;
         }
     };
+    // One that comes late says nothing of what its sender believes by now, and the denial would end a request that was made since.
+    if !visible && probe.flags.has(Flags::REPEATED) {
+        return;
+    }
     if !visible {
         let denial = Envelope::new(StanzaType::Presence(PresenceType::Unsubscribed));
         return send(ports, denial.with_from(account).with_to(from.to_bare()));

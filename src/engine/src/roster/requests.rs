@@ -6,9 +6,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, StanzaError, ns};
+use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
 
-use super::saving::{check_room, save};
+use super::saving::{Push, check_room, save};
 use super::{RosterItem, subscribing};
 use crate::SessionChange;
 use crate::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
@@ -40,8 +40,8 @@ impl IqHandler for RosterRequests {
             return Err(StanzaError::new(Condition::BadRequest).with_text("exactly one item is expected"));
         };
         match item.subscription {
-            Subscription::Remove => remove(context, item).await,
-            _ => set(context, item).await,
+            Subscription::Remove => remove(context, item, request.stanza).await,
+            _ => set(context, item, request.stanza).await,
         }
     }
 }
@@ -62,14 +62,14 @@ async fn get(context: &mut Context<'_>, query: Query) -> IqAnswer {
 }
 
 /// §2.3, §2.4: adds an item, or gives it another name and other groups.
-async fn set(context: &mut Context<'_>, wanted: Item) -> IqAnswer {
+async fn set(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAnswer {
     check(context, &wanted)?;
     let mut item = context.account.roster(context.ports).await?.item(&wanted.jid);
     check_room(context, &item).await?;
     item.name = wanted.name;
     item.groups = wanted.groups;
     item.listed = true;
-    save(context, item).await?.send(context);
+    save(context, item).await?.or_again(context, &wanted.jid, stanza).send(context);
     Ok(None)
 }
 
@@ -92,10 +92,15 @@ fn check(context: &Context<'_>, wanted: &Item) -> Result<(), StanzaError> {
 }
 
 /// §2.5: takes an item away; the subscriptions end.
-async fn remove(context: &mut Context<'_>, wanted: Item) -> IqAnswer {
+async fn remove(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAnswer {
     let roster = context.account.roster(context.ports).await?;
     let Some(item) = roster.get(&wanted.jid).filter(|item| item.listed).cloned() else {
-        return Err(Condition::ItemNotFound.into());
+        if !stanza.flags.has(Flags::REPEATED) {
+            return Err(Condition::ItemNotFound.into());
+        }
+        subscribing::cancel_again(context, &wanted.jid);
+        Push::NONE.or_again(context, &wanted.jid, stanza).send(context);
+        return Ok(None);
     };
     let push = save(context, RosterItem::new(wanted.jid)).await?;
     subscribing::cancel(context, &item);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError};
+use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
 
 use super::RosterItem;
 use crate::hooks::Context;
@@ -26,7 +26,7 @@ pub(super) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<
     let before = roster.get(&item.contact);
     let unchanged = before.map_or(item.is_blank(), |before| *before == item);
     if unchanged {
-        return Ok(Push(None));
+        return Ok(Push::NONE);
     }
     let (shown_before, shown) = (before.and_then(RosterItem::shown), item.shown());
     let visible = shown_before != shown;
@@ -52,6 +52,21 @@ pub(super) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<
 }
 
 impl Push {
+    /// Nothing to be told.
+    pub(super) const NONE: Self = Self(None);
+
+    /// Where nothing has changed now, and `cause` is [repeated](Flags::REPEATED): the contact's item as it is, since it may have before.
+    pub(super) fn or_again(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
+        let again = || {
+            let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::REPEATED))?;
+            let shown = roster.get(contact).and_then(RosterItem::shown);
+            // No subscription stanza takes an item away.
+            let is_request = matches!(cause.kind, StanzaType::Iq(_));
+            Some(query(roster.version, shown.or_else(|| is_request.then(|| removed(contact.clone())))?))
+        };
+        Self(self.0.or_else(again))
+    }
+
     /// Tells the account's interested resources.
     pub(super) fn send(self, context: &Context<'_>) {
         let Some(query) = self.0 else { return };

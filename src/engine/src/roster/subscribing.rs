@@ -2,16 +2,19 @@
 //!
 //! Each side keeps its own roster, on its own shard. What one side has decided it stores before anybody sees it, then tells the
 //! other with the stanza, and its own resources with a roster push.
+//!
+//! A leader may be lost between the two. Then the stanza is [repeated](Flags::REPEATED) at the next one, where it changes nothing, and by
+//! appendix A nobody would ever hear of it. So all is told that would follow if it had just led to this state: better twice than not at all.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
 
-use super::saving::{check_room, save};
+use super::saving::{Push, check_room, save};
 use super::state::{Pass, Request, State};
-use super::{Roster, RosterItem};
+use super::{Roster, RosterItem, sees_contact};
 use crate::hooks::Context;
 use crate::ports::Sessions;
 use crate::presence::{show_to, withdraw_from};
@@ -57,13 +60,21 @@ pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envel
     if after.listed {
         check_room(context, &before).await?;
     }
-    let push = save(context, after).await?;
-    if pass == Pass::Yes {
+    let push = save(context, after).await?.or_again(context, &contact, stanza);
+    let may_have_passed = is_repeated(stanza) && (request != Request::Subscribed || next.contact_sees_us());
+    if pass == Pass::Yes || may_have_passed {
         context.ports.route(Arc::new(between(stanza, context.account.jid.clone(), contact.clone())));
     }
     push.send(context);
     update_visibility(context, &contact, State::of(&before), next);
+    if pass == Pass::No && may_have_passed {
+        repeat_visibility(context, &contact, next);
+    }
     Ok(())
+}
+
+fn is_repeated(stanza: &Envelope) -> bool {
+    stanza.flags.has(Flags::REPEATED)
 }
 
 /// The item after the user's stanza: what appendix A says, and pre-approval (§3.4).
@@ -105,6 +116,12 @@ async fn asked(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -
     let mut item = roster.item(&contact);
     let before = State::of(&item);
     let (pass, pending) = before.inbound(Request::Subscribe);
+    if before.contact_sees_us() && is_repeated(stanza) {
+        answer_again(context, Request::Subscribed, &contact);
+        Push::NONE.or_again(context, &contact, stanza).send(context);
+        repeat_visibility(context, &contact, before);
+        return Ok(());
+    }
     if before.contact_sees_us() {
         answer(context, Request::Subscribed, &contact);
         return Ok(());
@@ -118,7 +135,7 @@ async fn asked(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -
         update_visibility(context, &contact, before, next);
         return Ok(());
     }
-    if pass == Pass::No || !context.account.exists(context.ports).await? {
+    if (pass == Pass::No && !is_repeated(stanza)) || !context.account.exists(context.ports).await? {
         return Ok(());
     }
     if !item.listed && full {
@@ -143,16 +160,20 @@ async fn informed(
     let mut item = context.account.roster(context.ports).await?.item(&contact);
     let before = State::of(&item);
     let (pass, next) = before.inbound(request);
-    if pass == Pass::No {
+    let may_have_passed = is_repeated(stanza) && item.listed && (request != Request::Subscribed || sees_contact(&item));
+    if pass == Pass::No && !may_have_passed {
         return Ok(());
     }
     item.enter(next, Bytes::new);
-    let push = save(context, item).await?;
+    let push = save(context, item).await?.or_again(context, &contact, stanza);
     let interested = context.sessions().into_iter().filter(|session| session.interested);
     let stanza = between(stanza, contact.clone(), context.account.jid.clone());
     deliver(context, &interested.collect::<Sessions>(), Arc::new(stanza));
     push.send(context);
     update_visibility(context, &contact, before, next);
+    if pass == Pass::No && request == Request::Unsubscribe {
+        repeat_visibility(context, &contact, next);
+    }
     Ok(())
 }
 
@@ -160,13 +181,21 @@ async fn informed(
 pub(crate) fn cancel(context: &Context<'_>, item: &RosterItem) {
     let state = State::of(item);
     let Some(contact) = item.contact.as_bare() else { return };
-    if super::sees_contact(item) || state.pending_out() {
+    if sees_contact(item) || state.pending_out() {
         answer(context, Request::Unsubscribe, &contact);
     }
     if state.contact_sees_us() || state.pending_in() {
         answer(context, Request::Unsubscribed, &contact);
     }
     update_visibility(context, &contact, state, State::None);
+}
+
+/// The same where an earlier leader may have removed the contact: nobody knows any more what there was.
+pub(super) fn cancel_again(context: &Context<'_>, contact: &Jid) {
+    let Some(contact) = contact.as_bare() else { return };
+    answer_again(context, Request::Unsubscribe, &contact);
+    answer_again(context, Request::Unsubscribed, &contact);
+    repeat_visibility(context, &contact, State::None);
 }
 
 /// The requests that wait for the user's answer: shown to each resource that becomes available.
@@ -186,11 +215,28 @@ fn update_visibility(context: &Context<'_>, contact: &BareJid, before: State, no
     }
 }
 
+/// The same where nobody knows the state before. The contact may never have seen the user, and must not learn of resources now (T31).
+fn repeat_visibility(context: &Context<'_>, contact: &BareJid, now: State) {
+    if now.contact_sees_us() {
+        show_to(context, contact);
+    } else {
+        on_behalf(context, Envelope::new(StanzaType::Presence(PresenceType::Unavailable)), contact);
+    }
+}
+
 /// A subscription stanza that the server sends on the user's behalf.
 fn answer(context: &Context<'_>, request: Request, contact: &BareJid) {
+    on_behalf(context, Envelope::new(request.kind()), contact);
+}
+
+/// One that an earlier leader may have sent.
+fn answer_again(context: &Context<'_>, request: Request, contact: &BareJid) {
+    on_behalf(context, Envelope { flags: Flags::REPEATED, ..Envelope::new(request.kind()) }, contact);
+}
+
+fn on_behalf(context: &Context<'_>, stanza: Envelope, contact: &BareJid) {
     if context.ports.reaches(contact.domain()) {
-        let stanza = Envelope::new(request.kind()).with_from(context.account.jid.clone());
-        context.ports.route(Arc::new(stanza.with_to(contact.clone())));
+        context.ports.route(Arc::new(stanza.with_from(context.account.jid.clone()).with_to(contact.clone())));
     }
 }
 

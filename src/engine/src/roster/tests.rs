@@ -360,3 +360,44 @@ fn a_roster_is_bounded_for_its_owner_and_for_strangers() {
     world.nobody_receives_anything();
     assert_eq!(stored(&world, ROMEO).len(), 4);
 }
+
+/// The leader is lost when it has stored what a stanza changes: nobody has heard of it, and the stanza comes to the next one.
+fn is_interrupted(world: &World, actor: &Actor<'_>, xml: &str) {
+    actor.sends(xml);
+    world.forget_received();
+    world.forget_caches();
+    actor.sends_again(xml);
+}
+
+#[test]
+fn what_a_lost_leader_has_stored_of_a_subscription_is_told_by_the_next_one() {
+    let world = World::new(Vec::new());
+    let (romeo, juliet) = strangers(&world);
+    is_interrupted(&world, &romeo, "<presence type='subscribe' to='juliet@example.com'/>");
+    romeo.receives(&push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
+    juliet.receives("<presence type='subscribe' from='romeo@example.net'/>");
+
+    is_interrupted(&world, &juliet, "<presence type='subscribed' to='romeo@example.net'/>");
+    juliet.receives(&push("<item jid='romeo@example.net' subscription='from'/>"));
+    romeo.receives("<presence type='subscribed' from='juliet@example.com'/>");
+    romeo.receives(&push("<item jid='juliet@example.com' subscription='to'/>"));
+    romeo.receives("<presence from='juliet@example.com/balcony'/>");
+
+    let removed = "<item jid='romeo@example.net' subscription='remove'/>";
+    is_interrupted(&world, &juliet, &set(removed));
+    juliet.receives(&push(removed));
+    juliet.receives(&result("set"));
+}
+
+/// T31
+#[test]
+fn a_denial_that_is_repeated_tells_of_no_resource() {
+    let world = World::new(Vec::new());
+    let (romeo, juliet) = strangers(&world);
+    romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
+    is_interrupted(&world, &juliet, "<presence type='unsubscribed' to='romeo@example.net'/>");
+    romeo.receives("<presence type='unsubscribed' from='juliet@example.com'/>");
+    romeo.receives(&push("<item jid='juliet@example.com' subscription='none'/>"));
+    romeo.receives("<presence type='unavailable' from='juliet@example.com'/>");
+    world.nobody_receives_anything();
+}

@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Waker};
 
 use vesta_xmpp::sasl::{Answer, Question};
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Element, Envelope, FullJid};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, FullJid};
 
 use super::memory::MemoryStore;
 use super::transcript::{matches, printed, stanza};
@@ -320,7 +320,7 @@ impl Actor<'_> {
     #[track_caller]
     pub fn sends(&self, xml: &str) {
         self.world.ports.state().frames += 1;
-        self.sends_frame(xml);
+        self.sends_frame(stanza(xml));
     }
 
     /// A stanza comes again that came last, because its frame was not accepted.
@@ -329,13 +329,15 @@ impl Actor<'_> {
     /// The session has ended.
     #[track_caller]
     pub fn sends_again(&self, xml: &str) {
-        self.sends_frame(xml);
+        let mut stanza = stanza(xml);
+        stanza.flags.set(Flags::REPEATED);
+        self.sends_frame(stanza);
     }
 
     #[track_caller]
-    fn sends_frame(&self, xml: &str) {
+    fn sends_frame(&self, stanza: Envelope) {
         let session = self.session().expect("the session is still there");
-        let stanza = Arc::new(stanza(xml).with_from(session.jid.clone()));
+        let stanza = Arc::new(stanza.with_from(session.jid.clone()));
         let frame = self.world.ports.state().frames;
         self.world.ports.state().ingress = Some(Mark::ingress(1, 0, self.key.number, frame, 0));
         self.world.with_account(&session.jid.to_bare(), |engine, account, ports| {

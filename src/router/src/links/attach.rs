@@ -12,7 +12,7 @@ use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::RouterLink;
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
-use vesta_xmpp::{BareJid, Envelope, FullJid, Postmark};
+use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, StanzaType};
 
 use super::managers::{ManagerHandle, Next};
 use crate::clock;
@@ -20,7 +20,6 @@ use crate::router::Router;
 use crate::shard::delivery::{Announcement, Progress};
 use crate::shard::inbox::Arrival;
 use crate::shard::leading::{Leading, ShardMachine};
-use crate::shard::outbox::outlives_session;
 use crate::shard::resuming::{self, Resume};
 use crate::shard::salvage;
 use crate::shard::work::{Token, Work};
@@ -185,8 +184,20 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
                 leading.submit_or_refuse(&account, Work::Register { manager: handle.clone(), request, stanza });
             }
         }
-        ToRouter::Announce { term, session, epoch, jid, stream: _, received, delivered, accepted, entries, heard } => {
-            let progress = Progress { received, delivered, accepted, entries, heard };
+        ToRouter::Announce {
+            term,
+            session,
+            epoch,
+            jid,
+            stream: _,
+            received,
+            delivered,
+            accepted,
+            sent,
+            entries,
+            heard,
+        } => {
+            let progress = Progress { received, delivered, accepted, sent, entries, heard };
             announce(router, handle, term, (session, epoch), &jid, progress);
         }
         ToRouter::Taken { receipt, refused } => {
@@ -248,13 +259,16 @@ fn inbound(
     }
     // A manager that disowns a session was never told of it: it begins to count with that.
     let is_disowned = is_end_unheard && sequence == Sequence(1);
-    if arrived != Some(Arrival::Next) && !is_disowned {
+    if !matches!(arrived, Some(Arrival::Next | Arrival::Repeated)) && !is_disowned {
         return;
     }
     let ingress = IngressId { session, epoch, sequence, part: 0 };
     let token = || Token::of_session(&leading, ingress);
     let work = match event {
-        Inbound::Stanza(stanza) => {
+        Inbound::Stanza(mut stanza) => {
+            if arrived == Some(Arrival::Repeated) {
+                Arc::make_mut(&mut stanza).flags.set(Flags::REPEATED);
+            }
             Work::Outbound { ingress, stanza: postmarked(router, stanza, ingress), token: token() }
         }
         Inbound::Rejected(answer) => Work::Rejected { session: key, answer, token: token() },
@@ -269,13 +283,16 @@ fn inbound(
     leading.submit_or_refuse(&sender.jid, work);
 }
 
-/// A message that somebody would miss gets a postmark, so that it can be sent again until its recipient's manager has it (P1). Where nobody else
-/// can lead, nobody would send it.
+/// A stanza may be sent again until its recipient's manager has it (P1). What a client would act on twice gets a postmark, by which it is known
+/// there (P2).
 fn postmarked(router: &Router, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
-    if !router.config.is_alone() && outlives_session(&stanza) && !stanza.flags.is_chat_state_alone() {
-        let SessionId { shard, number } = ingress.session;
-        let sender = number.wrapping_mul(router.shards().into()).wrapping_add(shard.0.into());
-        Arc::make_mut(&mut stanza).postmark = Postmark { sender, sequence: ingress.sequence.0, origin: 0 };
+    let comes_once = match stanza.kind {
+        StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_fleeting(),
+        StanzaType::Iq(IqType::Get | IqType::Set) => stanza.to.as_ref().is_some_and(Jid::is_full),
+        _ => false,
+    };
+    if comes_once && let Some(postmark) = router.postmark(ingress) {
+        Arc::make_mut(&mut stanza).postmark = postmark;
     }
     stanza
 }

@@ -32,6 +32,8 @@ pub const PENDING_MAX: usize = 65_536;
 const CROWD: usize = PENDING_MAX / 4;
 /// How often the deadlines are looked at, links that broke are made again, and what was refused goes again.
 const TICK: Duration = Duration::from_millis(250);
+/// For how many of them a new link waits until leaderships are [`out_of_doubt`]: one may be so for long, while the others have work.
+const DOUBT_TICKS: u32 = 4;
 /// The numbers of what goes to this router's own leaderships begin here: no link gets so far.
 const OWN_NUMBERS: u64 = 1 << 63;
 /// How many answers are taken at once, and how many questions go out again.
@@ -180,6 +182,13 @@ impl Lanes {
             lane.sent_mut(number).into_iter().for_each(Pending::comes_back);
             lane.refused(number);
         });
+    }
+
+    /// Drops all such stanzas undone that are with no leader.
+    pub fn discard(&self, is_it: impl Fn(&Arrived) -> bool) {
+        let is_it = |pending: &Pending| matches!(&pending.parcel, Parcel::One(arrived) if is_it(arrived));
+        // Again: what has brought one forth goes back into its own lane when that is dropped.
+        while self.all().flat_map(|shard| self.with(shard, |lane| lane.take_if(is_it))).count() > 0 {}
     }
 
     /// Waits until nothing is pending.
@@ -489,6 +498,7 @@ impl Task {
         self.router.spawn(async move {
             match router.dialers.forward.forward(&info).await {
                 Ok(mut link) => {
+                    out_of_doubt(&router).await;
                     let hello = ToOwner::Hello { node: router.node(), version: VERSION };
                     if link.sender.send(hello).await.is_ok() && events.send(Event::Up(node, link.sender)).await.is_ok()
                     {
@@ -511,6 +521,16 @@ impl Task {
             // The task has gone only when the router ends.
             let _ = events.send(Event::Down(node)).await;
         });
+    }
+}
+
+/// A router that was cut off hears first whether it still leads: if not, some of what waits in its lanes is out of date.
+async fn out_of_doubt(router: &Router) {
+    for _ in 0..DOUBT_TICKS {
+        if !router.held_shards().iter().any(|leading| leading.is_in_doubt()) {
+            return;
+        }
+        tokio::time::sleep(TICK).await;
     }
 }
 

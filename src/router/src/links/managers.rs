@@ -40,7 +40,7 @@ pub struct ManagerHandle {
     /// More waits than [`CONTROL_MAX`] or [`ON_THE_WAY_MAX`]: the link is to end.
     broken: CancellationToken,
     gone: AtomicBool,
-    /// Messages whose receipt the manager has not given: their frames are done when it has. `None`: this process is the whole cluster,
+    /// Stanzas whose receipt the manager has not given: their frames are done when it has. `None`: this process is the whole cluster,
     /// and nobody would be left to know.
     on_the_way: Option<Mutex<OnTheWay>>,
     /// Told when the manager has given a receipt, and when the link is gone.
@@ -231,8 +231,7 @@ impl ManagerHandle {
             }
             on_the_way.last += 1;
             *receipt = on_the_way.last;
-            // Others the next leader could not tell from what has come already: nobody waits, so that they never come again.
-            if stanza.is_recognisable() && token.is_awaited() {
+            if token.is_awaited() {
                 let targets = targets.iter().cloned().collect();
                 let (shard, term, stanza, token) = (*shard, *term, stanza.clone(), token.clone());
                 let stanza = OnItsWay { shard, term, stanza, targets, token };

@@ -13,6 +13,7 @@ use vesta_xmpp::hash::HashSet;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError, StanzaType};
 
+use super::forward::PENDING_MAX;
 use crate::router::Router;
 use crate::shard::leading::Refused;
 use crate::shard::spreading::Spread;
@@ -20,6 +21,8 @@ use crate::shard::work::{Arrived, Token, Work, overloaded};
 
 /// How many stanzas are taken at once.
 const BATCH: usize = 256;
+/// So many stanzas of one router that are not answered are a crowd. Its lanes have room for those of 64 others ([`PENDING_MAX`]).
+const CROWD: usize = PENDING_MAX / 64;
 
 /// The answers on their way back over one link: as many as the other router has stanzas under way.
 pub struct Answers {
@@ -51,6 +54,11 @@ impl State {
 impl Answers {
     fn new(router: Arc<Router>) -> Arc<Self> {
         Arc::new(Self { router, state: Mutex::default(), wake: Notify::new() })
+    }
+
+    /// Whether very many frames are not answered: the token of each holds this.
+    pub fn is_crowded(self: &Arc<Self>) -> bool {
+        Arc::strong_count(self) > CROWD
     }
 
     /// A frame is done with.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use vesta_xmpp::hash::HashSet;
-use vesta_xmpp::{BareJid, Jid, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Flags, Jid, StanzaError, StanzaType};
 
 use super::lane::Lane;
 use crate::clock;
@@ -73,8 +73,11 @@ impl Pending {
         self
     }
 
-    /// It waits again.
+    /// It waits again. Nobody knows how much of it was done.
     pub fn comes_back(&mut self) {
+        if let Parcel::One(Arrived { stanza, .. }) = &mut self.parcel {
+            Arc::make_mut(stanza).flags.set(Flags::REPEATED);
+        }
         self.since = clock::instant();
     }
 }

@@ -287,8 +287,9 @@ pub(crate) async fn hand_over_one(own: NodeId, leading: &Arc<Leading>) {
 }
 
 /// Begins nothing more, and waits until connection managers have what this leadership has sent: once they have heard of the next one they
-/// refuse it, and what is in no log would be lost.
+/// refuse it, and what nobody waits for would be lost.
 async fn all_taken(leading: &Arc<Leading>) {
+    leading.set_hands_over();
     set_acting(&leading.router, leading, false);
     let links = leading.router.managers.links();
     let taken = futures_util::future::join_all(links.iter().map(|link| link.all_taken()));

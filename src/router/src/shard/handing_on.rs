@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use vesta_engine::SessionKey;
 use vesta_wire::attach::{RequestId, ToManager};
+use vesta_wire::ids::shard_of;
 use vesta_xmpp::{Flags, Jid, PresenceType, StanzaType};
 
 use super::leading::Leading;
@@ -119,9 +120,14 @@ impl Leading {
                 self.router.return_undone(self.shard, stanza, token);
                 continue;
             }
-            if let StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable) = stanza.kind {
-                asked.extend(stanza.from.as_ref().map(|from| self.who_tells(from)));
-                continue;
+            match stanza.kind {
+                StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable) => {
+                    asked.extend(stanza.from.as_ref().map(|from| self.who_tells(from)));
+                    continue;
+                }
+                StanzaType::Presence(PresenceType::Error) | StanzaType::Message(_) | StanzaType::Iq(_) => {}
+                // A subscription stanza would change the roster once more, whatever has happened since.
+                StanzaType::Presence(_) => continue,
             }
             let stanza = Arc::new(Arc::unwrap_or_clone(stanza).with_to(session.jid.clone()));
             // Dropped undone where another router has it sent again.
@@ -131,6 +137,18 @@ impl Leading {
         }
         // Presence may be out of date by now: its senders are asked for what is true (RFC 6121 §4.3).
         asked.into_iter().for_each(|sender| self.router.probe(session.jid.clone(), sender));
+    }
+
+    /// The leadership was cut off. Of presence and subscriptions that it could not send, the next leader has told long ago, and perhaps the
+    /// opposite since; unlike a message, nobody would know them for old. They are dropped undone, so that what nobody has told yet comes again.
+    pub(super) fn take_back_presence(&self) {
+        let shards = self.router.shards();
+        self.router.lanes.discard(|Arrived { stanza, token, .. }| {
+            let StanzaType::Presence(kind) = stanza.kind else { return false };
+            let is_own = stanza.from.as_ref().is_some_and(|from| shard_of(from.bare_str(), shards) == self.shard);
+            // Of a session's end the next leader tells unasked.
+            token.is_left_to_others() || (is_own && (token.is_awaited() || kind == PresenceType::Unavailable))
+        });
     }
 
     /// Who is to be asked for the presence of a resource: its account, which tells of all of them, or the occupant of a room.

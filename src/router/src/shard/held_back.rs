@@ -4,9 +4,10 @@
 //!
 //! They have no place in the outbox yet, so that what is collapsed leaves no gap in the client's count (XEP-0198).
 
+use std::mem::discriminant;
 use std::sync::Arc;
 
-use vesta_xmpp::{Envelope, Flags, MessageType, PresenceType, StanzaType};
+use vesta_xmpp::{Envelope, Flags};
 
 /// The most stanzas that wait (P7). One more sends them all.
 pub const HELD_BACK_MAX: usize = 256;
@@ -28,12 +29,15 @@ impl HeldBack {
     /// Takes a stanza that can wait, in the place of what it makes out of date. `false`: everything is to be sent, and it behind
     /// that.
     pub fn keep(&mut self, stanza: &Arc<Envelope>) -> bool {
-        let Some(kind) = kind_of(stanza) else { return false };
+        if !stanza.is_fleeting() {
+            return false;
+        }
         // What was written at another device, and when, is of no use later.
         if stanza.flags.has(Flags::COPY) {
             return true;
         }
-        let is_out_of_date = |older: &Envelope| kind_of(older) == Some(kind) && older.from == stanza.from;
+        let is_out_of_date =
+            |older: &Envelope| discriminant(&older.kind) == discriminant(&stanza.kind) && older.from == stanza.from;
         self.stanzas.retain(|older| !is_out_of_date(older));
         if self.stanzas.len() >= HELD_BACK_MAX {
             return false;
@@ -48,27 +52,10 @@ impl HeldBack {
     }
 }
 
-/// What can wait.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Presence,
-    ChatState,
-}
-
-/// Requests for subscription and their answers matter, and so do messages with anything but a chat state.
-fn kind_of(stanza: &Envelope) -> Option<Kind> {
-    match stanza.kind {
-        StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable) => Some(Kind::Presence),
-        StanzaType::Message(MessageType::Error) => None,
-        StanzaType::Message(_) if stanza.flags.is_chat_state_alone() => Some(Kind::ChatState),
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use vesta_xmpp::Jid;
+    use vesta_xmpp::{Jid, MessageType, PresenceType, StanzaType};
 
     fn presence(from: &str, show: &str) -> Arc<Envelope> {
         let mut stanza = Envelope::new(StanzaType::Presence(PresenceType::Available));

@@ -11,6 +11,8 @@ use vesta_wire::Sequence;
 pub enum Arrival {
     /// It is the next one: process it, then call [`Inbox::finish`].
     Next,
+    /// Likewise, but an earlier leader may have done a part of it.
+    Repeated,
     /// It has come before.
     Duplicate,
     /// Frames before it are missing: it will be sent again after them.
@@ -24,14 +26,16 @@ pub struct Inbox {
     received: u64,
     /// The last frame of the prefix that is done.
     accepted: u64,
+    /// The last frame that an earlier leader may have been sent.
+    inherited: u64,
     /// Frames behind `accepted` that are done, sorted. Bounded by the manager's window of unaccepted frames.
     finished: Vec<u64>,
 }
 
 impl Inbox {
-    /// An inbox whose manager has had everything up to `accepted` accepted by an earlier leader.
-    pub fn from(accepted: Sequence) -> Self {
-        Self { received: accepted.0, accepted: accepted.0, finished: Vec::new() }
+    /// An inbox whose manager has had everything up to `accepted` accepted by an earlier leader, of all that it has `sent`.
+    pub fn inherited(accepted: Sequence, sent: Sequence) -> Self {
+        Self { received: accepted.0, accepted: accepted.0, inherited: sent.0, finished: Vec::new() }
     }
 
     /// A frame has come.
@@ -43,7 +47,7 @@ impl Inbox {
             return Arrival::Gap;
         }
         self.received = sequence.0;
-        Arrival::Next
+        if sequence.0 <= self.inherited { Arrival::Repeated } else { Arrival::Next }
     }
 
     /// A frame is done with. Returns the new end of the prefix, if it grew.
@@ -110,9 +114,10 @@ mod tests {
 
     #[test]
     fn a_new_leader_goes_on_behind_what_was_accepted() {
-        let mut inbox = Inbox::from(Sequence(7));
+        let mut inbox = Inbox::inherited(Sequence(7), Sequence(8));
         assert_eq!(inbox.arrive(Sequence(7)), Arrival::Duplicate);
-        assert_eq!(inbox.arrive(Sequence(8)), Arrival::Next);
+        assert_eq!(inbox.arrive(Sequence(8)), Arrival::Repeated);
+        assert_eq!(inbox.arrive(Sequence(9)), Arrival::Next);
         assert_eq!(inbox.finish(Sequence(8)), Some(Sequence(8)));
     }
 }

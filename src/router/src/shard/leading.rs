@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -99,10 +99,14 @@ pub struct Leading {
     pub shard: ShardId,
     /// What this leadership writes with.
     pub fence: Fence,
+    /// Whether the store is known to take no writes of earlier ones any more.
+    pub(super) has_fenced: AtomicBool,
     /// What tells the lives of the cluster apart: no session of one has the number of another one in the same shard.
     pub life: u64,
     /// Since when it acts without a break.
     since: Mutex<Instant>,
+    /// Whether it is held because another router is to lead.
+    hands_over: AtomicBool,
     /// The replicated state.
     pub group: Group<ShardMachine>,
     /// Inboxes and outboxes.
@@ -150,8 +154,10 @@ impl Leading {
         Self {
             shard,
             fence,
+            has_fenced: AtomicBool::new(router.config.is_alone()),
             life: life(&router, fence),
             since: Mutex::new(clock::instant()),
+            hands_over: AtomicBool::new(false),
             group,
             delivery: Delivery::new(shard, term_of(fence.generation, fence.term), recent.clone()),
             recent,
@@ -183,6 +189,16 @@ impl Leading {
                 leading.enter(Phase::Stranded);
             }
         });
+    }
+
+    /// It is about to end of its own accord.
+    pub fn set_hands_over(&self) {
+        self.hands_over.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether another router may have led for some time, unknown to this one.
+    pub fn is_in_doubt(&self) -> bool {
+        self.queues.phase().is_in_doubt() && !self.hands_over.load(Ordering::Relaxed)
     }
 
     /// A majority answers again: events are worked at, those that waited first. Managers that were away meanwhile get their time
@@ -228,11 +244,15 @@ impl Leading {
     /// is under way is waited for, but not for ever: it can do no harm, since it proposes nothing any more and its writes are
     /// fenced.
     pub async fn end(self: &Arc<Self>) {
+        let was_in_doubt = self.is_in_doubt();
         self.over.cancel();
         for (key, stanzas) in self.delivery.close() {
             self.send_after(key, stanzas);
         }
         self.enter(Phase::Over);
+        if was_in_doubt {
+            self.take_back_presence();
+        }
         self.tasks.close();
         let _ = tokio::time::timeout(END_PATIENCE, self.tasks.wait()).await;
         self.handed_on.cancel();

@@ -235,8 +235,8 @@ impl Outbox {
         }
     }
 
-    /// Nobody waits any longer for what was said in rooms: who is away finds it there.
-    pub fn release_rooms(&mut self) -> Released {
+    /// Nobody waits any longer for what the shard could not keep for the session: what was said in rooms, and what nobody would recognise.
+    pub fn release_unowed(&mut self) -> Released {
         self.release(|stanza| MessageId::to_account(stanza).is_none())
     }
 

@@ -10,7 +10,7 @@ use vesta_engine::log::{LogId, Mark};
 use vesta_engine::ports::{Sessions, Undecided};
 use vesta_engine::recent::{Recent, before_a_turn};
 use vesta_engine::service::{self, RecordChange};
-use vesta_engine::store::{Change, Fence, Store};
+use vesta_engine::store::{Change, Fence, Store, StoreError};
 use vesta_engine::{Hosts, Logged, Ports, Session, SessionChange, SessionKey, Timestamp};
 use vesta_wire::Epoch;
 use vesta_wire::forward::IngressId;
@@ -308,5 +308,13 @@ impl Ports for ShardPorts<'_> {
 
     fn fence(&self) -> Fence {
         self.leading.fence
+    }
+
+    async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError> {
+        if !self.leading.has_fenced.load(Ordering::Acquire) {
+            self.store().log_state(self.leading.fence, account, 0).await?;
+            self.leading.has_fenced.store(true, Ordering::Release);
+        }
+        Ok(())
     }
 }

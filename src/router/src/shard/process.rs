@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use vesta_engine::engine::Undelivered;
 use vesta_engine::ports::Undecided;
+use vesta_engine::recent::Name;
 use vesta_engine::{Account, Ports, Session, SessionKey};
 use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, StanzaError, StreamError};
+use vesta_xmpp::{BareJid, Envelope, StanzaError, StanzaType, StreamError};
 
 use super::leading::Leading;
 use super::logging;
@@ -142,11 +143,9 @@ async fn outbound(
 /// A stanza for the account.
 async fn inbound(leading: &Arc<Leading>, account: &mut Account, arrived: Arrived) {
     let Arrived { stanza, ingress, token } = arrived;
-    // A session that is resumed goes on with its numbers in another epoch. One frame may bring forth stanzas for several accounts.
-    let name = ingress
-        .map(|IngressId { session, sequence, part, .. }| leading.recent.name((&account.jid, session, sequence, part)));
+    let known_by = ingress.map(|ingress| (name(leading, &account.jid, &stanza, ingress), ingress.sequence.0));
     let ports = ShardPorts::of_stanza(leading, &token, ingress);
-    if name.is_some_and(|name| leading.recent.contains(name)) {
+    if known_by.is_some_and(|(name, sequence)| leading.recent.newest(name) >= Some(sequence)) {
         leading.router.metrics.recognised();
         if let Some(postmark) = stanza.unlogged() {
             ports.await_unlogged(&account.jid, postmark);
@@ -160,10 +159,21 @@ async fn inbound(leading: &Arc<Leading>, account: &mut Account, arrived: Arrived
         return leading.hand_on(Work::Inbound(Arrived { stanza, ingress, token }));
     }
     // The engine knows those that are in the log or wait behind such, and so does the next leader.
-    if let Some(name) = name.filter(|_| !is_in_log) {
-        leading.recent.insert(name);
+    if let Some((name, sequence)) = known_by.filter(|_| !is_in_log) {
+        leading.recent.note(name, sequence);
     }
     token.done();
+}
+
+/// What a stanza is known by when it comes again. Not by the epoch: a session that is resumed goes on with its numbers.
+fn name(leading: &Leading, account: &BareJid, stanza: &Envelope, ingress: IngressId) -> Name {
+    let IngressId { session, sequence, part, .. } = ingress;
+    match stanza.kind {
+        // One name for all of a sender, so that an older one does not take the place of a newer one, also if it has never come here.
+        StanzaType::Presence(_) if stanza.is_fleeting() => leading.recent.name((&stanza.from, &stanza.to, session)),
+        // A frame that is repeated may bring forth other parts than the first time.
+        kind => leading.recent.name((account, session, sequence, part, kind)),
+    }
 }
 
 /// Binds a resource: the one asked for, or a random one (RFC 6120 §7.6, §7.7). The newest stream wins a conflict. `None`: the

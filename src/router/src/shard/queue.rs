@@ -213,7 +213,8 @@ impl Inner {
 }
 
 impl Phase {
-    fn is_in_doubt(self) -> bool {
+    /// Whether events wait.
+    pub fn is_in_doubt(self) -> bool {
         matches!(self, Phase::Held | Phase::Stranded)
     }
 

@@ -60,7 +60,7 @@ pub async fn give(leading: &Arc<Leading>, sessions: &[SessionKey]) {
 
 /// The same for all sessions of managers that are not linked: another router is about to lead.
 pub async fn give_all(leading: &Arc<Leading>) {
-    let absent = leading.group.read(|machine| {
+    let absent: Vec<_> = leading.group.read(|machine| {
         let managers = machine.0.managers().map(|(name, _)| name);
         let absent: Vec<_> = managers.filter(|name| leading.router.managers.link(name).is_none()).collect();
         match absent[..] {
@@ -68,6 +68,8 @@ pub async fn give_all(leading: &Arc<Leading>) {
             _ => machine.0.all().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
         }
     });
+    // What a session has sent may wait until it has the answer.
+    absent.iter().for_each(|key| leading.delivery.detached(*key));
     give(leading, &absent).await;
 }
 
@@ -91,8 +93,9 @@ fn announcement(leading: &Leading, record: &Record, progress: Progress) -> Bytes
     let SessionKey { number, epoch } = record.session.key;
     let (session, epoch) = (SessionId { shard: leading.shard, number }, Epoch(epoch));
     let (term, jid, stream) = (leading.term(), record.session.jid.clone(), record.stream);
-    let Progress { received, delivered, accepted, entries, heard } = progress;
-    ToRouter::Announce { term, session, epoch, jid, stream, received, delivered, accepted, entries, heard }.to_bytes()
+    let Progress { received, delivered, accepted, sent, entries, heard } = progress;
+    ToRouter::Announce { term, session, epoch, jid, stream, received, delivered, accepted, sent, entries, heard }
+        .to_bytes()
 }
 
 /// Where a session stands that is being resumed, to be remembered with that.
@@ -102,7 +105,7 @@ pub fn on_resumption(leading: &Leading, record: &Record, accepted: Sequence, del
     }
     let key = record.session.key;
     let (entries, heard) = (leading.delivery.got(key, delivered), leading.delivery.heard(key, delivered));
-    announcement(leading, record, Progress { received: delivered, delivered, accepted, entries, heard })
+    announcement(leading, record, Progress { received: delivered, delivered, accepted, sent: accepted, entries, heard })
 }
 
 /// Hears that, where the stream asks again that it was resumed by: it has had no answer, so that nothing has happened since. `false`: it
@@ -129,8 +132,8 @@ fn hear_frames(leading: &Leading, key: SessionKey, frames: impl IntoIterator<Ite
     let mut is_news = false;
     for frame in frames {
         match ToRouter::from_bytes(frame) {
-            Some(ToRouter::Announce { received, delivered, accepted, entries, heard, .. }) => {
-                let progress = Progress { received, delivered, accepted, entries, heard };
+            Some(ToRouter::Announce { received, delivered, accepted, sent, entries, heard, .. }) => {
+                let progress = Progress { received, delivered, accepted, sent, entries, heard };
                 is_news = leading.delivery.hear_testimony(key, progress);
             }
             Some(ToRouter::Restore { epoch, last, stanzas, .. }) if is_news => {

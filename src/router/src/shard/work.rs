@@ -10,7 +10,7 @@ use vesta_engine::{Session, SessionKey};
 use vesta_wire::attach::{EndReason, RequestId, Resumable};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, ShardId, StreamId};
-use vesta_xmpp::{Element, Envelope, StanzaError, StreamError};
+use vesta_xmpp::{Element, Envelope, StanzaError, StanzaType, StreamError};
 
 use super::leading::Leading;
 use super::logging::Durable;
@@ -274,6 +274,11 @@ impl Token {
         self.0.is_some()
     }
 
+    /// Whether it is of another router that waits here for very much. Should that become more, it would have no room for messages.
+    pub fn is_in_crowd(&self) -> bool {
+        matches!(self.0.as_deref(), Some(Frame { origin: Origin::Router { answers, .. }, .. }) if answers.is_crowded())
+    }
+
     /// Another frame has brought the same: from now on this stands for both.
     pub fn join(&mut self, other: &Token) {
         *self = Self::of(Origin::Both([std::mem::take(self), other.clone()]));
@@ -387,15 +392,31 @@ impl Drop for Frame {
             Origin::Lane(own) => own.refuse(),
             Origin::Session { leading, ingress } => {
                 if let Some(leading) = leading.upgrade().filter(|_| done) {
-                    if let Some(answer) = self.answer.take() {
-                        let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
-                        leading.deliver(&[key], &answer, &Token::none());
-                    }
-                    leading.delivery.finish(ingress.session.number, ingress.epoch, ingress.sequence);
+                    accept(&leading, *ingress, self.answer.take());
                 }
             }
         }
     }
+}
+
+/// A session's frame is done. Its manager must not hear of that before it has the answer: nobody would ask the next leader.
+fn accept(leading: &Arc<Leading>, ingress: IngressId, answer: Option<Arc<Envelope>>) {
+    let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
+    if let Some(mut answer) = answer {
+        let must_wait = !leading.delivery.is_prompt(key) && leading.session(key).is_some();
+        // The shard keeps what has a postmark while no manager has it. A message that is counted and whose error is lost would be lost itself (P1).
+        let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
+        if let Some(postmark) = leading.router.postmark(ingress).filter(|_| is_kept) {
+            Arc::make_mut(&mut answer).postmark = postmark;
+        }
+        if must_wait {
+            let token = Token::of_session(leading, ingress);
+            leading.deliver(&[key], &answer, &token);
+            return token.done();
+        }
+        leading.deliver(&[key], &answer, &Token::none());
+    }
+    leading.delivery.finish(key.number, ingress.epoch, ingress.sequence);
 }
 
 impl std::fmt::Debug for Frame {

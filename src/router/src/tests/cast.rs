@@ -47,6 +47,7 @@ impl Cast {
         let (sender, recipient) = (world.account_at(sender).await, world.account_at(recipient).await);
         let sending = manager.bind_as(&sender, None).await;
         let receiving = second.online(&recipient, "phone").await;
+        second.all_accepted(receiving).await;
         (Self { world, manager, sender, sending, recipient, receiving }, second)
     }
 }

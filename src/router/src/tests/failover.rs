@@ -18,7 +18,7 @@ fn ids(count: usize) -> Vec<String> {
     (0..count).map(|number| number.to_string()).collect()
 }
 
-/// A message that is accepted as soon as it is on its way to a manager.
+/// A message that no log keeps.
 fn headline(to: &BareJid, id: &str) -> String {
     format!("<message type='headline' id='{id}' to='{to}'/>")
 }
@@ -81,7 +81,7 @@ async fn order_is_kept_while_leaders_hand_over() {
     manager.nothing_more(receiving).await;
 }
 
-/// P1: nobody sends them again. The recipient's manager hears of the next leader before it has what the last one has sent.
+/// P1: the recipient's manager hears of the next leader before it has what the last one has sent.
 #[tokio::test(start_paused = true)]
 async fn what_a_leader_has_sent_has_come_before_another_one_leads() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -91,7 +91,8 @@ async fn what_a_leader_has_sent_has_come_before_another_one_leads() {
     for id in &ids {
         first.says(sending, &headline(&recipient, id));
     }
-    first.all_accepted(sending).await;
+    // They are on the late link by then.
+    first.take_frames_for(Duration::from_millis(5)).await;
     let router = world.router(NAMES[1]);
     second.while_waiting("another leader", hand_over(&router)).await;
     assert_eq!(second.next_ids(receiving, ids.len()).await, ids);
@@ -108,7 +109,8 @@ async fn what_a_leader_has_sent_has_come_before_its_shard_moves_away() {
     for id in &ids {
         first.says(sending, &headline(&recipient, id));
     }
-    first.all_accepted(sending).await;
+    // They are on the late link by then.
+    first.take_frames_for(Duration::from_millis(5)).await;
     let (shard, router) = (shard(&recipient), world.router(NAMES[1]));
     let voters = router.others();
     let moved = async {

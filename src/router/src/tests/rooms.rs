@@ -45,6 +45,8 @@ impl Talk {
                 talk.enter(&account).await;
             }
         }
+        // Who has entered would do so once more at a next leader, until all managers have been told.
+        talk.settle().await;
         talk
     }
 

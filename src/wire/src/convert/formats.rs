@@ -121,6 +121,7 @@ fn what_managers_say_to_routers_is_read_as_it_was_meant() {
             received: Sequence(7),
             delivered: Sequence(6),
             accepted: Sequence(8),
+            sent: Sequence(11),
             entries: Entries::new(9, [12])
                 .with_waited([5])
                 .with_unlogged([Postmark { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),

@@ -196,6 +196,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
                     received,
                     delivered: Sequence(delivered),
                     accepted: Sequence(accepted),
+                    sent: Sequence(!accepted),
                     entries: Entries::new(logged / 2, [logged])
                         .with_waited([logged / 3])
                         .with_unlogged([Postmark { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),

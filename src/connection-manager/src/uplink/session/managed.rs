@@ -91,7 +91,7 @@ impl State {
     /// The client counts from here on. One that may resume is told so when the router knows of it; until then nothing else is
     /// written, so that both sides count from the same place.
     fn enable(&mut self, session: &Arc<Session>, resumable_for: Option<u32>, config: &ResumptionConfig) {
-        let place = Sequence(self.window.accepted().0 + self.window.len() as u64);
+        let place = self.window.last();
         let Some(max) = resumable_for else {
             self.management = Some(Box::new(Management::new(place, self.received, Resumption::Never)));
             return self.outgoing.push(|out| management::write_enabled(out, None));

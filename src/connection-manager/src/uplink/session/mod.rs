@@ -554,6 +554,7 @@ impl State {
                 received: self.received,
                 delivered: self.delivered,
                 accepted: self.window.accepted(),
+                sent: self.window.last(),
                 entries,
                 heard,
             };

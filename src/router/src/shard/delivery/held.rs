@@ -38,7 +38,7 @@ pub(super) struct Held {
     pub(super) lagging: bool,
     /// Whether the session is about to end because its outbox is full: nothing is sent any more.
     pub(super) overflowing: bool,
-    /// Whether its client is away, or goes on over another stream: see [`Held::leave_rooms`]. Until its manager announces it.
+    /// Whether its client is away, or goes on over another stream: see [`Held::go_away`]. Until its manager announces it.
     pub(super) is_away: bool,
     /// What had come to the manager of the account's log when it first announced the session here.
     pub(super) announced: Entries,
@@ -81,10 +81,10 @@ impl Held {
         }
     }
 
-    /// Its client is away: from now on nobody waits until a manager has what rooms say.
-    pub(super) fn leave_rooms(&mut self) -> Released {
+    /// Its client is away: from now on nobody waits until a manager has what the shard could not keep for it.
+    pub(super) fn go_away(&mut self) -> Released {
         self.is_away = true;
-        self.outbox.release_rooms()
+        self.outbox.release_unowed()
     }
 
     /// What was handed to a manager that is there is with it too.

@@ -68,6 +68,8 @@ pub struct Progress {
     pub delivered: Sequence,
     /// The last frame of the client that was accepted, as far as the manager knows.
     pub accepted: Sequence,
+    /// The last one that a leader may have been sent.
+    pub sent: Sequence,
     /// The entries of the account's log that the manager has.
     pub entries: Entries,
     /// The same of the rooms that the session is in.
@@ -103,10 +105,10 @@ impl Delivery {
     pub fn announced(&self, key: SessionKey, link: Arc<ManagerHandle>, progress: Progress) -> Option<Announcement> {
         let mut sessions = self.sessions.lock();
         let held = sessions.as_mut()?.entry(key.number).or_insert_with(|| Held::inherited(key));
-        let accepted = progress.accepted;
+        let inbox = Inbox::inherited(progress.accepted, progress.sent);
         held.dismiss_witness();
         let released = self.attach(held, key, Some(link), progress);
-        let accepted = held.inbox.get_or_insert_with(|| Inbox::from(accepted)).accepted();
+        let accepted = held.inbox.get_or_insert(inbox).accepted();
         held.moved();
         let announcement = Announcement { accepted, lacks: held.outbox.lacks() };
         drop(sessions);
@@ -170,6 +172,11 @@ impl Delivery {
         sessions.as_ref().and_then(|held| held.get(&key.number)).is_some_and(|held| held.link.is_some())
     }
 
+    /// Whether what a session is handed now would go to its manager at once.
+    pub fn is_prompt(&self, key: SessionKey) -> bool {
+        self.with(key.number, Epoch(key.epoch), |held| held.link.is_some() && !held.lagging).unwrap_or(false)
+    }
+
     /// A link has gone: its sessions wait for their manager to come back. `on_their_way`: the stanzas of which nobody knows whether they
     /// have come; what is waited for on their account goes on being so. `false`: the leadership is over.
     pub fn link_lost(&self, link: &Arc<ManagerHandle>, on_their_way: &[OnItsWay]) -> bool {
@@ -183,7 +190,7 @@ impl Delivery {
             held.link = None;
             held.lagging = false;
             if held.is_away {
-                released.extend(held.outbox.release_rooms());
+                released.extend(held.outbox.release_unowed());
             }
         }
         drop(guard);
@@ -215,11 +222,11 @@ impl Delivery {
         self.with(key.number, Epoch(key.epoch), |held| held.leave_manager(self.id(key.number)));
     }
 
-    /// A session's client is away: nobody waits any longer until it has what was said in rooms.
+    /// A session's client is away: nothing is waited for any longer but what is addressed to its account and can be recognised.
     pub fn detached(&self, key: SessionKey) {
         let mut sessions = self.sessions.lock();
         let held = sessions.as_mut().and_then(|sessions| sessions.get_mut(&key.number));
-        let released = held.map(Held::leave_rooms).unwrap_or_default();
+        let released = held.map(Held::go_away).unwrap_or_default();
         drop(sessions);
         end_all(released);
     }

@@ -39,7 +39,7 @@ impl Delivery {
             return None;
         }
         let step = held.fence.get_or_insert_default().clone();
-        let released = held.leave_rooms();
+        let released = held.go_away();
         drop(sessions);
         end_all(released);
         Some(step)
@@ -127,8 +127,8 @@ impl Delivery {
         held.link = None;
         held.lagging = false;
         let missed = held.take_held_back();
-        let (accepted, entries, heard) = (Sequence(0), held.announced.clone(), Heard::default());
-        let progress = Progress { received: delivered, delivered, accepted, entries, heard };
+        let progress =
+            Progress { received: delivered, delivered, entries: held.announced.clone(), ..Progress::default() };
         held.witness = Witness::None;
         let released = self.attach(held, key, Some(link), progress);
         drop(sessions);
@@ -147,6 +147,7 @@ impl Delivery {
             received: sent,
             delivered: confirmed,
             accepted: inbox.accepted(),
+            sent: inbox.accepted(),
             entries: held.outbox.got(sent),
             heard: held.heard_up_to(sent),
         };
@@ -171,9 +172,9 @@ impl Delivery {
         if held.inbox.is_some() {
             return false;
         }
-        let accepted = progress.accepted;
+        let inbox = Inbox::inherited(progress.accepted, progress.sent);
         let released = self.attach(held, key, None, progress);
-        held.inbox = Some(Inbox::from(accepted));
+        held.inbox = Some(inbox);
         held.witness = Witness::Heard;
         drop(guard);
         end_all(released);

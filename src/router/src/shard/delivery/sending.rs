@@ -24,10 +24,8 @@ struct Outgoing<'a> {
     entry: Option<RoomEntry>,
     /// To how many sessions it goes.
     targets: usize,
-    /// Of what brought it forth.
+    /// Who waits until a manager has it.
     token: &'a Token,
-    /// Whether that is not done before a manager has the stanza.
-    is_waited_for: bool,
 }
 
 /// The sessions behind each link.
@@ -36,10 +34,11 @@ type Frames = SmallVec<[(Arc<ManagerHandle>, Vec<Target>); 2]>;
 impl Delivery {
     /// Puts a stanza into the outboxes of sessions and sends it: one frame for each connection manager. Returns the sessions that
     /// have to end, once each; `None`: the leadership is over, nobody gets the stanza.
-    /// `token`: of what brought the stanza forth. It is not done before a manager has the stanza, where the next leader could see to it.
+    /// `token`: of what brought the stanza forth. It is not done before a manager has the stanza, so that the next leader sees to it otherwise.
     pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, token: &Token) -> Option<Overflowing> {
-        let (entry, is_waited_for) = (RoomEntry::of(stanza), token.is_awaited() && stanza.is_recognisable());
-        let outgoing = Outgoing { stanza, entry, targets: targets.len(), token, is_waited_for };
+        // A manager that has just died must not let presence fill the lanes of other routers (P7).
+        let token = if stanza.is_fleeting() && token.is_in_crowd() { &Token::none() } else { token };
+        let outgoing = Outgoing { stanza, entry: RoomEntry::of(stanza), targets: targets.len(), token };
         let (mut overflowing, mut frames) = (Overflowing::new(), Frames::new());
         let mut asked = Vec::new();
         let mut sessions = self.sessions.lock();
@@ -48,7 +47,7 @@ impl Delivery {
             // Whatever its epoch: the session is the same when another stream takes it over meanwhile.
             let held = sessions.entry(key.number).or_insert_with(|| Held::inherited(*key));
             if self.is_passed_over(key.number, held, outgoing) {
-                if is_waited_for {
+                if token.is_awaited() {
                     self.await_first(held, outgoing, &mut asked);
                 }
                 continue;
@@ -134,9 +133,7 @@ impl Delivery {
             for number in numbers {
                 if let Some(held) = sessions.get_mut(&number) {
                     held.outbox.unsend();
-                    if outgoing.is_waited_for {
-                        held.outbox.hold(outgoing.token.clone());
-                    }
+                    held.outbox.hold(outgoing.token.clone());
                     held.lagging = true;
                     link.lag(self.id(number));
                 }
@@ -181,12 +178,12 @@ impl Delivery {
 
 /// A session's outbox has taken the stanza: the place at which that goes over the session's link. `None`: it waits, and who waits for it.
 fn place<'a>(number: u64, held: &'a mut Held, outgoing: Outgoing<'_>) -> Option<(&'a Arc<ManagerHandle>, Target)> {
-    let Outgoing { stanza, entry, token, is_waited_for, .. } = outgoing;
+    let Outgoing { stanza, entry, token, .. } = outgoing;
     if let Some(entry) = entry {
         held.hear(stanza, entry);
     }
     let Some(link) = held.link.as_ref().filter(|_| !held.lagging) else {
-        if is_waited_for && (entry.is_none() || !held.is_away) {
+        if !held.is_away || MessageId::to_account(stanza).is_some() {
             held.outbox.hold(token.clone());
         }
         return None;

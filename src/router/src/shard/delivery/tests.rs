@@ -134,10 +134,11 @@ fn what_is_on_its_way_to_a_session_that_ends_is_still_waited_for() {
     delivery.bound(KEY, link);
     let mut awaited = Token::none();
     awaited.join(&Token::none());
+    delivery.deliver(&[KEY], &message("nobody waits"), &Token::none());
     delivery.deliver(&[KEY], &message("in no log"), &awaited);
     delivery.deliver(&[KEY], &Arc::new(Envelope { logged: 10, ..Envelope::clone(&message("a")) }), &awaited);
     let undelivered = delivery.ended(KEY, &[]).undelivered;
-    assert_eq!(undelivered.iter().map(|it| it.token.is_awaited()).collect::<Vec<_>>(), [false, true]);
+    assert_eq!(undelivered.iter().map(|it| it.token.is_awaited()).collect::<Vec<_>>(), [false, true, true]);
 }
 
 /// P1: its manager says that its stream is over, and takes nothing more for it.

@@ -104,6 +104,7 @@ impl Manager {
                 received: Sequence(session.received),
                 delivered: Sequence(session.delivered()),
                 accepted: Sequence(session.accepted),
+                sent: Sequence(session.accepted + session.window.len() as u64),
                 entries: session.entries.clone(),
                 heard: session.heard.clone(),
             };
