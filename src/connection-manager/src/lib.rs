@@ -33,4 +33,6 @@ pub use config::{Config, HostCertificate, LimitsConfig, LivenessConfig, Rate, Re
 pub use drain::Leaving;
 pub use manager::{Addresses, ConnectionManager, Handle, StartError};
 pub use metrics::{Metrics, register};
+#[cfg(feature = "testing")]
+pub use random::repeat as repeat_chance;
 pub use tls::TlsError;

@@ -10,7 +10,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::connection::Shared;
+use crate::connection::{Shared, Transport};
 use crate::metrics::TransportLabel;
 
 /// The pause after an error that more attempts would only repeat: no descriptors, no memory.
@@ -70,7 +70,7 @@ impl Listener {
 
     fn admit(&self, shared: &Arc<Shared>, stream: TcpStream, peer: SocketAddr) {
         let Some(admitted) = shared.admission.admit(peer.ip(), self.transport, Instant::now()) else { return };
-        shared.serve(stream, admitted, self.transport == TransportLabel::DirectTls);
+        shared.serve(Transport::Tcp(stream), admitted, self.transport == TransportLabel::DirectTls);
     }
 }
 

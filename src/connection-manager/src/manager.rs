@@ -175,6 +175,19 @@ impl Handle {
         self.shared.connections.len()
     }
 
+    /// A connection in memory, as if it came in clear from this machine. One that is not let in is closed at once.
+    #[cfg(feature = "testing")]
+    pub fn connect(&self) -> tokio::io::DuplexStream {
+        /// What may be under way in each direction.
+        const BYTES_MAX: usize = 1024 * 1024;
+        let (near, far) = tokio::io::duplex(BYTES_MAX);
+        let admitted = self.shared.admission.admit([127, 0, 0, 1].into(), TransportLabel::Starttls, Instant::now());
+        if let Some(admitted) = admitted {
+            self.shared.serve(crate::connection::Transport::Memory(far), admitted, false);
+        }
+        near
+    }
+
     /// What the tests look into.
     #[cfg(test)]
     pub(crate) fn for_each_session(&self, act: impl FnMut(&Arc<crate::uplink::session::Session>)) {

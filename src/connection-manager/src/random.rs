@@ -8,7 +8,7 @@ pub(crate) fn number() -> u64 {
 /// Random bytes of the operating system's generator.
 pub(crate) fn bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    aws_lc_rs::rand::fill(&mut bytes).expect("the process has a source of randomness");
+    fill(&mut bytes);
     bytes
 }
 
@@ -19,5 +19,20 @@ pub(crate) fn fraction() -> f64 {
 
 /// Fills `bytes` from the operating system's generator.
 pub(crate) fn fill(bytes: &mut [u8]) {
+    #[cfg(feature = "testing")]
+    if let Some(byte) = REPEATED.get() {
+        return bytes.fill_with(byte);
+    }
     aws_lc_rs::rand::fill(bytes).expect("the process has a source of randomness");
+}
+
+#[cfg(feature = "testing")]
+thread_local! {
+    static REPEATED: std::cell::Cell<Option<fn() -> u8>> = const { std::cell::Cell::new(None) };
+}
+
+/// From now on connection managers on this thread have their chance from `byte`, also for secrets: a simulation has to be repeatable.
+#[cfg(feature = "testing")]
+pub fn repeat(byte: fn() -> u8) {
+    REPEATED.set(Some(byte));
 }

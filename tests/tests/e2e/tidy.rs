@@ -12,7 +12,10 @@ const EDGES: &[(&str, &str)] = &[
     ("vesta-engine", "vesta-xmpp"),
     ("vesta-loadtest", "vesta-client vesta-xmpp"),
     ("vesta-modules", "vesta-engine vesta-xmpp"),
-    ("vesta-router", "vesta-engine vesta-wire vesta-xmpp [vesta-modules vesta-storage vesta-tests]"),
+    (
+        "vesta-router",
+        "vesta-engine vesta-wire vesta-xmpp [vesta-connection-manager vesta-modules vesta-storage vesta-tests]",
+    ),
     (
         "vesta-server",
         "vesta-admin vesta-connection-manager vesta-engine vesta-modules vesta-router vesta-storage vesta-wire vesta-xmpp",

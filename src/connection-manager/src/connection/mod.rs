@@ -23,7 +23,6 @@ mod turns;
 
 use std::sync::Arc;
 
-use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_xmpp::negotiation::receiving::Offer;
@@ -38,6 +37,7 @@ use crate::uplink::Uplink;
 use crate::uplink::session::ResumptionConfig;
 use limits::{Admission, Admitted};
 use negotiate::Negotiation;
+pub(crate) use transport::Transport;
 use turns::Turns;
 
 /// What all connections share.
@@ -72,7 +72,7 @@ impl Shared {
         Arc::new(Self {
             offer: Arc::new(Offer {
                 hosts: config.hosts.clone(),
-                starttls: true,
+                starttls: !config.starttls.is_empty(),
                 require_tls: config.require_tls,
                 registration: config.registration,
                 stanza_bytes: (limits.stanza_bytes_before, limits.stanza_bytes_after),
@@ -97,10 +97,10 @@ impl Shared {
     }
 
     /// Takes a connection that was let in.
-    pub(crate) fn serve(self: &Arc<Self>, stream: TcpStream, admitted: Admitted, direct_tls: bool) {
+    pub(crate) fn serve(self: &Arc<Self>, transport: Transport, admitted: Admitted, direct_tls: bool) {
         let shared = self.clone();
         self.connections.spawn(async move {
-            let negotiation = Negotiation::new(shared.clone(), stream, admitted);
+            let negotiation = Negotiation::new(shared.clone(), transport, admitted);
             if let Some(established) = Box::pin(negotiation.run(direct_tls)).await {
                 // A task of its own: a task keeps the size of the largest shape that it ever has.
                 shared.connections.spawn(established.run());

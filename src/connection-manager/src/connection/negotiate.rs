@@ -93,10 +93,10 @@ impl From<io::Error> for Over {
 }
 
 impl Negotiation {
-    pub(super) fn new(shared: Arc<Shared>, stream: TcpStream, admitted: Admitted) -> Self {
+    pub(super) fn new(shared: Arc<Shared>, transport: Transport, admitted: Admitted) -> Self {
         Self {
             admitted,
-            transport: Some(Transport::Tcp(stream)),
+            transport: Some(transport),
             scanner: Scanner::new(shared.limits_before()),
             machine: Receiving::new(shared.offer.clone()),
             input: Vec::new(),

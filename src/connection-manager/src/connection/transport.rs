@@ -11,9 +11,12 @@ use tokio_rustls::server::TlsStream;
 
 /// A client's socket. The TLS state lives on the heap: it is larger than everything else of an idle session.
 #[derive(Debug)]
-pub(super) enum Transport {
+pub(crate) enum Transport {
     Tcp(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
+    /// In a simulation.
+    #[cfg(feature = "testing")]
+    Memory(tokio::io::DuplexStream),
 }
 
 /// How often it is looked whether a peer has gone that has sent something before.
@@ -25,6 +28,8 @@ impl Transport {
         let stream = match self {
             Transport::Tcp(stream) => stream,
             Transport::Tls(stream) => stream.get_ref().0,
+            #[cfg(feature = "testing")]
+            Transport::Memory(_) => return std::future::pending().await,
         };
         while stream.ready(Interest::READABLE).await.is_ok_and(|ready| !ready.is_read_closed()) {
             tokio::time::sleep(LOOK_EVERY).await;
@@ -37,6 +42,8 @@ macro_rules! delegate {
         match $self.get_mut() {
             Transport::Tcp(stream) => Pin::new(stream).$method($($argument),*),
             Transport::Tls(stream) => Pin::new(&mut **stream).$method($($argument),*),
+            #[cfg(feature = "testing")]
+            Transport::Memory(stream) => Pin::new(stream).$method($($argument),*),
         }
     };
 }

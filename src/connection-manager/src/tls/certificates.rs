@@ -93,8 +93,7 @@ impl Certificates {
 
     /// Looks at the files every now and then until `stop`.
     pub(crate) async fn watch(self: Arc<Self>, every: Duration, stop: CancellationToken) {
-        let mut ticks = tokio::time::interval(every);
-        while stop.run_until_cancelled(ticks.tick()).await.is_some() {
+        while stop.run_until_cancelled(tokio::time::sleep(every)).await.is_some() {
             let certificates = self.clone();
             // A failure can only be a panic inside, and the next look comes soon.
             let _ = tokio::task::spawn_blocking(move || certificates.reload_changed()).await;

@@ -1,7 +1,8 @@
 //! The store, in memory. It can be made to fail, and tells what it was asked.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::pin::Pin;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -16,7 +17,11 @@ use crate::{Timestamp, roster::RosterItem};
 #[derive(Default)]
 pub struct MemoryStore {
     data: Mutex<Data>,
+    way: OnceLock<Box<Way>>,
 }
+
+/// The time that something takes to the store, or back.
+type Way = dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync;
 
 #[derive(Default)]
 struct Data {
@@ -78,6 +83,20 @@ impl MemoryStore {
     /// From now on what is submitted fails at once, whatever waits, or waits for its turn again.
     pub fn set_full(&self, full: bool) {
         self.lock().is_full = full;
+    }
+
+    /// From now on a [write](Store::write) waits for `way` before it is done, and again before its caller knows.
+    ///
+    /// # Panics
+    /// It was said before.
+    pub fn set_distant<F: Future<Output = ()> + Send + 'static>(&self, way: impl Fn() -> F + Send + Sync + 'static) {
+        assert!(self.way.set(Box::new(move || Box::pin(way()))).is_ok(), "the store is distant already");
+    }
+
+    async fn travel(&self) {
+        if let Some(way) = self.way.get() {
+            way().await;
+        }
     }
 
     /// From now on the store has a bug.
@@ -380,8 +399,11 @@ impl Store for MemoryStore {
 
     /// Behind what is held: by the time that this is done, all of that is.
     async fn write(&self, fence: Fence, account: &BareJid, changes: Vec<Change>) -> Result<(), StoreError> {
+        self.travel().await;
         while self.commit_next() {}
-        self.write_now("write", fence, account, changes)
+        let outcome = self.write_now("write", fence, account, changes);
+        self.travel().await;
+        outcome
     }
 
     fn submit(

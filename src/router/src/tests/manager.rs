@@ -436,14 +436,6 @@ impl Manager {
         self.submit(id, Inbound::Ended(EndReason::Closed));
     }
 
-    /// A session's client sends a stanza, which is read as it would be from the wire.
-    pub(super) fn sends(&mut self, id: SessionId, stanza: &Envelope) {
-        let mut written = Vec::new();
-        stanza.write_alone(&mut written);
-        let read = Envelope::read_alone(&written).expect("a stanza");
-        self.submit(id, Inbound::Stanza(Arc::new(read.with_from(self.jid(id).clone()))));
-    }
-
     fn submit(&mut self, id: SessionId, event: Inbound) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.window.push_back(event.clone());
@@ -530,27 +522,9 @@ impl Manager {
         std::mem::take(&mut self.sessions.get_mut(&id).expect("a session").inbox)
     }
 
-    /// For people: how far a session is.
-    pub(super) fn state(&self, id: SessionId) -> String {
-        let session = &self.sessions[&id];
-        format!(
-            "{:?} led by {:?}, accepted {}, window {}, announced {:?}",
-            session.bound.epoch,
-            self.leader(id.shard),
-            session.accepted,
-            session.window.len(),
-            session.announced
-        )
-    }
-
     /// What the router has closed the session's stream with, if it has.
     pub(super) fn is_closed(&self, id: SessionId) -> Option<StreamCondition> {
         self.sessions[&id].closed
-    }
-
-    /// How many of the session's frames are accepted.
-    pub(super) fn accepted(&self, id: SessionId) -> u64 {
-        self.sessions[&id].accepted
     }
 
     /// How many announcements were sent.

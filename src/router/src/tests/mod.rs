@@ -16,7 +16,7 @@
 //! | `logging` | messages that are accepted when they are durable |
 //! | `unlogged` | and those that no log keeps: when a second node has them |
 //! | `forwarding` | the order of frames from router to router |
-//! | [`simulation`] | all of it together under a seed, judged by the ledger |
+//! | [`simulation`] | all of it together under a seed, with the real connection managers, judged by the ledger |
 //! | `rooms` | rooms whose leaders change while everybody talks |
 //! | `calls` | registration, administration and admission |
 //!

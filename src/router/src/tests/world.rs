@@ -40,7 +40,8 @@ use crate::raft::simulated::Platter;
 use crate::raft::{RaftHost, RaftSettings};
 use crate::{Acceptor, Dialers, LogPlace, Parts, Router, RouterConfig, RouterMetrics};
 
-const HOST: &str = "example.com";
+/// The only virtual host.
+pub(super) const HOST: &str = "example.com";
 /// The names of the routers. Each is also its address.
 pub(super) const NAMES: [&str; 3] = ["verona", "padua", "mantua"];
 /// Those of routers that may join later.
@@ -589,7 +590,7 @@ pub(super) fn decommission(name: &str) -> ClusterCommand {
 }
 
 /// Of nobody in the cluster.
-const FENCE: Fence = Fence { shard: u32::MAX, generation: 0, term: 0 };
+pub(super) const FENCE: Fence = Fence { shard: u32::MAX, generation: 0, term: 0 };
 
 /// The shard of an account.
 pub(super) fn shard(account: &BareJid) -> ShardId {

@@ -1,6 +1,7 @@
 //! What goes wrong behind the connection managers. Two rows of faults at the same time, each fault over by itself: what happens to routers,
 //! and what happens around them.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -11,6 +12,7 @@ use vesta_wire::ShardId;
 
 use super::TELLING;
 use super::chance::Chance;
+use super::stage::{Person, Stage};
 use crate::clock;
 use crate::tests::world::{LATER, NAMES, SHARDS, World, decommission, soon};
 
@@ -57,6 +59,12 @@ pub(super) const FOR_ROOMS: Rows = [
     &[Fault::Break, Fault::Hold, Fault::Whisper, Fault::Jump],
 ];
 
+/// Where all that is no message comes, too: no log keeps it, so that it outlives the loss of one node, and not of two.
+pub(super) const ONE_AT_A_TIME: Rows = [
+    &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::Restart, Fault::Visit, Fault::Isolate, Fault::Break],
+    &[Fault::Jump],
+];
+
 /// How many faults there are at least in a row.
 const LEAST: usize = 4;
 /// After this time it is enough that the run shows something.
@@ -70,24 +78,28 @@ const SUCCESSION: Duration = Duration::from_secs(5);
 /// So much is to be said meanwhile.
 const ENOUGH: usize = 200;
 
-/// Lets both rows of faults happen at the same time while everybody `goes_on`, until enough was `said`. Returns what they were.
-pub(super) async fn during(
+/// Lets both rows of faults happen at the same time until enough was said, and tells what they were. Meanwhile somebody `moves` after each of
+/// some `pauses`, which are milliseconds.
+pub(super) async fn during<P: Person>(
     rows: Rows,
     seed: u64,
-    (world, said): (Arc<World>, Arc<AtomicUsize>),
-    mut goes_on: impl AsyncFnMut(),
-) -> (Vec<String>, Vec<String>) {
-    let begun = Instant::now();
+    stage: &mut Stage<P>,
+    pauses: Range<u64>,
+    mut moves: impl FnMut(&mut Stage<P>),
+) {
+    let (begun, world, said) = (Instant::now(), &stage.world, &stage.said);
     let row = |faults, part| torment(world.clone(), faults, said.clone(), Chance::new(seed, part));
     let (routers, around) = (row(rows[0], 1), row(rows[1], 2));
     let mut both = JoinSet::new();
     both.spawn(async move { tokio::join!(routers, around) });
     loop {
         if let Some(suffered) = both.try_join_next() {
-            return suffered.expect("the nemesis lives to the end");
+            return println!("seed {seed}: {:?}", suffered.expect("the nemesis lives to the end"));
         }
         assert!(begun.elapsed() < ENDLESS, "the faults find no end: the routers never come right");
-        goes_on().await;
+        let pause = stage.chance.milliseconds(pauses.clone());
+        stage.passes(pause).await;
+        moves(stage);
     }
 }
 
@@ -108,6 +120,7 @@ async fn torment(
         let fault = faults[chance.of(faults.len())];
         let router = NAMES[chance.of(NAMES.len())];
         suffered.push(format!("{fault:?} {router}"));
+        tracing::info!(?fault, router, "strikes");
         strike(&world, fault, router, &mut chance).await;
     }
     suffered

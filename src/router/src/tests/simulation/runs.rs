@@ -1,9 +1,15 @@
 //! Each run has a process of its own, so that nothing is in it but its seed: libraries count in static variables, and seed themselves with
 //! the count.
 
+use std::fmt::Debug;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::process::Command;
 use std::str::FromStr;
 use std::time::Duration;
+
+use tokio::time::Instant;
+use vesta_tests::ledger::check::{Violation, summary};
+use vesta_tests::ledger::history::History;
 
 use super::bugs::Bug;
 
@@ -27,12 +33,18 @@ impl Breach {
     }
 }
 
+impl From<Violation> for Breach {
+    fn from(violation: Violation) -> Self {
+        Self::new(format!("{:?}", violation.rule), violation.what)
+    }
+}
+
 /// What has come of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Outcome {
     /// How much time has passed in it.
     pub(super) passed: Duration,
-    /// How many messages were counted.
+    /// How many stanzas were counted.
     pub(super) counted: usize,
     /// A hash of all that was seen.
     pub(super) trace: u64,
@@ -43,6 +55,24 @@ pub(super) struct Outcome {
 }
 
 impl Outcome {
+    /// Of a run that began then, and in which all this was `seen`. Says which rules were broken.
+    pub(super) fn of(seed: u64, begun: Instant, breaches: Vec<Breach>, counted: usize, seen: &impl Debug) -> Self {
+        breaches.iter().for_each(|Breach { rule, what }| println!("seed {seed} breaks {rule}: {what}"));
+        let mut trace = DefaultHasher::new();
+        (format!("{seen:?}"), begun.elapsed()).hash(&mut trace);
+        let mut broken: Vec<_> = breaches.into_iter().map(|breach| breach.rule).collect();
+        broken.sort();
+        broken.dedup();
+        Self { passed: begun.elapsed(), counted, trace: trace.finish(), broken, told: String::new() }
+    }
+
+    /// The same where messages were sent.
+    pub(super) fn of_history(seed: u64, begun: Instant, breaches: Vec<Breach>, history: &History) -> Self {
+        let seen = summary(history);
+        println!("seed {seed}: {seen:?}");
+        Self::of(seed, begun, breaches, seen.counted, history)
+    }
+
     /// Tells whoever has started this process.
     pub(super) fn report(&self) {
         let Self { passed, counted, trace, broken, told: _ } = self;

@@ -16,6 +16,7 @@ thread_local! {
 /// From now on this thread gets the same chance for the same seed. It should be a new one: what has its seed already keeps it.
 pub(super) fn repeat(chance: Chance) {
     REPEATED.set(Some(chance));
+    vesta_connection_manager::repeat_chance(|| crate::clock::random::<1>()[0]);
 }
 
 #[unsafe(no_mangle)]

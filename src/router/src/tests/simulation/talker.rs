@@ -1,19 +1,15 @@
-//! An account whose client counts (XEP-0198): it writes, reads, loses its connection and comes back, and remembers what it has seen. To rooms
-//! it writes as to accounts.
+//! Somebody who writes and reads, and remembers what was seen. To rooms they write as to accounts.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, HashSet};
 
 use vesta_tests::ledger::history::Event;
 use vesta_tests::ledger::line::Line;
-use vesta_wire::SessionId;
-use vesta_wire::attach::Digest;
-use vesta_xmpp::{BareJid, Element, Envelope, MessageType, PresenceType, StanzaType, ns};
+use vesta_xmpp::{Element, Envelope, MessageType, PresenceType, StanzaType, ns};
 
+use super::client::{Client, News};
 use super::occupants::Movement;
 use super::rooms;
-use crate::tests::manager::Manager;
-
-const RESOURCE: &str = "phone";
+use super::stage::{Person, account, number_of};
 
 const READS_ARCHIVE: &str = "<iq type='set' id='missed'><query xmlns='urn:xmpp:mam:2'><set \
      xmlns='http://jabber.org/protocol/rsm'><max>500</max><before/></set></query></iq>";
@@ -23,30 +19,16 @@ pub(super) const RUN: &str = "simulation";
 
 /// See the module's documentation.
 pub(super) struct Talker {
-    pub(super) account: BareJid,
-    number: u32,
-    /// The manager that it is connected to; `None` while it has no connection.
-    pub(super) at: Option<usize>,
-    pub(super) session: SessionId,
-    /// Sent in this session and not counted by the server, oldest first.
-    uncounted: VecDeque<Line>,
-    /// How many stanzas the server has counted in this session.
-    counted: u64,
-    /// How many stanzas have come in this session.
-    received: u32,
-    /// How many stanzas the server had taken before it began to count.
-    taken_before: u64,
+    pub(super) number: u32,
+    pub(super) client: Client,
+    /// How many it has had.
+    sessions: u32,
     sequences: HashMap<u32, u32>,
     /// Accounts that are available.
     sees: HashSet<u32>,
     pub(super) events: Vec<Event>,
     /// Who was said to enter a room, or to leave it.
     pub(super) movements: Vec<Movement>,
-}
-
-/// The accounts of a simulation have numbers, and are called by them.
-pub(super) fn number_of(jid: &str) -> Option<u32> {
-    jid.strip_prefix("talker-")?.split('@').next()?.parse().ok()
 }
 
 fn is_of_archive(stanza: &Envelope) -> bool {
@@ -66,95 +48,76 @@ fn received(stanza: &Envelope) -> Event {
     }
 }
 
-impl Talker {
-    /// Logs in for the first time.
-    pub(super) async fn log_in(account: BareJid, at: usize, manager: &mut Manager) -> Self {
-        let number = number_of(account.as_str()).expect("an account of the simulation");
-        let session = manager.bind_as(&account, Some(RESOURCE)).await;
-        let mut talker = Self {
-            account,
+impl Person for Talker {
+    fn new(number: u32) -> Self {
+        Self {
             number,
-            at: Some(at),
-            session,
-            uncounted: VecDeque::new(),
-            counted: 0,
-            received: 0,
-            taken_before: 0,
+            client: Client::new(account(number)),
+            sessions: 0,
             sequences: HashMap::new(),
             sees: HashSet::new(),
             events: Vec::new(),
             movements: Vec::new(),
-        };
-        talker.begin(manager).await;
-        talker
+        }
     }
 
+    fn client(&mut self) -> &mut Client {
+        &mut self.client
+    }
+
+    fn hears(&mut self, news: News) {
+        match news {
+            News::Bound => {
+                self.sessions += 1;
+                if self.sessions > 1 {
+                    self.notes(Event::NewSession);
+                }
+            }
+            News::Begun(uncounted) => self.begins(uncounted),
+            News::Resumed => self.notes(Event::Resumed),
+            News::Came(stanza) => self.reads(&stanza),
+            News::Counted(stanza) => line(&stanza).into_iter().for_each(|line| self.notes(Event::Counted(line))),
+            News::Disconnected => self.notes(Event::Disconnected),
+        }
+    }
+}
+
+impl Talker {
     fn notes(&mut self, event: Event) {
         tracing::debug!(talker = self.number, ?event);
         self.events.push(event);
     }
 
-    fn digest(&self) -> Digest {
-        Digest([self.number as u8; 32])
-    }
-
-    /// What a client does with a new session.
-    async fn begin(&mut self, manager: &mut Manager) {
-        // What comes from now on is counted.
-        manager.take_inbox(self.session);
-        manager.counts(self.session, self.digest()).await;
-        (self.counted, self.received) = (0, 0);
-        self.taken_before = manager.accepted(self.session);
-        manager.says(self.session, "<presence/>");
-        self.uncounted.clear();
+    /// What is done with a new session.
+    fn begins(&mut self, uncounted: Vec<Envelope>) {
+        // What its old session had not taken may be nowhere else.
+        if self.sessions > 1 {
+            self.client.says(READS_ARCHIVE);
+        }
+        self.client.says("<presence/>");
+        for stanza in uncounted {
+            if let Ok(line) = line(&stanza) {
+                self.notes(Event::Resent(line));
+                self.client.sends(stanza);
+            }
+        }
     }
 
     /// Writes the next line to an account.
-    pub(super) fn says(&mut self, to: u32, manager: &mut Manager) {
+    pub(super) fn says(&mut self, to: u32) {
         let sequence = self.sequences.entry(to).or_insert(0);
         *sequence += 1;
         let line = Line { from: self.number, to, sequence: *sequence };
         self.notes(Event::Sent(line));
-        self.sends(line, manager);
-    }
-
-    fn sends(&mut self, line: Line, manager: &mut Manager) {
-        let (kind, to) = match rooms::address(line.to) {
+        let (kind, to) = match rooms::address(to) {
             Some(room) => (MessageType::Groupchat, room),
-            None => (MessageType::Chat, super::account(line.to)),
+            None => (MessageType::Chat, account(to)),
         };
-        let mut message = Envelope::new(StanzaType::Message(kind));
-        message.to = Some(to.into());
+        let mut message = Envelope::new(StanzaType::Message(kind)).with_to(to);
         message.id = Some(line.id().into());
         message.append(&Element::new(ns::CLIENT, "body").with_text(line.text(RUN)));
         message.append(&Element::new(ns::STANZA_ID, "origin-id").with("id", line.id()));
-        manager.sends(self.session, &message);
-        self.uncounted.push_back(line);
-    }
-
-    /// Takes what has come, and what was counted.
-    pub(super) fn looks(&mut self, manager: &mut Manager) {
-        for stanza in manager.take_inbox(self.session) {
-            self.received += 1;
-            self.reads(&stanza);
-        }
-        // The first that is counted is the presence.
-        let counted = manager.accepted(self.session).saturating_sub(self.taken_before);
-        self.count_up_to(counted);
-        if manager.is_closed(self.session).is_some() {
-            self.is_lost();
-        }
-    }
-
-    fn count_up_to(&mut self, counted: u64) {
-        for stanza in self.counted..counted {
-            if stanza > 0
-                && let Some(line) = self.uncounted.pop_front()
-            {
-                self.notes(Event::Counted(line));
-            }
-        }
-        self.counted = self.counted.max(counted);
+        self.client.sends(message);
     }
 
     fn reads(&mut self, stanza: &Envelope) {
@@ -168,7 +131,7 @@ impl Talker {
                 tracing::debug!(talker = self.number, ?line, from = ?stanza.from, answer = ?stanza.to_element(), "refused");
                 self.notes(Event::Refused(line));
             }
-            // An answer of the archive to the session's first question, which was late.
+            // An answer of the archive to the session's first question.
             StanzaType::Message(_) if is_of_archive(stanza) => {}
             StanzaType::Message(_) => self.notes(received(stanza)),
             StanzaType::Presence(PresenceType::Available) => self.sees.extend(from),
@@ -193,65 +156,5 @@ impl Talker {
             }
             StanzaType::Iq(_) => {}
         }
-    }
-
-    /// Tells the server how much has come.
-    pub(super) fn acknowledges(&mut self, manager: &mut Manager) {
-        manager.acknowledges_all(self.session);
-    }
-
-    /// Its connection is lost, and its manager notices.
-    pub(super) fn loses_connection(&mut self, manager: &mut Manager) {
-        manager.loses_connection(self.session);
-        self.is_lost();
-    }
-
-    /// Its connection is lost.
-    pub(super) fn is_lost(&mut self) {
-        self.at = None;
-        self.notes(Event::Disconnected);
-    }
-
-    /// Comes back, at whatever manager: resumes its session, or begins another one and sends again what was not counted.
-    pub(super) async fn comes_back(&mut self, at: usize, manager: &mut Manager) {
-        self.at = Some(at);
-        match manager.resumes(&self.account, self.session.number, self.digest(), self.received).await {
-            Ok((session, counted)) => {
-                self.session = session;
-                self.notes(Event::Resumed);
-                self.count_up_to(counted);
-                if counted == 0 {
-                    manager.says(self.session, "<presence/>");
-                }
-                for line in std::mem::take(&mut self.uncounted) {
-                    self.sends(line, manager);
-                }
-            }
-            Err(_) => {
-                let open = std::mem::take(&mut self.uncounted);
-                self.session = manager.bind_as(&self.account, Some(RESOURCE)).await;
-                self.notes(Event::NewSession);
-                // What its old session had not taken may be nowhere else.
-                manager.says(self.session, READS_ARCHIVE);
-                manager.all_accepted(self.session).await;
-                self.begin(manager).await;
-                for line in open {
-                    self.notes(Event::Resent(line));
-                    self.sends(line, manager);
-                }
-            }
-        }
-    }
-
-    /// For people: who it is, where, and what is not counted.
-    pub(super) fn state(&self, managers: &[Option<Manager>]) -> String {
-        let manager = self.at.and_then(|at| managers[at].as_ref());
-        let state = manager.map(|manager| manager.state(self.session));
-        format!("{} at {:?}, {:?}: {state:?}, {} not counted", self.number, self.at, self.session, self.uncounted.len())
-    }
-
-    /// Whether all that it has sent is counted.
-    pub(super) fn is_done(&self) -> bool {
-        self.at.is_some() && self.uncounted.is_empty()
     }
 }
