@@ -174,6 +174,16 @@ impl ManagerHandle {
         on_the_way.stanzas.iter_mut().map(|(_, stanza)| stanza).filter(is_it).for_each(|it| it.token.join(token));
     }
 
+    /// Likewise for the last stanza that is on its way to a session.
+    pub fn await_last(&self, session: SessionId, token: &Token) {
+        let Some(on_the_way) = &self.on_the_way else { return };
+        let is_to_it =
+            |it: &OnItsWay| it.shard == session.shard && it.targets.iter().any(|to| to.session == session.number);
+        if let Some((_, last)) = on_the_way.lock().stanzas.iter_mut().rfind(|(_, it)| is_to_it(it)) {
+            last.token.join(token);
+        }
+    }
+
     /// Looks at what is on its way to a session, with its place there.
     pub fn on_its_way_to(&self, session: SessionId, mut see: impl FnMut(Sequence, &OnItsWay)) {
         let Some(on_the_way) = &self.on_the_way else { return };

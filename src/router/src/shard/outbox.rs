@@ -224,6 +224,11 @@ impl Outbox {
         Some(&mut held.token).filter(|token| token.is_awaited())
     }
 
+    /// Who waits for the last stanza that is waited for.
+    pub fn last_token(&mut self) -> Option<&mut Token> {
+        self.stanzas.iter_mut().map(|it| &mut it.token).rfind(|token| token.is_awaited())
+    }
+
     /// A stanza that was sent at this place need not have come: it is waited for again, unless it is confirmed.
     pub fn hold_sent(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, token: &Token) {
         let at = self.first.and_then(|first| usize::try_from(sequence.0.checked_sub(first)?).ok());

@@ -147,8 +147,12 @@ async fn inbound(leading: &Arc<Leading>, account: &mut Account, arrived: Arrived
     let ports = ShardPorts::of_stanza(leading, &token, ingress);
     if known_by.is_some_and(|(name, sequence)| leading.recent.newest(name) >= Some(sequence)) {
         leading.router.metrics.recognised();
-        if let Some(postmark) = stanza.unlogged() {
-            ports.await_unlogged(&account.jid, postmark);
+        // Who waits for the first copy may be lost by now.
+        match stanza.unlogged() {
+            Some(postmark) => ports.await_unlogged(&account.jid, postmark),
+            None => {
+                ports.sessions(&account.jid).iter().for_each(|it| leading.delivery.await_last(it.key.number, &token))
+            }
         }
         ports.finish();
         return token.done();

@@ -68,8 +68,8 @@ pub async fn give_all(leading: &Arc<Leading>) {
             _ => machine.0.all().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
         }
     });
-    // What a session has sent may wait until it has the answer.
-    absent.iter().for_each(|key| leading.delivery.detached(*key));
+    // A session's own presence is under way until it has come back. The next leader has it asked for anew.
+    absent.iter().for_each(|key| leading.delivery.release(*key, |stanza| stanza.is_fleeting()));
     give(leading, &absent).await;
 }
 

@@ -240,8 +240,8 @@ enum Origin {
     Router { answers: Arc<Answers>, number: u64, shard: ShardId },
     /// This router, which has sent it to a leadership of its own.
     Lane(Own),
-    /// Two frames that brought the same.
-    Both([Token; 2]),
+    /// Frames that wait for the same.
+    Several(Vec<Token>),
 }
 
 impl Token {
@@ -281,7 +281,11 @@ impl Token {
 
     /// Another frame has brought the same: from now on this stands for both.
     pub fn join(&mut self, other: &Token) {
-        *self = Self::of(Origin::Both([std::mem::take(self), other.clone()]));
+        match self.0.as_mut().and_then(Arc::get_mut) {
+            // Not one inside the other: thousands would be dropped by as deep a recursion.
+            Some(Frame { origin: Origin::Several(all), .. }) => all.push(other.clone()),
+            _ => *self = Self::of(Origin::Several(vec![std::mem::take(self), other.clone()])),
+        }
     }
 
     /// The token for something that goes its own way from here.
@@ -293,7 +297,7 @@ impl Token {
     fn let_go(&self) {
         match self.0.as_deref() {
             Some(Frame { origin: Origin::Lane(own), .. }) => own.let_go(),
-            Some(Frame { origin: Origin::Both(both), .. }) => both.iter().for_each(Token::let_go),
+            Some(Frame { origin: Origin::Several(all), .. }) => all.iter().for_each(Token::let_go),
             _ => {}
         }
     }
@@ -312,7 +316,7 @@ impl Token {
     pub fn comes_again(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Router { .. } | Origin::Lane(_)) => true,
-            Some(Origin::Both(both)) => both.iter().any(Token::comes_again),
+            Some(Origin::Several(all)) => all.iter().any(Token::comes_again),
             Some(Origin::Session { .. }) | None => false,
         }
     }
@@ -321,7 +325,7 @@ impl Token {
     pub fn is_left_to_others(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Session { leading, .. }) => leading.upgrade().is_none_or(|it| it.over.is_cancelled()),
-            Some(Origin::Both(both)) => both.iter().all(Token::is_left_to_others),
+            Some(Origin::Several(all)) => all.iter().all(Token::is_left_to_others),
             Some(Origin::Router { .. } | Origin::Lane(_)) | None => false,
         }
     }
@@ -332,7 +336,7 @@ impl Token {
             Some(Origin::Session { leading, .. }) => {
                 leading.upgrade().is_none_or(|leading| leading.acts_for(time, now))
             }
-            Some(Origin::Both(both)) => both.iter().all(|token| token.origin_acts_for(time, now)),
+            Some(Origin::Several(all)) => all.iter().all(|token| token.origin_acts_for(time, now)),
             Some(Origin::Router { .. } | Origin::Lane(_)) | None => true,
         }
     }
@@ -343,7 +347,7 @@ impl Token {
             Origin::Session { ref leading, ingress } => {
                 leading.upgrade().filter(|it| !it.over.is_cancelled()).map(|_| ingress)
             }
-            Origin::Both(ref both) => both.iter().find_map(Token::session_frame),
+            Origin::Several(ref all) => all.iter().find_map(Token::session_frame),
             Origin::Router { .. } | Origin::Lane(_) => None,
         }
     }
@@ -383,9 +387,9 @@ impl Drop for Frame {
     fn drop(&mut self) {
         let done = *self.outcome.get_mut() != UNDONE;
         match &mut self.origin {
-            Origin::Both(both) if done => both.iter_mut().for_each(|token| std::mem::take(token).done()),
+            Origin::Several(all) if done => all.iter_mut().for_each(|token| std::mem::take(token).done()),
             // Dropped undone, each tells for itself.
-            Origin::Both(_) => {}
+            Origin::Several(_) => {}
             Origin::Router { answers, number, .. } if done => answers.done(*number),
             Origin::Router { answers, number, shard } => answers.refuse(*number, *shard),
             Origin::Lane(own) if done => own.done(),
@@ -425,7 +429,7 @@ impl std::fmt::Debug for Frame {
             Origin::Session { ingress, .. } => write!(formatter, "Frame({ingress:?})"),
             Origin::Router { number, .. } => write!(formatter, "Frame({number})"),
             Origin::Lane(own) => write!(formatter, "Frame({own:?})"),
-            Origin::Both(both) => write!(formatter, "{both:?}"),
+            Origin::Several(all) => write!(formatter, "{all:?}"),
         }
     }
 }

@@ -151,6 +151,16 @@ impl Delivery {
         }
     }
 
+    /// The same where nobody knows which stanzas it were: the token waits for the last one that is waited for.
+    pub fn await_last(&self, number: u64, token: &Token) {
+        let mut sessions = self.sessions.lock();
+        let Some(held) = sessions.as_mut().and_then(|sessions| sessions.get_mut(&number)) else { return };
+        match held.outbox.last_token() {
+            Some(waiting) => waiting.join(token),
+            None => held.link.iter().for_each(|link| link.await_last(self.id(number), token)),
+        }
+    }
+
     /// Sends the next stanza of a lagging session, for its link's writer. Returns who has waited for that; `None`: it lags no longer.
     pub fn send_next(
         &self,

@@ -156,6 +156,15 @@ fn contacts_are_told_whatever_the_seed() {
     hold(CONTACTS, 0..4);
 }
 
+/// A handover before a manager is linked, and one just after a broken link.
+#[test]
+fn contacts_are_told_under_seeds_that_once_failed() {
+    for seed in [107, 171] {
+        let run = run(CONTACTS, seed, None);
+        assert!(run.broken.is_empty(), "{}", run.told);
+    }
+}
+
 /// A simulation that does not find these would find nothing else. Each is looked for first where it was found last.
 #[test]
 fn planted_bugs_are_found() {
