@@ -324,9 +324,14 @@ impl Router {
 
     /// A router can't be reached: where no replica here tells who leads, somebody else is to be asked.
     pub fn forget_leader(&self, node: NodeId) {
-        let mut slots = self.shards.write();
-        for slot in slots.iter_mut().filter(|slot| slot.group.is_none() && slot.leader == Some(node)) {
+        let mut is_news = false;
+        for slot in self.shards.write().iter_mut().filter(|slot| slot.group.is_none() && slot.leader == Some(node)) {
             slot.leader = None;
+            is_news = true;
+        }
+        // Not under the lock: whoever listens takes that.
+        if is_news {
+            self.leaders_changed.send_modify(|count| *count += 1);
         }
     }
 

@@ -13,7 +13,7 @@ use crate::router::Router;
 
 /// How long news are gathered: an election settles many shards at once.
 const GATHER: Duration = Duration::from_millis(50);
-/// How long to wait before somebody who could not be told is told again.
+/// How long to wait before somebody who could not be told is told again, and before a leader who is missed is asked for.
 const TELL_AGAIN: Duration = Duration::from_secs(1);
 
 /// Runs until the router ends.
@@ -31,10 +31,15 @@ pub async fn keep(router: Arc<Router>) {
         }
         tokio::select! {
             changed = changes.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(TELL_AGAIN), if known.is_none() => {}
+            () = tokio::time::sleep(TELL_AGAIN), if known.is_none() || misses_a_leader(&router) => known = None,
         }
         tokio::time::sleep(GATHER).await;
     }
+}
+
+/// Whether a leader is unknown of whom no replica here will tell. One who was only out of reach has no reason to speak again.
+fn misses_a_leader(router: &Router) -> bool {
+    router.leaders().iter().any(|leader| leader.node.is_none() && router.group(leader.shard).is_none())
 }
 
 /// Tells others which shards this router leads, and learns which ones they lead. Whether all have answered.

@@ -72,6 +72,25 @@ async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
     manager.nothing_more(receiving).await;
 }
 
+/// F7. No election follows that would tell it, and the placement would stand still.
+#[tokio::test(start_paused = true)]
+async fn a_router_that_has_lost_sight_of_a_leader_finds_it_again() {
+    let world = World::of_three().await;
+    for name in LATER {
+        world.start(name).await.expect("it joins");
+    }
+    soon("everything is spread", world.settled()).await;
+    // Until nobody has anything left to tell.
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let router = world.router(NAMES[0]);
+    let far = (0..SHARDS).map(ShardId).find(|shard| router.group(*shard).is_none()).expect("it does not hold all");
+    let leader = router.leader(far);
+    router.forget_leader(leader.node.expect("it is known"));
+    assert!(!world.is_settled());
+    soon("the leader is known again", world.settled()).await;
+    assert_eq!(router.leader(far), leader);
+}
+
 /// D1: a disk that is lost takes its id with it, also that of the founder, who does not found a second cluster.
 #[tokio::test(start_paused = true)]
 async fn a_router_that_has_lost_its_disk_takes_its_own_place_under_a_new_id() {
@@ -188,7 +207,7 @@ const MOMENTS: std::ops::Range<u64> = 0..20;
 
 /// Two who are there, of the first two shards of a cluster with disks. Every router has heard of both.
 async fn on_disks() -> Cast {
-    let world = World::with_disks(Vec::new()).await;
+    let world = World::with_disks(&NAMES, Vec::new()).await;
     let (sender, recipient) = (in_shard(1), in_shard(0));
     world.befriend(&sender, &recipient).await;
     let mut manager = Manager::attach(&world, "cm-1").await;

@@ -46,6 +46,8 @@ pub(super) const HOST: &str = "example.com";
 pub(super) const NAMES: [&str; 3] = ["verona", "padua", "mantua"];
 /// Those of routers that may join later.
 pub(super) const LATER: [&str; 2] = ["ferrara", "venice"];
+/// That of one who comes and goes.
+pub(super) const GUEST: &str = "milan";
 /// How many shards the clusters of the tests have.
 pub(super) const SHARDS: u32 = 6;
 /// How long a manager may be away.
@@ -355,9 +357,9 @@ impl World {
         Self::of(&NAMES, Some(modules), false).await
     }
 
-    /// The same with disks.
-    pub(super) async fn with_disks(modules: Vec<Arc<dyn Module>>) -> Self {
-        Self::of(&NAMES, Some(modules), true).await
+    /// The same of these routers, with disks.
+    pub(super) async fn with_disks(names: &[&'static str], modules: Vec<Arc<dyn Module>>) -> Self {
+        Self::of(names, Some(modules), true).await
     }
 
     async fn of(names: &[&'static str], modules: Option<Vec<Arc<dyn Module>>>, have_disks: bool) -> Self {
@@ -369,8 +371,9 @@ impl World {
             module,
             names: Mutex::default(),
             join: names.iter().filter(|_| names.len() > 1).map(|name| (*name).to_owned()).collect(),
-            platters: have_disks
-                .then(|| NAMES.into_iter().chain(LATER).map(|name| (name, Platter::default())).collect()),
+            platters: have_disks.then(|| {
+                NAMES.into_iter().chain(LATER).chain([GUEST]).map(|name| (name, Platter::default())).collect()
+            }),
             unsound: Arc::default(),
         };
         let joining = names.iter().map(|name| world.start(name));
@@ -380,10 +383,15 @@ impl World {
         world
     }
 
-    /// Waits until every shard has a leader that leads, and the routers that live have nothing left to change.
-    pub(super) async fn settled(&self) {
+    /// Whether every shard has a leader that leads, and the routers that live have nothing left to change.
+    pub(super) fn is_settled(&self) -> bool {
         let is_led = |shard| self.leader(ShardId(shard)).is_some();
-        while !(0..SHARDS).all(is_led) || self.living().iter().any(|router| !self.is_settled(router)) {
+        (0..SHARDS).all(is_led) && self.living().iter().all(|router| self.is_settled_for(router))
+    }
+
+    /// Waits for that.
+    pub(super) async fn settled(&self) {
+        while !self.is_settled() {
             // Time is paused: it moves on when everybody waits.
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
@@ -397,7 +405,7 @@ impl World {
         living.filter(|router| !router.cancel.is_cancelled()).collect()
     }
 
-    fn is_settled(&self, router: &Arc<Router>) -> bool {
+    fn is_settled_for(&self, router: &Arc<Router>) -> bool {
         let living: Vec<_> = self.living().iter().map(|router| router.node()).collect();
         let Some(meta) = router.meta() else { return false };
         let state = meta.read(|machine| machine.0.clone());
@@ -405,6 +413,11 @@ impl World {
         let has_come = living.iter().all(|node| state.router(*node).is_some());
         let has_gone = state.entries().all(|entry| state.stays(entry.info.node));
         has_come && has_gone && plan::unsettled(&situation) == 0
+    }
+
+    /// The routers that there have been, in the order of their coming, but for the guest.
+    pub(super) fn residents(&self) -> Vec<&'static str> {
+        self.names.lock().iter().copied().filter(|name| *name != GUEST).collect()
     }
 
     /// A router's disk.

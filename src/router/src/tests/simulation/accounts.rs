@@ -13,7 +13,7 @@ use vesta_tests::ledger::history::{Account, History};
 use super::bugs::Bug;
 use super::nemesis;
 use super::runs::{Breach, Outcome};
-use super::stage::{MANAGERS, Stage, account};
+use super::stage::{MANAGERS, Stage, account, cluster};
 use super::talker::Talker;
 use crate::tests::world::World;
 
@@ -25,7 +25,7 @@ const AWAY: u32 = 2;
 /// Plays one seed.
 pub(super) async fn play(seed: u64, bug: Option<Bug>, archives: Archives) -> Outcome {
     let begun = Instant::now();
-    let mut stage = Stage::set(world(archives).await, seed, bug);
+    let mut stage = Stage::set(world(seed, archives).await, seed, bug);
     let wires = stage.world.wires.clone();
     let (breaches, history) = tokio::select! {
         biased;
@@ -35,7 +35,7 @@ pub(super) async fn play(seed: u64, bug: Option<Bug>, archives: Archives) -> Out
     Outcome::of_history(seed, begun, breaches, &history)
 }
 
-async fn world(archives: Archives) -> World {
+async fn world(seed: u64, archives: Archives) -> World {
     let mut modules: Vec<Arc<dyn Module>> = vec![
         Arc::new(xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default())),
         Arc::new(xep0280_carbons::Carbons),
@@ -44,7 +44,7 @@ async fn world(archives: Archives) -> World {
         let config = xep0313_archive::Config { page_max: 500, ..Default::default() };
         modules.insert(0, Arc::new(xep0313_archive::Archive::new(&config)));
     }
-    let world = World::with_disks(modules).await;
+    let world = cluster(seed, modules).await;
     for number in (0..TALKERS).step_by(2) {
         world.befriend(&account(number), &account(number + 1)).await;
     }

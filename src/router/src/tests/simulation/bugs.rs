@@ -3,7 +3,7 @@
 
 use vesta_engine::testing::Bug as StoreBug;
 
-use crate::tests::world::{NAMES, World};
+use crate::tests::world::World;
 
 /// What can be wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,8 +43,8 @@ impl Bug {
             Bug::NoFence => world.store.plant(StoreBug::Unfenced),
             Bug::NoDeduplication => world.store.plant(StoreBug::Markless),
             Bug::EpochNotChecked => drop(world.wires.epochs.set(Default::default())),
-            Bug::VoteNotSynced => NAMES.iter().for_each(|name| world.platter(name).forget_votes()),
-            Bug::IdReused => NAMES.iter().for_each(|name| world.platter(name).forget_logs()),
+            Bug::VoteNotSynced => world.residents().iter().for_each(|name| world.platter(name).forget_votes()),
+            Bug::IdReused => world.residents().iter().for_each(|name| world.platter(name).forget_logs()),
         }
     }
 }

@@ -18,8 +18,7 @@ use super::chance::Chance;
 use super::client::RESOURCE;
 use super::nemesis;
 use super::runs::{Breach, Outcome};
-use super::stage::{Stage, account};
-use crate::tests::world::World;
+use super::stage::{Stage, account, cluster};
 
 const PEOPLE: u32 = 8;
 const PING: &str = "<ping xmlns='urn:xmpp:ping'/>";
@@ -31,7 +30,7 @@ struct Bonds(BTreeSet<(u32, u32)>);
 /// Plays one seed.
 pub(super) async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
     let begun = Instant::now();
-    let mut stage = Stage::<Acquaintance>::set(World::with_disks(Vec::new()).await, seed, bug);
+    let mut stage = Stage::<Acquaintance>::set(cluster(seed, Vec::new()).await, seed, bug);
     // So that leaderships end between a write and what is told of it.
     let chance = Mutex::new(Chance::new(seed, 5));
     stage.world.store.set_distant(move || sleep(chance.lock().milliseconds(0..150)));

@@ -1,4 +1,4 @@
-//! A cluster under a seed: three routers with their Raft groups and disks, two connection managers and talking accounts in one thread, on a
+//! A cluster under a seed: three or five routers with their Raft groups and disks, two connection managers and talking accounts in one thread, on a
 //! clock that moves only when everybody waits. Routers crash and come back, are stopped and cut off, links break, frames are late, the store
 //! hesitates, connections and managers are lost. Afterwards everything has to come right, and what everybody has seen is judged by the ledger's
 //! rules, which real processes are judged by too. The same seed gives the same run.

@@ -14,7 +14,7 @@ use super::TELLING;
 use super::chance::Chance;
 use super::stage::{Person, Stage};
 use crate::clock;
-use crate::tests::world::{LATER, NAMES, SHARDS, World, decommission, soon};
+use crate::tests::world::{GUEST, SHARDS, World, decommission, soon};
 
 /// What can go wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub(super) enum Fault {
     Succession,
     /// A router crashes and comes back with an empty disk, under another Raft id.
     Replace,
-    /// A fourth router joins, and is let go again.
+    /// One more router joins, and is let go again.
     Visit,
     /// A router is cut off from everybody, and comes back.
     Isolate,
@@ -110,7 +110,7 @@ async fn torment(
     said: Arc<AtomicUsize>,
     mut chance: Chance,
 ) -> Vec<String> {
-    let (begun, mut suffered) = (Instant::now(), Vec::new());
+    let (begun, routers, mut suffered) = (Instant::now(), world.residents(), Vec::new());
     let is_enough = || {
         let enough = if begun.elapsed() > LONG { TELLING } else { ENOUGH };
         said.load(Ordering::Relaxed) >= enough || begun.elapsed() > LONGEST
@@ -118,7 +118,7 @@ async fn torment(
     while suffered.len() < LEAST || !is_enough() {
         sleep(chance.milliseconds(0..8_000)).await;
         let fault = faults[chance.of(faults.len())];
-        let router = NAMES[chance.of(NAMES.len())];
+        let router = routers[chance.of(routers.len())];
         suffered.push(format!("{fault:?} {router}"));
         tracing::info!(?fault, router, "strikes");
         strike(&world, fault, router, &mut chance).await;
@@ -148,15 +148,14 @@ async fn strike(world: &World, fault: Fault, router: &'static str, chance: &mut 
             soon("the new disk has everything", world.settled()).await;
         }
         Fault::Visit => {
-            let guest = LATER[0];
-            world.platter(guest).replace();
-            world.start(guest).await.expect("it is admitted");
+            world.platter(GUEST).replace();
+            world.start(GUEST).await.expect("it is admitted");
             sleep(chance.milliseconds(1..10_000)).await;
-            while world.order(decommission(guest)).await.is_err() {
+            while world.order(decommission(GUEST)).await.is_err() {
                 sleep(Duration::from_millis(100)).await;
             }
-            soon("it is let go", world.router(guest).cancel.cancelled()).await;
-            world.kill(guest);
+            soon("it is let go", world.router(GUEST).cancel.cancelled()).await;
+            world.kill(GUEST);
         }
         Fault::Isolate => {
             world.wires.cut(router);
@@ -206,7 +205,7 @@ async fn succession(world: &World, first: &'static str, chance: &mut Chance) {
     let Some(second) = second else { return world.start(first).await.expect("it is a member") };
     // Until everybody could see it lead.
     sleep(Duration::from_millis(100)).await;
-    let third = NAMES.into_iter().find(|name| ![first, second].contains(name)).expect("there are three");
+    let third = world.residents().into_iter().find(|name| ![first, second].contains(name)).expect("there are three");
     world.wires.cut(second);
     world.crash(third);
     sleep(chance.milliseconds(1..1_000)).await;

@@ -20,9 +20,9 @@ use super::nemesis;
 use super::occupants::{is_silenced, moved};
 use super::one_order::overtaken;
 use super::runs::{Breach, Outcome};
-use super::stage::Stage;
+use super::stage::{Stage, cluster};
 use super::talker::Talker;
-use crate::tests::world::{World, soon};
+use crate::tests::world::soon;
 
 const DOMAIN: &str = "rooms.example.com";
 /// The numbers of rooms begin here; those below are accounts'.
@@ -52,7 +52,7 @@ fn number(room: usize) -> u32 {
 pub(super) async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
     let begun = Instant::now();
     let rooms = xep0045_muc::Rooms::new(&Default::default(), &Default::default());
-    let mut stage = Stage::set(World::with_disks(vec![Arc::new(rooms)]).await, seed, bug);
+    let mut stage = Stage::set(cluster(seed, vec![Arc::new(rooms)]).await, seed, bug);
     fill(&mut stage).await;
     nemesis::during(nemesis::FOR_ROOMS, seed, &mut stage, 0..150, somebody_moves).await;
     stage.all_is_counted().await;

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use vesta_engine::Store;
 use vesta_engine::log::LogEntry;
+use vesta_engine::module::Module;
 use vesta_tests::ledger::history::Row;
 use vesta_xmpp::{BareJid, Envelope};
 
@@ -18,7 +19,7 @@ use super::leaders::Leaders;
 use super::managers::Managers;
 use super::runs::Breach;
 use super::talker;
-use crate::tests::world::{FENCE, HOST, World, shard};
+use crate::tests::world::{FENCE, HOST, LATER, NAMES, World, shard};
 
 /// How many connection managers there should be.
 pub(super) const MANAGERS: usize = 2;
@@ -35,6 +36,12 @@ pub(super) fn account(number: u32) -> BareJid {
 /// The number in such an address, or in a nick.
 pub(super) fn number_of(name: &str) -> Option<u32> {
     name.strip_prefix("talker-")?.split('@').next()?.parse().ok()
+}
+
+/// Three routers, or five under every third seed: then each holds only some shards, and has to be told who leads the others.
+pub(super) async fn cluster(seed: u64, modules: Vec<Arc<dyn Module>>) -> World {
+    let more = if seed % 3 == 1 { &LATER[..] } else { &[] };
+    World::with_disks(&[&NAMES, more].concat(), modules).await
 }
 
 /// Somebody on the stage.
@@ -122,10 +129,15 @@ impl<P: Person> Stage<P> {
         }
     }
 
-    /// The same, and what is still on its way has its time to come.
+    /// The same, and what is still on its way has its time to come. The routers have to agree again that all is in its place.
     pub(super) async fn comes_to_rest(&mut self) {
         self.all_is_counted().await;
         self.passes(Duration::from_secs(10)).await;
+        let end = Instant::now() + PATIENCE;
+        while !self.world.is_settled() {
+            assert!(Instant::now() < end, "the routers never settle");
+            self.passes(LOOK_EVERY).await;
+        }
         self.all_is_counted().await;
     }
 
