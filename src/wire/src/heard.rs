@@ -180,9 +180,9 @@ pub struct Heard(pub Vec<RoomEntry>);
 
 impl Heard {
     /// A stanza has come that is this message. Who enters is told where the room stands ([`Flags::COPY`]), whatever was heard there before:
-    /// one that was made anew may begin with lower ids.
+    /// one that was made anew may begin with lower ids. Where that may come for the second time, more may have been heard since.
     pub fn hear(&mut self, stanza: &Envelope, entry: RoomEntry) {
-        if stanza.flags.has(Flags::COPY) {
+        if stanza.flags.has(Flags::COPY) && !stanza.flags.has(Flags::AGAIN) {
             self.0.retain(|it| it.room != entry.room);
         }
         self.note(entry);

@@ -204,6 +204,9 @@ impl Flags {
     /// An earlier leader may have stored what the stanza changes, and told nobody: that it changes nothing now is no reason to keep silent. Set by
     /// servers, never by a scan.
     pub const REPEATED: Flags = Flags(1 << 19);
+    /// Of what a room tells somebody who enters (XEP-0045 §7.1). A client waits for all of it, in its order: it comes twice, or late, rather than
+    /// in part. Set by servers, never by a scan.
+    pub const WELCOME: Flags = Flags(1 << 20);
 
     /// Whether a message is a chat state and nothing that anybody would miss.
     pub fn is_chat_state_alone(self) -> bool {
@@ -398,7 +401,7 @@ impl Envelope {
             content.extend_from_slice(&self.content);
             answer.attributes = self.attributes.clone();
             answer.payload = self.payload.clone();
-            answer.flags = self.flags.without(Flags::AGAIN | Flags::COPY);
+            answer.flags = self.flags.without(Flags::AGAIN | Flags::COPY | Flags::WELCOME);
         }
         error.write(&mut content);
         answer.content = content.into();

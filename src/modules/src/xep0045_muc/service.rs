@@ -11,10 +11,11 @@ use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::payload::muc::join::Join;
 use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{BareJid, Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
 use super::room::{
-    Effects, Entering, HISTORY_MAX, Listing, Retraction, Room, Surroundings, made_by, not_there, owns_every_room, shown,
+    Effects, Entering, HISTORY_MAX, Listing, Retraction, Room, Surroundings, has_left, made_by, not_there,
+    owns_every_room, shown,
 };
 use super::{Creation, Rooms, discovery, relay, requests};
 
@@ -57,19 +58,11 @@ impl Rooms {
     async fn of_room(&self, context: &mut Context<'_>, from: &Jid, stanza: &Arc<Envelope>) -> Outcome {
         let nick = stanza.to.as_ref().and_then(|to| to.resource()).map(str::to_owned);
         let reached = self.reach(context, from, stanza).await;
-        // The room went before.
-        if reached.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound) {
-            match (stanza.kind, &stanza.to) {
-                (StanzaType::Presence(PresenceType::Unavailable), _) => return Ok(()),
-                (StanzaType::Presence(PresenceType::Probe), Some(occupant)) if nick.is_some() => {
-                    let answer = not_there(occupant.clone(), Affiliation::None);
-                    context.say(stanza, vec![Outgoing::to(from.clone(), answer)]);
-                    return Ok(());
-                }
-                // A router has it looked whether the room is over (`UNTIL_EMPTY`): it was.
-                (StanzaType::Presence(PresenceType::Probe), _) => return Ok(()),
-                _ => {}
-            }
+        if reached.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound)
+            && let StanzaType::Presence(kind @ (PresenceType::Unavailable | PresenceType::Probe)) = stanza.kind
+        {
+            answer(context, stanza, of_room_that_went(kind, stanza).map(|it| it.with_to(from.clone())));
+            return Ok(());
         }
         let (mut room, made_now) = reached?;
         // §10.1.3, §17.2: a room that is not configured yet is there for its owner alone. Who wants to enter is told so by the room.
@@ -231,6 +224,17 @@ const ROOMS_AT_ONCE: u32 = 256;
 const ARCHIVED: LogQuery =
     LogQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 1, backwards: false };
 
+/// The answer to somebody who leaves a room that is not there, or asks for presence in it.
+fn of_room_that_went(kind: PresenceType, stanza: &Envelope) -> Option<Envelope> {
+    // Without a nick, a router has it looked whether the room is over (`UNTIL_EMPTY`): it was.
+    let occupant = stanza.to.clone().filter(|to| to.resource().is_some())?;
+    match kind {
+        PresenceType::Probe => Some(not_there(occupant, Affiliation::None)),
+        // It may have gone with this very one: see `Room::leave_again`.
+        _ => stanza.flags.has(Flags::REPEATED).then(|| has_left(occupant, Affiliation::None)),
+    }
+}
+
 /// Presence to somebody's own or wanted occupant JID (§7).
 fn present(
     context: &Context<'_>,
@@ -249,6 +253,11 @@ fn present(
         },
         // §7.2.1: without a nick nobody enters.
         (PresenceType::Available, None) => Err(Condition::JidMalformed.into()),
+        (PresenceType::Unavailable, Some(nick))
+            if stanza.flags.has(Flags::REPEATED) && room.occupant(from).is_none() =>
+        {
+            room.leave_again(from, nick)
+        }
         (PresenceType::Unavailable, _) => Ok(room.leave(from, presence, &[])),
         (PresenceType::Probe, Some(nick)) => room.answer_probe(from, nick),
         (PresenceType::Error, _) => Ok(unreachable(room, from, stanza)),

@@ -116,14 +116,17 @@ impl Leading {
         // A push without `from` is of the leader's own making: it is made anew when the roster is read again.
         for Unconfirmed { stanza, token, .. } in stanzas.into_iter().filter(|it| it.stanza.from.is_some()) {
             // A copy (XEP-0280) is made anew when its message comes again.
-            if token.is_awaited() && !stanza.flags.has(Flags::COPY) {
+            let is_welcome = stanza.flags.has(Flags::WELCOME);
+            if token.is_awaited() && (is_welcome || !stanza.flags.has(Flags::COPY)) {
                 self.router.return_undone(self.shard, stanza, token);
                 continue;
             }
             match stanza.kind {
                 StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable) => {
                     asked.extend(stanza.from.as_ref().map(|from| self.who_tells(from)));
-                    continue;
+                    if !is_welcome {
+                        continue;
+                    }
                 }
                 StanzaType::Presence(PresenceType::Error) | StanzaType::Message(_) | StanzaType::Iq(_) => {}
                 // A subscription stanza would change the roster once more, whatever has happened since.

@@ -308,6 +308,7 @@ impl Outbox {
             return Released::new();
         }
         let has_come = |stanza: &Envelope| match (RoomEntry::of(stanza), stanza.flags.has(Flags::AGAIN)) {
+            _ if stanza.flags.has(Flags::WELCOME) => false,
             (Some(entry), true) => heard.has(entry),
             (Some(entry), false) => heard.is_late(stanza, entry),
             (None, _) if let Some(postmark) = stanza.unlogged() => entries.unlogged().has(postmark),

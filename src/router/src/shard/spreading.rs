@@ -5,7 +5,8 @@
 //! behind them, as every stanza does.
 //!
 //! What a room says waits for shards that nobody leads, and meanwhile the room itself may get another leader. Messages that come late are known
-//! by their numbers; of presence that does nobody knows whether it still holds, so that the room is asked.
+//! by their numbers; of presence that does nobody knows whether it still holds, so that the room is asked. What is said to somebody who
+//! enters is shown all the same, before the answer: their client waits for it.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use smallvec::SmallVec;
 use vesta_engine::SessionKey;
 use vesta_wire::Term;
 use vesta_wire::ids::shard_of;
-use vesta_xmpp::{Envelope, Jid, StanzaType};
+use vesta_xmpp::{Envelope, Flags, Jid, StanzaType};
 
 use super::leading::{Leading, ShardMachine};
 use super::outbox::again;
@@ -54,12 +55,22 @@ impl Leading {
             return Err(NotNow);
         }
         let Spread { stanza, recipients, token, term } = spread;
-        // Where nobody would ask, it is shown as it comes: mostly it is true still.
-        let may_ask = |_: &&Jid| self.router.lanes.takes_questions(recipients.len());
-        if let Some(occupant) = self.out_of_date(stanza, *term).filter(may_ask) {
-            recipients.iter().for_each(|recipient| self.router.probe(recipient.clone(), occupant.clone()));
-            return Ok(());
+        let Some(sender) = self.out_of_date(stanza, *term) else { return self.show(stanza, recipients, token) };
+        // Where nobody would ask, presence is shown as it comes: mostly it is true still.
+        let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
+        let asks = is_presence && self.router.lanes.takes_questions(recipients.len());
+        if stanza.flags.has(Flags::WELCOME) {
+            self.show(&again(stanza.clone()), recipients, token)?;
+        } else if !asks {
+            self.show(stanza, recipients, token)?;
         }
+        if asks {
+            recipients.iter().for_each(|recipient| self.router.probe(recipient.clone(), sender.clone()));
+        }
+        Ok(())
+    }
+
+    fn show(self: &Arc<Self>, stanza: &Arc<Envelope>, recipients: &[Jid], token: &Token) -> Result<(), NotNow> {
         let key = |machine: &ShardMachine, jid| machine.0.with_jid(jid).map(|record| record.session.key);
         let keys: Vec<_> = self.group.read(|machine| recipients.iter().map(|jid| key(machine, jid)).collect());
         let mut straight: SmallVec<[SessionKey; 16]> = SmallVec::new();
@@ -81,11 +92,12 @@ impl Leading {
         Ok(())
     }
 
-    /// Whose presence it is, where it comes late from a leader of the room that is over. The next one may have told something newer (P3), and
-    /// need not have told this: it is to be asked what is true.
+    /// Whose presence or welcome it is, where it comes late from a leader of the room that is over. The next one may have told something newer
+    /// (P3), and need not have told this.
     fn out_of_date<'a>(&self, stanza: &'a Envelope, term: Term) -> Option<&'a Jid> {
-        let occupant = stanza.from.as_ref().filter(|_| matches!(stanza.kind, StanzaType::Presence(_)))?;
-        let room = || shard_of(occupant.bare_str(), self.router.shards());
-        (term > Term(0) && term < self.router.leader(room()).term).then_some(occupant)
+        let may_be = matches!(stanza.kind, StanzaType::Presence(_)) || stanza.flags.has(Flags::WELCOME);
+        let sender = stanza.from.as_ref().filter(|_| may_be)?;
+        let room = || shard_of(sender.bare_str(), self.router.shards());
+        (term > Term(0) && term < self.router.leader(room()).term).then_some(sender)
     }
 }

@@ -55,7 +55,7 @@ use history::History;
 pub(super) use moderation::Retraction;
 pub(super) use owning::OWNERS;
 use pace::Paces;
-pub(super) use presence::{Entering, not_there, shown};
+pub(super) use presence::{Entering, has_left, not_there, shown};
 pub(super) use records::{DIRECTORY, Listing, ROOM, VCARD, avatars, made_by};
 use versions::ListVersion;
 

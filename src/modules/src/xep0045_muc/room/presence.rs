@@ -1,5 +1,7 @@
 //! Entering, changing nick or presence, leaving (XEP-0045 §7.1 to §7.7, §7.14).
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use vesta_engine::Timestamp;
 use vesta_engine::service::Outgoing;
@@ -49,6 +51,12 @@ pub(in super::super) fn not_there(address: Jid, affiliation: Affiliation) -> Env
     let reason = Some("You are not in the room.".into());
     let item = Item { affiliation: Some(affiliation), role: Some(Role::None), reason, ..Item::default() };
     absence(address, item, vec![Status::OwnPresence, Status::Kicked, Status::Unreachable])
+}
+
+/// What a client is told that has left (§7.14), where nothing else is known of it any more.
+pub(in super::super) fn has_left(address: Jid, affiliation: Affiliation) -> Envelope {
+    let item = Item { affiliation: Some(affiliation), role: Some(Role::None), ..Item::default() };
+    absence(address, item, vec![Status::OwnPresence])
 }
 
 /// The presence of somebody who is in no room.
@@ -109,6 +117,9 @@ impl Room {
             effects.send_to(session, message);
         }
         effects.send_to(session, self.subject_for_newcomers());
+        for told in effects.send.iter_mut().filter(|it| it.to.contains(session)) {
+            Arc::make_mut(&mut told.stanza).flags.set(Flags::WELCOME);
+        }
         Ok(effects)
     }
 
@@ -226,6 +237,26 @@ impl Room {
             self.tell(&occupant, &Telling::present(&occupant), &mut effects);
         }
         effects
+    }
+
+    /// A session that is not here leaves once more: an earlier leader may have had the shard forget it, and been lost before everybody had heard.
+    ///
+    /// # Errors
+    /// `jid-malformed` for a nick that nobody can have.
+    pub(in super::super) fn leave_again(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
+        let (address, affiliation) = (Jid::from(self.address(nick)?), self.affiliation(session));
+        let mut effects = Effects::default();
+        let least = if self.config.is_members_only { Affiliation::Member } else { Affiliation::None };
+        let role = role_on_entering(affiliation, self.config.is_moderated);
+        let may_have_been_seen = affiliation >= least && self.config.told_roles.contains(&role);
+        // Whoever has the nick by now has been told of.
+        if may_have_been_seen && self.with_nick(nick).is_none() {
+            let item = Item { affiliation: Some(affiliation), role: Some(Role::None), ..Item::default() };
+            let stanza = Arc::new(absence(address.clone(), item, Vec::new()));
+            effects.send.push(Outgoing { stanza, to: self.everybody() });
+        }
+        effects.send_to(session, has_left(address, affiliation));
+        Ok(effects)
     }
 
     /// Removes an occupant with all sessions.

@@ -84,6 +84,9 @@ impl Delivery {
             }
             return has_come;
         }
+        if stanza.flags.has(Flags::WELCOME) {
+            return false;
+        }
         let is_again = stanza.flags.has(Flags::AGAIN);
         if !is_again && entry.is_some_and(|entry| held.is_late(stanza, entry)) {
             return true;

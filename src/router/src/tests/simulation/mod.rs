@@ -12,7 +12,7 @@
 //! | [`contacts`], [`acquaintance`] | one with subscriptions, presence and IQs, and who sends those |
 //! | [`nemesis`] | what goes wrong behind the managers |
 //! | [`leaders`], [`members`] | who leads, and what those who follow remember |
-//! | [`one_order`], [`occupants`] | what is heard in rooms, and who is in them |
+//! | [`one_order`], [`occupants`], [`visits`] | what is heard in rooms, who is in them, and who comes and goes |
 //! | [`bugs`], [`epochs`] | bugs that are planted, and have to be found |
 //!
 //! `VESTA_SIMULATION_SEEDS=300..400 cargo test -p vesta-router promises_hold -- --nocapture` runs other seeds than the usual ones, with
@@ -40,6 +40,7 @@ mod runs;
 mod stage;
 mod system;
 mod talker;
+mod visits;
 
 use std::ops::Range;
 use std::sync::OnceLock;

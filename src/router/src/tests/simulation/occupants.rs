@@ -10,9 +10,9 @@ pub(super) struct Movement {
     pub(super) enters: bool,
 }
 
-/// What must not have been seen in a room. `lost`: those whose sessions did not go on.
-pub(super) fn moved(seen: &[Movement], room: u32, lost: &[u32]) -> Vec<String> {
-    let strange = seen.iter().filter(|it| it.room == room && !lost.contains(&it.who));
+/// What must not have been seen in a room. `moving`: visitors, and those whose sessions did not go on.
+pub(super) fn moved(seen: &[Movement], room: u32, moving: &[u32]) -> Vec<String> {
+    let strange = seen.iter().filter(|it| it.room == room && !moving.contains(&it.who));
     strange.map(|it| format!("{} was seen to {}", it.who, if it.enters { "enter" } else { "leave" })).collect()
 }
 

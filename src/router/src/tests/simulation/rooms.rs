@@ -2,8 +2,9 @@
 //!
 //! Occupants hear what was counted once and in one order, and see nobody enter or leave whose session goes on. All of it comes to who never
 //! loses the connection. Who was away may have missed something, if the leader of its shard was lost as well, and finds it in the room's
-//! archive (`shard/outbox`). The connection managers live: the other runs are about those that die.
+//! archive (`shard/outbox`). Visitors come and go meanwhile, also to rooms that are made for each visit. The connection managers live: the other runs are about those that die.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -22,15 +23,19 @@ use super::one_order::overtaken;
 use super::runs::{Breach, Outcome};
 use super::stage::{Stage, cluster};
 use super::talker::Talker;
+use super::visits::{Stay, is_shown};
 use crate::tests::world::soon;
 
 const DOMAIN: &str = "rooms.example.com";
+const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 /// The numbers of rooms begin here; those below are accounts'.
 const FIRST: u32 = 1_000;
 const ROOMS: usize = 2;
 const OCCUPANTS: usize = 6;
 /// The first ones never lose their connection.
 const STEADY: usize = 4;
+/// The numbers of those who come and go, and say nothing. They too keep their connections.
+const VISITORS: Range<usize> = OCCUPANTS..OCCUPANTS + 2;
 
 /// The address of the room with this number; `None`: it is an account's.
 pub(super) fn address(number: u32) -> Option<BareJid> {
@@ -54,10 +59,14 @@ pub(super) async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
     let rooms = xep0045_muc::Rooms::new(&Default::default(), &Default::default());
     let mut stage = Stage::set(cluster(seed, vec![Arc::new(rooms)]).await, seed, bug);
     fill(&mut stage).await;
-    nemesis::during(nemesis::FOR_ROOMS, seed, &mut stage, 0..150, somebody_moves).await;
+    nemesis::during(nemesis::FOR_ROOMS, seed, &mut stage, 0..150, |stage| {
+        somebody_moves(stage);
+        somebody_visits(stage);
+    })
+    .await;
     stage.all_is_counted().await;
     // Everything is in order again: whoever is still there says something in each room once more.
-    for occupant in stage.people.iter_mut().filter(|it| !has_left(it)) {
+    for occupant in stage.people[..OCCUPANTS].iter_mut().filter(|it| !has_left(it)) {
         (0..ROOMS).for_each(|room| occupant.says(number(room)));
     }
     stage.comes_to_rest().await;
@@ -82,12 +91,12 @@ async fn fill(stage: &mut Stage<Talker>) {
     stage.people.iter_mut().for_each(|it| it.client.acknowledges());
     stage.passes(Duration::from_secs(5)).await;
     stage.people.iter_mut().for_each(|it| it.movements.clear());
+    stage.enter(VISITORS.len() as u32).await;
 }
 
 fn enters(talker: &mut Talker, room: usize) {
     let (room, nick) = (address(number(room)).expect("a room"), format!("talker-{}", talker.number));
-    let join = "<x xmlns='http://jabber.org/protocol/muc'/>";
-    talker.client.says(&format!("<presence to='{room}/{nick}'>{join}</presence>"));
+    talker.client.says(&format!("<presence to='{room}/{nick}'>{JOIN}</presence>"));
     // Who comes first makes the room, and opens it for the others.
     if talker.number == 0 {
         let form = "<x xmlns='jabber:x:data' type='submit'/>";
@@ -113,10 +122,61 @@ fn somebody_moves(stage: &mut Stage<Talker>) {
     }
 }
 
+/// A visitor enters a room or leaves it: one of the others', or its own.
+fn somebody_visits(stage: &mut Stage<Talker>) {
+    let which = VISITORS.start + stage.chance.of(VISITORS.len());
+    if !stage.is_up(which) || !stage.chance.once_in(3) {
+        return;
+    }
+    let visitor = &mut stage.people[which];
+    visitor.client.acknowledges();
+    let room = number(Some(stage.chance.of(ROOMS + 1)).filter(|room| *room < ROOMS).unwrap_or(which));
+    let to = format!("{}/talker-{which}", address(room).expect("a room"));
+    let stay = visitor.stays.entry(room).or_default();
+    match stay {
+        Stay::Outside => {
+            let id = stage.chance.of(usize::MAX).to_string();
+            visitor.client.says(&format!("<presence id='{id}' to='{to}'>{JOIN}</presence>"));
+            visitor.movements.retain(|it| it.room != room);
+            *stay = Stay::Entering(id);
+        }
+        Stay::Inside => {
+            visitor.client.says(&format!("<presence type='unavailable' to='{to}'/>"));
+            *stay = Stay::Leaving;
+        }
+        Stay::Entering(_) | Stay::Seated | Stay::Leaving | Stay::Refused => return,
+    }
+    tracing::debug!(talker = which, room, ?stay);
+}
+
+/// Each visitor has been answered, and whoever is in a room and was never away knows which of them are.
+fn broken_by_visits(all: &[Talker]) -> Vec<Breach> {
+    let mut broken = Vec::new();
+    for visitor in &all[VISITORS] {
+        for (room, stay) in visitor.stays.iter().filter(|(_, stay)| **stay != Stay::Refused) {
+            let what = format!("{} is {stay:?} in room {room}", visitor.number);
+            if stay.waits() {
+                broken.push(Breach::new("Answered", what));
+                continue;
+            }
+            let is_there = |it: &&Talker| match VISITORS.contains(&(it.number as usize)) {
+                true => it.stays.get(room) == Some(&Stay::Inside),
+                false => *room < number(ROOMS),
+            };
+            let witnesses = all.iter().filter(|it| !was_away(it)).filter(is_there);
+            let misled =
+                witnesses.filter(|it| is_shown(&it.movements, *room, visitor.number) != (*stay == Stay::Inside));
+            broken.extend(misled.map(|it| Breach::new("TrueOccupants", format!("{what}, unknown to {}", it.number))));
+        }
+    }
+    broken
+}
+
 /// The rules that are broken in rooms.
 fn breaches(stage: &Stage<Talker>) -> Vec<Breach> {
     let mut breaches = stage.broken_by_routers();
-    for closed in stage.people[..STEADY].iter().filter(|it| was_away(it)) {
+    breaches.extend(broken_by_visits(&stage.people));
+    for closed in stage.people[..STEADY].iter().chain(&stage.people[VISITORS]).filter(|it| was_away(it)) {
         breaches.push(Breach::new("SessionKept", format!("{} was disconnected by a router", closed.number)));
     }
     for room in (0..ROOMS).map(number) {
@@ -138,14 +198,15 @@ fn broken_for(all: &[Talker], occupant: &Talker, room: u32, archive: &[Row]) -> 
         seen.iter().filter_map(|it| if let Event::Received(line) = it { Some(*line) } else { None }).collect();
     let said = all.iter().flat_map(|it| it.events.iter().cloned());
     let mut violations = check(&History::of_room(room, said, seen, archive));
-    violations.retain(|it| it.rule != Rule::AllDelivered || !was_away(occupant));
+    let is_visitor = |number: u32| VISITORS.contains(&(number as usize));
+    violations.retain(|it| it.rule != Rule::AllDelivered || !(was_away(occupant) || is_visitor(occupant.number)));
     let mut broken: Vec<_> = violations.into_iter().map(Breach::from).collect();
     broken.extend(overtaken(archive, &heard).into_iter().map(|what| Breach::new("OneOrder", what)));
-    if has_left(occupant) {
+    if has_left(occupant) || is_visitor(occupant.number) {
         return broken;
     }
-    let lost: Vec<u32> = (0..).zip(all).filter(|(_, it)| has_left(it)).map(|(at, _)| at).collect();
-    let moved = moved(&occupant.movements, room, &lost);
+    let moving: Vec<u32> = all.iter().filter(|it| has_left(it) || is_visitor(it.number)).map(|it| it.number).collect();
+    let moved = moved(&occupant.movements, room, &moving);
     broken.extend(moved.into_iter().map(|what| Breach::new("OccupantsStay", what)));
     if is_silenced(&occupant.events, room) {
         broken.push(Breach::new("OccupantsStay", "it may not speak any more"));

@@ -1,15 +1,16 @@
 //! Somebody who writes and reads, and remembers what was seen. To rooms they write as to accounts.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use vesta_tests::ledger::history::Event;
 use vesta_tests::ledger::line::Line;
-use vesta_xmpp::{Element, Envelope, MessageType, PresenceType, StanzaType, ns};
+use vesta_xmpp::{Element, Envelope, Flags, MessageType, PresenceType, StanzaType, ns};
 
 use super::client::{Client, News};
 use super::occupants::Movement;
 use super::rooms;
 use super::stage::{Person, account, number_of};
+use super::visits::Stay;
 
 const READS_ARCHIVE: &str = "<iq type='set' id='missed'><query xmlns='urn:xmpp:mam:2'><set \
      xmlns='http://jabber.org/protocol/rsm'><max>500</max><before/></set></query></iq>";
@@ -29,6 +30,8 @@ pub(super) struct Talker {
     pub(super) events: Vec<Event>,
     /// Who was said to enter a room, or to leave it.
     pub(super) movements: Vec<Movement>,
+    /// By the numbers of the rooms that they come to and go from.
+    pub(super) stays: BTreeMap<u32, Stay>,
 }
 
 fn is_of_archive(stanza: &Envelope) -> bool {
@@ -58,6 +61,7 @@ impl Person for Talker {
             sees: HashSet::new(),
             events: Vec::new(),
             movements: Vec::new(),
+            stays: BTreeMap::new(),
         }
     }
 
@@ -121,7 +125,9 @@ impl Talker {
     }
 
     fn reads(&mut self, stanza: &Envelope) {
-        if let Some(room) = stanza.from.as_ref().and_then(rooms::number_of).filter(|_| !stanza.kind.is_error()) {
+        if let Some(room) = stanza.from.as_ref().and_then(rooms::number_of)
+            && stanza.kind != StanzaType::Message(MessageType::Error)
+        {
             return self.reads_in_room(room, stanza);
         }
         let from = stanza.from.as_ref().and_then(|from| number_of(from.as_str()));
@@ -146,8 +152,14 @@ impl Talker {
 
     /// The room itself says what is its subject, and nothing else.
     fn reads_in_room(&mut self, room: u32, stanza: &Envelope) {
-        let Some(who) = stanza.from.as_ref().and_then(|from| number_of(from.resource()?)) else { return };
+        let who = stanza.from.as_ref().and_then(|from| number_of(from.resource()?));
+        if let Some(stay) = self.stays.get_mut(&room) {
+            stay.hear(stanza, who == Some(self.number));
+        }
+        let Some(who) = who.filter(|_| !stanza.kind.is_error()) else { return };
         match stanza.kind {
+            // History, for who enters.
+            StanzaType::Message(_) if stanza.flags.has(Flags::DELAY) => {}
             StanzaType::Message(_) => self.notes(received(stanza)),
             StanzaType::Presence(kind) => {
                 let movement = Movement { room, who, enters: kind == PresenceType::Available };
