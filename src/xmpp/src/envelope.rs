@@ -207,6 +207,9 @@ impl Flags {
     /// Of what a room tells somebody who enters (XEP-0045 §7.1). A client waits for all of it, in its order: it comes twice, or late, rather than
     /// in part. Set by servers, never by a scan.
     pub const WELCOME: Flags = Flags(1 << 20);
+    /// A leader that was cut off has kept the message, and younger ones of its sender may have come since: it is too late to be delivered. Set by
+    /// servers, never by a scan.
+    pub const OVERTAKEN: Flags = Flags(1 << 21);
 
     /// Whether a message is a chat state and nothing that anybody would miss.
     pub fn is_chat_state_alone(self) -> bool {
@@ -401,7 +404,7 @@ impl Envelope {
             content.extend_from_slice(&self.content);
             answer.attributes = self.attributes.clone();
             answer.payload = self.payload.clone();
-            answer.flags = self.flags.without(Flags::AGAIN | Flags::COPY | Flags::WELCOME);
+            answer.flags = self.flags.without(Flags::AGAIN | Flags::COPY | Flags::WELCOME | Flags::OVERTAKEN);
         }
         error.write(&mut content);
         answer.content = content.into();

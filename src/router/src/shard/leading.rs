@@ -26,6 +26,7 @@ use vesta_xmpp::{BareJid, Envelope, Jid, StreamError};
 
 use super::delivery::{Delivery, Remains};
 use super::logging::Logs;
+use super::overtaken;
 use super::process::process;
 use super::queue::{Phase, Pushed, Queues, Turn, contain, run_inline};
 use super::resuming::LastCounts;
@@ -246,8 +247,11 @@ impl Leading {
     pub async fn end(self: &Arc<Self>) {
         let was_in_doubt = self.is_in_doubt();
         self.over.cancel();
-        for (key, stanzas) in self.delivery.close() {
-            self.send_after(key, stanzas);
+        for mut left in self.delivery.close() {
+            if was_in_doubt {
+                overtaken::put_aside(self, &mut left);
+            }
+            self.send_after(left.key, left.stanzas);
         }
         self.enter(Phase::Over);
         if was_in_doubt {

@@ -23,6 +23,7 @@ pub mod leading;
 pub mod logging;
 pub mod message_id;
 pub mod outbox;
+pub mod overtaken;
 pub mod owing;
 pub mod ports;
 pub mod process;

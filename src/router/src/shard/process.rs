@@ -11,11 +11,12 @@ use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, StanzaError, StanzaType, StreamError};
+use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError, StanzaType, StreamError};
 
 use super::leading::Leading;
 use super::logging;
 use super::outbox::{Unconfirmed, again};
+use super::overtaken;
 use super::owing;
 use super::ports::ShardPorts;
 use super::resuming;
@@ -143,6 +144,10 @@ async fn outbound(
 /// A stanza for the account.
 async fn inbound(leading: &Arc<Leading>, account: &mut Account, arrived: Arrived) {
     let Arrived { stanza, ingress, token } = arrived;
+    if stanza.flags.has(Flags::OVERTAKEN) {
+        overtaken::send_back(leading, &account.jid, &stanza);
+        return token.done();
+    }
     let known_by = ingress.map(|ingress| (name(leading, &account.jid, &stanza, ingress), ingress.sequence.0));
     let ports = ShardPorts::of_stanza(leading, &token, ingress);
     if known_by.is_some_and(|(name, sequence)| leading.recent.newest(name) >= Some(sequence)) {

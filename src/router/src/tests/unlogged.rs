@@ -93,6 +93,50 @@ async fn what_is_on_its_way_from_one_manager_to_another_outlives_the_leader() {
     first.nothing_more(session).await;
 }
 
+/// The leader is cut off while the recipient has not acknowledged the first message; its manager may die meanwhile. Then the recipient begins
+/// another session, and gets a second message before the old leader is back. Returns the errors that the sender gets.
+async fn cut_off_with_a_message(manager_dies: bool) -> Vec<String> {
+    let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) = cast().await;
+    second.counts(receiving, PROOF).await;
+    first.says(sending, &chat(&recipient, "1"));
+    tokio::join!(second.next_ids(receiving, 1), first.all_accepted(sending));
+
+    world.wires.cut(RECIPIENT_S);
+    let mut second = Some(second).filter(|_| !manager_dies);
+    first.leader_but(receiving.shard, RECIPIENT_S).await;
+    if let Some(second) = &mut second {
+        second.leader_but(receiving.shard, RECIPIENT_S).await;
+        second.acknowledges_all(receiving);
+        second.take_frames_for(A_WHILE).await;
+    }
+    let session = first.online(&recipient, "phone").await;
+    first.says(sending, &chat(&recipient, "2"));
+    assert_eq!(first.next_ids(session, 1).await, ["2"]);
+
+    world.wires.heal(RECIPIENT_S);
+    let a_minute = async |manager: Option<&mut Manager>| {
+        let Some(manager) = manager else { return };
+        manager.link_all();
+        manager.while_waiting("a minute", tokio::time::sleep(60 * A_WHILE)).await;
+    };
+    tokio::join!(a_minute(Some(&mut first)), a_minute(second.as_mut()));
+    first.nothing_more_but_presence(session).await;
+    let errors = first.take_inbox(sending).into_iter().filter(|stanza| stanza.kind.is_error());
+    errors.map(|error| error.id.as_deref().unwrap_or_default().to_owned()).collect()
+}
+
+/// P1, P3: it neither comes behind a younger one, nor is it lost in silence.
+#[tokio::test(start_paused = true)]
+async fn what_only_a_leader_has_that_was_cut_off_goes_back_to_its_sender() {
+    assert_eq!(cut_off_with_a_message(true).await, ["1"]);
+}
+
+/// P2.
+#[tokio::test(start_paused = true)]
+async fn what_a_manager_has_answered_for_neither_comes_again_from_such_a_leader_nor_goes_back() {
+    assert_eq!(cut_off_with_a_message(false).await, [""; 0]);
+}
+
 /// How many messages the shard keeps for a session.
 fn deposited(world: &World, session: SessionId) -> usize {
     let router = world.router(world.leader(session.shard).unwrap_or(SENDER_S));

@@ -12,6 +12,7 @@ use super::super::held_back::HeldBack;
 use super::super::inbox::Inbox;
 use super::super::outbox::{Outbox, Released, Unconfirmed};
 use super::super::work::Token;
+use super::Left;
 use crate::links::managers::ManagerHandle;
 
 /// Whether the shard remembers what a session's lost manager had ([`super::super::testimony`]).
@@ -88,14 +89,14 @@ impl Held {
     }
 
     /// What was handed to a manager that is there is with it too.
-    pub(super) fn into_what_no_manager_has(self) -> Vec<Unconfirmed> {
-        let mut stanzas = match (self.link, self.witness) {
-            (None, Witness::None) => self.outbox.into_unconfirmed(),
-            _ => self.outbox.into_untaken(),
+    pub(super) fn into_left(self, number: u64) -> Left {
+        let (sent, mut stanzas) = match (self.link, self.witness) {
+            (None, Witness::None) => (self.outbox.sent().count(), self.outbox.into_unconfirmed()),
+            _ => (0, self.outbox.into_untaken()),
         };
         let held_back = self.held_back.map(|mut held_back| held_back.take()).unwrap_or_default();
         stanzas.extend(held_back.into_iter().map(|stanza| Unconfirmed { stanza, token: Token::none(), others: 1 }));
-        stanzas
+        Left { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent }
     }
 
     /// Its manager takes nothing more for it. Whoever waits for what is on its way there waits for what becomes of it here, too.

@@ -59,6 +59,17 @@ pub struct Remains {
     pub accepted: Option<Sequence>,
 }
 
+/// What a leadership that is over has for a session, and no manager that is linked.
+#[derive(Debug)]
+pub struct Left {
+    /// The session.
+    pub key: SessionKey,
+    /// Oldest first.
+    pub stanzas: Vec<Unconfirmed>,
+    /// How many of them were sent to a manager whose link is lost.
+    pub sent: usize,
+}
+
 /// How far a session has come at its manager, in both directions.
 #[derive(Clone, Debug, Default)]
 pub struct Progress {
@@ -172,6 +183,15 @@ impl Delivery {
         sessions.as_ref().and_then(|held| held.get(&key.number)).is_some_and(|held| held.link.is_some())
     }
 
+    /// Whether a message to its account is known to have been handed to a session.
+    pub fn has_had(&self, key: SessionKey, stanza: &Envelope) -> bool {
+        let has_had = |held: &mut Held| match stanza.unlogged() {
+            Some(postmark) => held.outbox.has_had(postmark),
+            None => held.outbox.names(stanza.logged),
+        };
+        self.with(key.number, Epoch(key.epoch), has_had).unwrap_or(false)
+    }
+
     /// Whether what a session is handed now would go to its manager at once.
     pub fn is_prompt(&self, key: SessionKey) -> bool {
         self.with(key.number, Epoch(key.epoch), |held| held.link.is_some() && !held.lagging).unwrap_or(false)
@@ -268,12 +288,10 @@ impl Delivery {
     }
 
     /// The leadership is over: nothing is delivered or accepted from now on. Returns what no manager has, by session.
-    pub fn close(&self) -> Vec<(SessionKey, Vec<Unconfirmed>)> {
+    pub fn close(&self) -> Vec<Left> {
         let sessions = self.sessions.lock().take().unwrap_or_default();
-        let alone = sessions
-            .into_iter()
-            .map(|(number, held)| (SessionKey { number, epoch: held.epoch.0 }, held.into_what_no_manager_has()));
-        alone.filter(|(_, stanzas)| !stanzas.is_empty()).collect()
+        let left = sessions.into_iter().map(|(number, held)| held.into_left(number));
+        left.filter(|left| !left.stanzas.is_empty()).collect()
     }
 
     /// An inbound frame has come. `None`: the session is not held here in this epoch, was not announced yet, or is being resumed.

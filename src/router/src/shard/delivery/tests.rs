@@ -263,7 +263,7 @@ fn after_the_end_nothing_is_delivered_and_what_was_not_sent_is_given_back() {
     delivery.bound(KEY, link);
     delivery.deliver(&[KEY], &message("sent"), &Token::none());
     delivery.deliver(&[KEY], &message("not sent"), &Token::none());
-    let (key, stanzas) = delivery.close().pop().expect("something was not sent");
+    let Left { key, stanzas, .. } = delivery.close().pop().expect("something was not sent");
     assert_eq!((key, left(stanzas)), (KEY, vec![message("not sent")]));
     assert_eq!(delivery.deliver(&[KEY], &message("late"), &Token::none()), None);
     delivery.finish(1, Epoch(1), Sequence(1));
