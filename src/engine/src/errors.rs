@@ -10,7 +10,11 @@ use crate::store::StoreError;
 impl From<StoreError> for StanzaError {
     /// `wait / resource-constraint` while the database or the shard is away, `cancel / internal-server-error` for a bug.
     fn from(error: StoreError) -> Self {
-        tracing::warn!(%error, "a stanza is answered with an error");
+        match error {
+            // Nobody gets this answer: see `Ports::yield_to_next`.
+            StoreError::Fenced => tracing::debug!(%error, "a stanza is left to the next leader"),
+            _ => tracing::warn!(%error, "a stanza is answered with an error"),
+        }
         match error {
             StoreError::Unavailable(_) | StoreError::Fenced => StanzaError::new(Condition::ResourceConstraint),
             StoreError::Broken(_) => StanzaError::new(Condition::InternalServerError),

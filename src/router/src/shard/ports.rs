@@ -169,7 +169,7 @@ impl Ports for ShardPorts<'_> {
     }
 
     fn deliver(&self, _account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>) {
-        if !self.leading.deliver(targets, &stanza, &self.token) {
+        if self.has_successor.load(Ordering::Relaxed) || !self.leading.deliver(targets, &stanza, &self.token) {
             self.is_futile.store(true, Ordering::Relaxed);
         }
     }
