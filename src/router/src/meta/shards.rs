@@ -210,8 +210,11 @@ pub(crate) fn set_acting(router: &Router, led: &Arc<Leading>, acts: bool) {
         tracing::info!(shard = %led.shard, term = led.fence.term, "leads again");
         led.resume();
     } else {
-        tracing::warn!(shard = %led.shard, term = led.fence.term, "waits: no majority answers, or another router takes over");
         led.hold();
+        match led.is_in_doubt() {
+            true => tracing::warn!(shard = %led.shard, term = led.fence.term, "waits: no majority answers"),
+            false => tracing::info!(shard = %led.shard, term = led.fence.term, "waits: another router is to take over"),
+        }
     }
 }
 
