@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use vesta_tests::deployment::{Cluster, DOMAIN, Single};
+use tokio::net::unix::pipe;
+use vesta_tests::deployment::{Cluster, DOMAIN, Options, Single};
 use vesta_tests::player::Player;
 use vesta_tests::process::{Output, vesta};
 use vesta_tests::{http, run, until};
@@ -28,6 +29,30 @@ fn every_role_tells_its_health_and_metrics() {
             assert!(documented > 5, "{name} shows {documented} metrics");
             assert_eq!(http::get(at, "/nothing").await.map(|(status, _)| status), Some(404), "{name}");
         }
+    });
+}
+
+/// A collector of logs that hangs, or a disk that stalls under them, must not take the server along.
+#[test]
+fn a_server_goes_on_while_nobody_takes_its_log() {
+    run(async {
+        let mut single = Single::start_with(&Options::with_overrides("telemetry.log = 'debug'")).await;
+        single.process.kill().await;
+        let log = single.directory().join("log");
+        std::fs::remove_file(&log).expect("it is there");
+        assert!(std::process::Command::new("mkfifo").arg(&log).status().expect("mkfifo runs").success());
+        let pipe = pipe::OpenOptions::new().read_write(true).open_sender(&log).expect("a pipe");
+        single.restart().await;
+        // Whoever read it to its end would wait for ever.
+        std::fs::remove_file(&log).expect("it is there");
+        pipe.writable().await.expect("it has room");
+        while pipe.try_write(b"\n").is_ok() {}
+
+        single.access.add_user(&address("romeo")).await;
+        let mut romeo = Player::online("romeo", single.access.client(&address("romeo"), 0)).await;
+        romeo.ping().await;
+        romeo.leave().await;
+        assert_eq!(single.process.terminate().await.code(), Some(0));
     });
 }
 

@@ -3,18 +3,20 @@
 //! | module | subject |
 //! |---|---|
 //! | `logs` | what is logged, and lines that no peer can forge |
+//! | `stderr` | lines on their way there |
 //! | `otlp` | the receiver, and the pipelines that lead to it |
 //! | `signal` | how the export of one signal goes: bounded, counted, told once |
 //! | `metrics` | the registry that `/metrics` shows, as OTLP data points |
 //! | `process` | what every process tells about itself |
 //!
-//! The server never waits for any of it, except at its end, and then for 5 s at most.
+//! The server never waits for any of it, except for an error to be written, and at its end, then for 6 s at most.
 
 mod logs;
 mod metrics;
 mod otlp;
 mod process;
 mod signal;
+mod stderr;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
@@ -26,6 +28,7 @@ use std::time::Duration;
 
 use prometheus_client::registry::Registry;
 use tracing::Dispatch;
+use tracing_appender::non_blocking::WorkerGuard;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -63,6 +66,8 @@ type BoxedLayer = Box<dyn Layer<Spans> + Send + Sync>;
 #[derive(Debug)]
 pub struct Telemetry {
     otlp: Option<Otlp>,
+    /// Dropped, it has the last lines written.
+    _stderr: Option<WorkerGuard>,
 }
 
 /// Starts logging, and the export if there is a receiver. To be called within a runtime.
@@ -71,10 +76,11 @@ pub struct Telemetry {
 /// See [`TelemetryError`].
 pub fn start(settings: &Settings, roles: Roles) -> Result<Telemetry, TelemetryError> {
     let colours = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let (dispatch, telemetry) = build(settings, roles, std::io::stderr, colours, &signal::METRICS)?;
+    let (writer, guard) = stderr::writer(signal::METRICS.dropped("stderr"));
+    let (dispatch, telemetry) = build(settings, roles, writer, colours, &signal::METRICS)?;
     // Only a second call in one process (tests) finds a subscriber; the first one stays.
     drop(dispatch.try_init());
-    Ok(telemetry)
+    Ok(Telemetry { _stderr: Some(guard), ..telemetry })
 }
 
 /// Registers what every process tells about itself, whatever its roles: memory, files, workers, and how the export of
@@ -104,7 +110,7 @@ where
         layers.push(otlp.log_layer(&settings.log)?);
         layers.push(otlp.span_layer());
     }
-    Ok((Dispatch::new(tracing_subscriber::registry().with(layers)), Telemetry { otlp }))
+    Ok((Dispatch::new(tracing_subscriber::registry().with(layers)), Telemetry { otlp, _stderr: None }))
 }
 
 impl Telemetry {

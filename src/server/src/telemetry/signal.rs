@@ -24,7 +24,7 @@ pub(super) const QUEUE: usize = 2_048;
 /// The counts of this process: like its logs, its telemetry is one for the whole process.
 pub(super) static METRICS: LazyLock<ExportMetrics> = LazyLock::new(ExportMetrics::default);
 
-/// A label: traces, metrics or logs.
+/// A label: traces, metrics, logs or stderr.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct BySignal {
     signal: &'static str,
@@ -43,8 +43,13 @@ impl ExportMetrics {
         let registry = registry.sub_registry_with_prefix("vesta_telemetry");
         let exported = "Spans, metric points and log records that the OTLP receiver has taken";
         registry.register("exported", exported, self.exported.clone());
-        let dropped = "Spans, metric points and log records that it has not, and that were dropped";
+        let dropped = "Spans, metric points and log records that it has not, and lines for which stderr was too slow";
         registry.register("dropped", dropped, self.dropped.clone());
+    }
+
+    /// Counts what is dropped of a signal.
+    pub(super) fn dropped(&self, signal: &'static str) -> Counter {
+        self.dropped.get_or_create_owned(&BySignal { signal })
     }
 }
 
@@ -63,14 +68,13 @@ pub(super) struct Signal {
 impl Signal {
     /// The signal `name`, on its way to `receiver`, counted in `metrics`.
     pub(super) fn new(name: &'static str, receiver: &str, metrics: &ExportMetrics) -> Arc<Self> {
-        let label = BySignal { signal: name };
         Arc::new(Self {
             name,
             receiver: receiver.into(),
             waiting: AtomicUsize::new(0),
             away: AtomicBool::new(false),
-            exported: metrics.exported.get_or_create_owned(&label),
-            dropped: metrics.dropped.get_or_create_owned(&label),
+            exported: metrics.exported.get_or_create_owned(&BySignal { signal: name }),
+            dropped: metrics.dropped(name),
         })
     }
 

@@ -1,0 +1,69 @@
+//! Lines on their way to stderr.
+//!
+//! A disk may stall under them, and a collector may stop reading. A router that waited for that would lose its leaderships and its links, so
+//! that a thread of their own writes them. Errors alone are written where they happen: the process may be about to end.
+
+use std::io::{self, Write};
+use std::sync::atomic::Ordering;
+
+use prometheus_client::metrics::counter::Counter;
+use tracing::Level;
+use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
+use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::fmt::writer::MakeWriterExt;
+
+/// How many lines may wait (P7). More are dropped, and counted.
+const LINES_MAX: usize = 8_192;
+
+/// What lines are written to, and what has the last ones written when it is dropped, within about a second.
+pub(super) fn writer(dropped: Counter) -> (impl for<'writer> MakeWriter<'writer> + Send + Sync, WorkerGuard) {
+    let (queue, guard) = Queue::before(io::stderr(), dropped);
+    (io::stderr.with_max_level(Level::ERROR).or_else(move || queue.clone()), guard)
+}
+
+#[derive(Clone)]
+struct Queue {
+    lines: NonBlocking,
+    dropped: Counter,
+}
+
+impl Queue {
+    fn before(destination: impl Write + Send + 'static, dropped: Counter) -> (Self, WorkerGuard) {
+        let builder = NonBlockingBuilder::default().buffered_lines_limit(LINES_MAX).thread_name("stderr");
+        let (lines, guard) = builder.lossy(true).finish(destination);
+        (Self { lines, dropped }, guard)
+    }
+}
+
+impl Write for Queue {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let written = self.lines.write(line);
+        let dropped = self.lines.error_counter().dropped_lines() as u64;
+        self.dropped.inner().fetch_max(dropped, Ordering::Relaxed);
+        written
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+
+    use super::*;
+
+    #[test]
+    fn each_line_is_written_or_counted_however_late_it_is_read() {
+        const LINE: &[u8] = &[b'.'; 100];
+        let ((mut reader, writer), dropped) = (io::pipe().expect("a pipe"), Counter::default());
+        let (mut queue, guard) = Queue::before(writer, dropped.clone());
+        (0..4 * LINES_MAX).for_each(|_| queue.write_all(LINE).expect("it never fails"));
+        assert!(dropped.get() > 0);
+        let mut kept = vec![0; (4 * LINES_MAX - dropped.get() as usize) * LINE.len()];
+        reader.read_exact(&mut kept).expect("the others come");
+        drop((queue, guard));
+        assert_eq!(reader.read(&mut kept).expect("the end"), 0);
+    }
+}
