@@ -108,7 +108,9 @@ async fn spin(platter: Platter, mut queue: mpsc::Receiver<Order>, crashes: Cance
             continue;
         }
         let sync = platter.0.lock().slow.unwrap_or(SYNC);
-        if crashes.run_until_cancelled(tokio::time::sleep(sync)).await.is_none() {
+        crashes.run_until_cancelled(tokio::time::sleep(sync)).await;
+        // Also where both come in the same moment: another disk may be in this one's place by now.
+        if crashes.is_cancelled() {
             break;
         }
         platter.write(&written);
