@@ -150,7 +150,7 @@ async fn inbound(leading: &Arc<Leading>, account: &mut Account, arrived: Arrived
     }
     let known_by = ingress.map(|ingress| (name(leading, &account.jid, &stanza, ingress), ingress.sequence.0));
     let ports = ShardPorts::of_stanza(leading, &token, ingress);
-    if known_by.is_some_and(|(name, sequence)| leading.recent.newest(name) >= Some(sequence)) {
+    if known_by.is_some_and(|(name, sequence)| is_seen_to(leading, &account.jid, &stanza, name, sequence)) {
         leading.router.metrics.recognised();
         // Who waits for the first copy may be lost by now.
         match stanza.unlogged() {
@@ -163,7 +163,7 @@ async fn inbound(leading: &Arc<Leading>, account: &mut Account, arrived: Arrived
         return token.done();
     }
     leading.router.engine.inbound(account, stanza.clone(), &ports).await;
-    let is_in_log = ports.is_in_log();
+    let is_in_log = ports.is_in_log() && !is_presence_in_room(leading, &account.jid, &stanza);
     if !ports.finish() {
         return leading.hand_on(Work::Inbound(Arrived { stanza, ingress, token }));
     }
@@ -172,6 +172,19 @@ async fn inbound(leading: &Arc<Leading>, account: &mut Account, arrived: Arrived
         leading.recent.note(name, sequence);
     }
     token.done();
+}
+
+/// Whether a stanza has come before, or a newer one in its place.
+fn is_seen_to(leading: &Leading, account: &BareJid, stanza: &Envelope, name: Name, sequence: u64) -> bool {
+    let Some(newest) = leading.recent.newest(name) else { return false };
+    // A room tells it all again: what it has said to the first copy may still be on its way, and nobody else waits for that any more.
+    newest > sequence || (newest == sequence && !is_presence_in_room(leading, account, stanza))
+}
+
+/// Whether somebody enters or leaves, or is otherwise there. No log knows such a stanza, also where what follows from it waits behind entries.
+fn is_presence_in_room(leading: &Leading, account: &BareJid, stanza: &Envelope) -> bool {
+    let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_fleeting();
+    is_presence && !leading.router.hosts.serves(account.domain())
 }
 
 /// What a stanza is known by when it comes again. Not by the epoch: a session that is resumed goes on with its numbers.

@@ -61,7 +61,11 @@ impl Leading {
         let asks = is_presence && self.router.lanes.takes_questions(recipients.len());
         if stanza.flags.has(Flags::WELCOME) {
             self.show(&again(stanza.clone()), recipients, token)?;
-        } else if !asks {
+        } else if asks {
+            // Not done before what was said earlier: somebody's entering would come again without their leaving.
+            let sessions = self.sessions_of(recipients).into_iter().flatten();
+            sessions.for_each(|key| self.delivery.await_last(key.number, token));
+        } else {
             self.show(stanza, recipients, token)?;
         }
         if asks {
@@ -71,11 +75,9 @@ impl Leading {
     }
 
     fn show(self: &Arc<Self>, stanza: &Arc<Envelope>, recipients: &[Jid], token: &Token) -> Result<(), NotNow> {
-        let key = |machine: &ShardMachine, jid| machine.0.with_jid(jid).map(|record| record.session.key);
-        let keys: Vec<_> = self.group.read(|machine| recipients.iter().map(|jid| key(machine, jid)).collect());
         let mut straight: SmallVec<[SessionKey; 16]> = SmallVec::new();
         let mut behind: SmallVec<[&Jid; 4]> = SmallVec::new();
-        for (recipient, key) in recipients.iter().zip(keys) {
+        for (recipient, key) in recipients.iter().zip(self.sessions_of(recipients)) {
             match key.filter(|_| self.queues.is_idle(recipient.bare_str())) {
                 Some(key) => straight.push(key),
                 None => behind.push(recipient),
@@ -90,6 +92,11 @@ impl Leading {
             self.submit_or_refuse(recipient, Work::Inbound(arrived));
         }
         Ok(())
+    }
+
+    fn sessions_of(&self, recipients: &[Jid]) -> Vec<Option<SessionKey>> {
+        let key = |machine: &ShardMachine, jid| machine.0.with_jid(jid).map(|record| record.session.key);
+        self.group.read(|machine| recipients.iter().map(|jid| key(machine, jid)).collect())
     }
 
     /// Whose presence or welcome it is, where it comes late from a leader of the room that is over. The next one may have told something newer

@@ -182,3 +182,23 @@ fn who_enters_is_told_when_the_shard_has_agreed() {
     assert!(crone.takes().is_some());
     wise.receives_nothing();
 }
+
+/// P5: the leader that had the shard forget them may have been lost before anybody heard of it.
+#[test]
+fn who_leaves_once_more_is_told_of_once_more_if_they_can_have_been_there() {
+    let absent = |codes: &[u16]| gone("thirdwitch", "affiliation='none' role='none'", codes).replace(ID, "");
+    let leave = format!("<presence type='unavailable' to='{ROOM}/thirdwitch'/>");
+    for (members_only, is_told) in [("0", true), ("1", false)] {
+        let world = world();
+        let (crone, []) = coven(&world, &[("membersonly", members_only)], []);
+        let hag = world.online(HAG.0);
+        hag.sends(&leave);
+        world.nobody_receives_anything();
+        hag.sends_again(&leave);
+        hag.receives(&absent(&[110]));
+        if is_told {
+            crone.receives(&absent(&[]));
+        }
+        world.nobody_receives_anything();
+    }
+}

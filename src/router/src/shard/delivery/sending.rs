@@ -87,10 +87,10 @@ impl Delivery {
         if stanza.flags.has(Flags::WELCOME) {
             return false;
         }
-        let is_again = stanza.flags.has(Flags::AGAIN);
-        if !is_again && entry.is_some_and(|entry| held.is_late(stanza, entry)) {
+        if entry.is_some_and(|entry| held.is_late(stanza, entry)) {
             return true;
         }
+        let is_again = stanza.flags.has(Flags::AGAIN);
         // What has waited in the log may come once more from whoever sent it, from a session that was handed it before, or from the log: who
         // handed it on may have been over before that was written there. What a room says may come from its next leader, while nobody
         // knows yet what the session has heard.
