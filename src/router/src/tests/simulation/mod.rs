@@ -157,13 +157,24 @@ fn contacts_are_told_whatever_the_seed() {
     hold(CONTACTS, 0..4);
 }
 
+fn hold_again(play: &str, once_failed: &[u64]) {
+    for seed in once_failed {
+        let run = run(play, *seed, None);
+        assert!(run.broken.is_empty(), "{}", run.told);
+    }
+}
+
 /// A handover before a manager is linked, and one just after a broken link.
 #[test]
 fn contacts_are_told_under_seeds_that_once_failed() {
-    for seed in [107, 171] {
-        let run = run(CONTACTS, seed, None);
-        assert!(run.broken.is_empty(), "{}", run.told);
-    }
+    hold_again(CONTACTS, &[107, 171]);
+}
+
+/// A welcome that is lost with a second leader; an entering that comes again behind its leaving, and without it; messages that are sent after
+/// a session.
+#[test]
+fn rooms_hold_under_seeds_that_once_failed() {
+    hold_again(ROOMS, &[43, 259, 385, 381]);
 }
 
 /// A simulation that does not find these would find nothing else. Each is looked for first where it was found last.
