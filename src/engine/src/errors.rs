@@ -26,7 +26,8 @@ impl From<StoreError> for StanzaError {
 impl From<Undecided> for StanzaError {
     /// `wait / resource-constraint`.
     fn from(error: Undecided) -> Self {
-        tracing::warn!(%error, "a stanza is answered with an error");
+        // A router gives up only when its leadership is over, and has said why.
+        tracing::debug!(%error, "a stanza is left to the next leader");
         StanzaError::new(Condition::ResourceConstraint)
             .with_type(ErrorType::Wait)
             .with_text("the server can't do this just now")
