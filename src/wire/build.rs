@@ -3,7 +3,8 @@
 use std::path::Path;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let directory = Path::new("../../proto");
+    // A symbolic link to the repository's `proto/`. `cargo package` copies the files behind it.
+    let directory = Path::new("proto");
     println!("cargo::rerun-if-changed={}", directory.display());
     let files = ["attach.proto", "forward.proto", "raft.proto", "cluster.proto", "administration.proto"];
     tonic_prost_build::configure()
