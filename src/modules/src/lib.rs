@@ -21,7 +21,7 @@
 //! | [`xep0280_carbons`] | copies for the account's other clients | `carbons` |
 //!
 //! To add one: a file named `xepNNNN_name.rs` or a folder of that name, a field of [`Config`], a line in the list below, and
-//! `VESTA_UPDATE=1 cargo test -p vesta-modules` for the table in the README and `doap.xml`.
+//! `VESTA_UPDATE=1 tests/run tidy` for the manual's XEP table and `doap.xml`.
 
 mod account;
 mod elsewhere;

@@ -40,6 +40,11 @@ pub(super) struct ExportMetrics {
 impl ExportMetrics {
     /// Puts the counts into a registry.
     pub(super) fn register(&self, registry: &mut Registry) {
+        for signal in ["traces", "metrics", "logs"] {
+            // Each series starts at zero, so that its first increase is visible.
+            self.exported.get_or_create_owned(&BySignal { signal });
+            self.dropped(signal);
+        }
         let registry = registry.sub_registry_with_prefix("vesta_telemetry");
         let exported = "Spans, metric points and log records that the OTLP receiver has taken";
         registry.register("exported", exported, self.exported.clone());
