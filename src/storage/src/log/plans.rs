@@ -45,11 +45,7 @@ async fn questions_walk_along_their_index_on_sqlite() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn questions_walk_along_their_index_on_postgres() {
-    let Some(server) = std::env::var("VESTA_TEST_POSTGRES").ok().filter(|url| !url.is_empty()) else {
-        assert!(std::env::var_os("CI").is_none(), "CI must set VESTA_TEST_POSTGRES");
-        eprintln!("NOT RUN on PostgreSQL: plans. Set VESTA_TEST_POSTGRES, as by `tests/postgres start`.");
-        return;
-    };
+    let server = std::env::var("VESTA_TEST_POSTGRES").expect("VESTA_TEST_POSTGRES is set: use tests/run");
     let schema = format!("test_plans_{}", std::process::id());
     let mut connection = PgConnection::connect(&server).await.expect("the server answers");
     let run = async |connection: &mut PgConnection, sql: String| {

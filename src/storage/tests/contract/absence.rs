@@ -66,10 +66,6 @@ fn impatient() -> PostgresOptions {
     PostgresOptions { patience: Duration::from_millis(300), ..patient() }
 }
 
-async fn place(test: &str) -> Option<Place> {
-    Place::postgres(test).await
-}
-
 /// Asks until the database answers. Bounded by the test runner's patience, not by a time of ours.
 async fn until_back(store: &SqlStore) {
     while store.ping().await.is_err() {
@@ -79,7 +75,7 @@ async fn until_back(store: &SqlStore) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_store_starts_without_its_database_and_finds_it_later() {
-    let Some(place) = place("a_store_starts_without_its_database_and_finds_it_later").await else { return };
+    let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     let store = SqlStore::open_postgres(&url, impatient()).await.expect("absence is no error");
     assert!(matches!(store.ping().await, Err(StoreError::Unavailable(_))));
@@ -97,7 +93,7 @@ async fn a_store_starts_without_its_database_and_finds_it_later() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn while_the_database_is_away_all_is_unavailable_and_then_well_again() {
-    let Some(place) = place("while_the_database_is_away_all_is_unavailable_and_then_well_again").await else { return };
+    let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     relay.up().await;
     let store = SqlStore::open_postgres(&url, impatient()).await.expect("opens");
@@ -124,7 +120,7 @@ async fn while_the_database_is_away_all_is_unavailable_and_then_well_again() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_short_absence_is_not_noticed_by_writes() {
-    let Some(place) = place("a_short_absence_is_not_noticed_by_writes").await else { return };
+    let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     relay.up().await;
     let store = SqlStore::open_postgres(&url, impatient()).await.expect("opens");
@@ -142,7 +138,7 @@ async fn a_short_absence_is_not_noticed_by_writes() {
 /// F11: a fail-over of some seconds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_comes_while_the_database_is_away_is_done_when_it_is_back() {
-    let Some(place) = place("what_comes_while_the_database_is_away_is_done_when_it_is_back").await else { return };
+    let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     relay.up().await;
     let store = SqlStore::open_postgres(&url, patient()).await.expect("opens");
@@ -168,7 +164,7 @@ async fn what_comes_while_the_database_is_away_is_done_when_it_is_back() {
 /// F12: after a fail-over the address may lead to a standby that is not the primary yet, and has not applied all that it has got.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_server_that_only_reads_is_as_good_as_away() {
-    let Some(place) = place("a_server_that_only_reads_is_as_good_as_away").await else { return };
+    let place = Place::postgres().await;
     let role = "DO $$ BEGIN CREATE ROLE follower SUPERUSER LOGIN; \
                 EXCEPTION WHEN duplicate_object THEN ALTER ROLE follower RESET ALL; END $$";
     place.execute(role).await;
@@ -210,7 +206,7 @@ async fn a_wrong_url_is_an_error_in_plain_words() {
 
 #[tokio::test]
 async fn a_database_that_does_not_exist_is_an_error_in_plain_words() {
-    let Some(place) = place("a_database_that_does_not_exist_is_an_error_in_plain_words").await else { return };
+    let place = Place::postgres().await;
     let url = place.url();
     let wrong =
         format!("{}/no_such_database", url.split('?').next().and_then(|it| it.rsplit_once('/')).expect("a path").0);

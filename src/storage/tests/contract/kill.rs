@@ -8,7 +8,7 @@ use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_storage::{PostgresOptions, SqlStore};
 
-use crate::place::{LEADER, account, server};
+use crate::place::{LEADER, account};
 
 /// A server of the test's own, by the script `tests/postgres`.
 struct Server {
@@ -46,10 +46,6 @@ impl Drop for Server {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_killed_server_loses_nothing_acknowledged_and_is_used_again_when_it_is_back() {
-    if server().is_none() {
-        eprintln!("NOT RUN: a server that is killed. Set VESTA_TEST_POSTGRES, as by `tests/postgres start`.");
-        return;
-    }
     let directory = std::env::temp_dir().join(format!("vesta-postgres-killed-{}", std::process::id()));
     let server = Server { directory };
     let soon = Duration::from_millis(300);

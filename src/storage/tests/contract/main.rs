@@ -1,8 +1,7 @@
 //! What every store promises: each promise is a function, run on SQLite and on PostgreSQL.
 //!
 //! PostgreSQL is the server whose URL stands in `VESTA_TEST_POSTGRES` (`tests/postgres start` makes one); each test gets a
-//! schema of its own there. Without the variable that half is reported and does not run, except where `CI` is set: there it
-//! fails.
+//! schema of its own there. Without the variable, those tests fail.
 
 mod absence;
 mod kill;
@@ -24,7 +23,7 @@ macro_rules! promises {
         }
         mod postgres {
             $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)] async fn $promise() {
-                let Some(place) = super::Place::postgres(stringify!($promise)).await else { return };
+                let place = super::Place::postgres().await;
                 super::$module::$promise(&place).await;
                 place.remove().await;
             })*

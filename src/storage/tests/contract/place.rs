@@ -23,18 +23,13 @@ impl Place {
         Place::Sqlite(tempfile::tempdir().expect("a temporary directory"))
     }
 
-    /// `None`: no server was named, and this has been said.
-    pub async fn postgres(test: &str) -> Option<Self> {
-        let Some(server) = server() else {
-            assert!(std::env::var_os("CI").is_none(), "CI must set VESTA_TEST_POSTGRES");
-            eprintln!("NOT RUN on PostgreSQL: {test}. Set VESTA_TEST_POSTGRES, as by `tests/postgres start`.");
-            return None;
-        };
+    pub async fn postgres() -> Self {
+        let server = std::env::var("VESTA_TEST_POSTGRES").expect("VESTA_TEST_POSTGRES is set: use tests/run");
         static NUMBER: AtomicU32 = AtomicU32::new(0);
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let schema = format!("test_{}_{number}", std::process::id());
         run(&server, format!("DROP SCHEMA IF EXISTS {schema} CASCADE; CREATE SCHEMA {schema}")).await;
-        Some(Place::Postgres { server, schema })
+        Place::Postgres { server, schema }
     }
 
     /// The URL of the test's own schema on the PostgreSQL server.
@@ -95,11 +90,6 @@ impl Place {
             run(&server, format!("DROP SCHEMA {schema} CASCADE")).await;
         }
     }
-}
-
-/// The URL of the PostgreSQL server for tests, if there is one.
-pub fn server() -> Option<String> {
-    std::env::var("VESTA_TEST_POSTGRES").ok().filter(|url| !url.is_empty())
 }
 
 async fn run(server: &str, sql: String) {
