@@ -18,6 +18,7 @@
 //! | `forwarding` | the order of frames from router to router |
 //! | [`simulation`] | all of it together under a seed, with the real connection managers, judged by the ledger |
 //! | `rooms` | rooms whose leaders change while everybody talks |
+//! | `regressions` | scripted versions of failures that the simulation found |
 //! | `calls` | registration, administration and admission |
 //!
 //! Time is tokio's, and paused: it moves on when everybody waits. Nobody sleeps; whoever waits for something that never comes is
@@ -32,6 +33,7 @@ mod forwarding;
 mod logging;
 mod manager;
 mod module;
+mod regressions;
 mod resumption;
 mod rooms;
 mod scaling;

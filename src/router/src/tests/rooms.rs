@@ -152,7 +152,7 @@ impl Talk {
 }
 
 /// A session enters a room, or makes it.
-async fn enter(manager: &mut Manager, session: SessionId, room: &BareJid) {
+pub(super) async fn enter(manager: &mut Manager, session: SessionId, room: &BareJid) {
     let nick = manager.jid(session).local().expect("a localpart");
     let join = "<x xmlns='http://jabber.org/protocol/muc'/>";
     let presence = format!("<presence to='{room}/{nick}'>{join}</presence>");
@@ -161,7 +161,7 @@ async fn enter(manager: &mut Manager, session: SessionId, room: &BareJid) {
 }
 
 /// Whoever has made a room hands in its configuration: these fields.
-async fn configure(manager: &mut Manager, session: SessionId, room: &BareJid, fields: &str) {
+pub(super) async fn configure(manager: &mut Manager, session: SessionId, room: &BareJid, fields: &str) {
     let form = format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>");
     let query = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>");
     manager.says(session, &format!("<iq type='set' id='c' to='{room}'>{query}</iq>"));

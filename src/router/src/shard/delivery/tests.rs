@@ -511,3 +511,29 @@ fn what_a_room_s_old_leader_says_before_the_session_is_announced_is_heard_once()
     assert_eq!(stanza.id.as_deref(), Some("b"));
     assert!(next(&delivery, &link).is_none());
 }
+
+/// A client waits for the subject that ends its join, so a retransmitted one is never dropped as a duplicate.
+#[test]
+fn retransmitted_subject_of_a_join_is_delivered() {
+    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let (link, mut receiver) = link(8);
+    delivery.bound(KEY, link);
+    let flags = Flags::WELCOME | Flags::COPY | Flags::AGAIN;
+    delivery.deliver(&[KEY], &said("subject", 10, flags), &Token::none());
+    assert_eq!(received(&mut receiver), [(1, 1, "subject".into())]);
+}
+
+/// P3: a room's retransmitted message does not follow a newer one, even before the manager has announced the session.
+#[test]
+fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
+    let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
+    let (link, _receiver) = link(8);
+    for (id, logged) in [("newer", 12), ("older", 11)] {
+        delivery.deliver(&[KEY], &said(id, logged, Flags::AGAIN), &Token::none());
+    }
+    let heard = Heard(RoomEntry::of(&said("last", 10, Flags::default())).into_iter().collect());
+    delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });
+    let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("nothing") };
+    assert_eq!(stanza.id.as_deref(), Some("newer"));
+    assert!(next(&delivery, &link).is_none());
+}

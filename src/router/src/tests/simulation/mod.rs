@@ -15,7 +15,7 @@
 //! | [`one_order`], [`occupants`], [`visits`] | what is heard in rooms, who is in them, and who comes and goes |
 //! | [`bugs`], [`epochs`] | bugs that are planted, and have to be found |
 //!
-//! `VESTA_SIMULATION_SEEDS=300..400 cargo test -p vesta-router promises_hold -- --nocapture` runs other seeds than the usual ones, with
+//! `VESTA_SIMULATION_SEEDS=300..400 tests/run promises_hold --no-capture` runs other seeds, with
 //! `VESTA_SIMULATION_BUG=NoFence` until they find that bug; `VESTA_SIMULATION_LOG=vesta_router=debug` shows what the routers say meanwhile.
 //! With `rooms_hold` in place of `promises_hold` rooms are played, with `contacts_are_told` contacts, with `no_archive_come` accounts that have no archives.
 //!
@@ -63,8 +63,9 @@ const CONTACTS: &str = "tests::simulation::one_seed_among_contacts";
 /// A run with fewer stanzas that were counted shows little.
 const TELLING: usize = 100;
 
-fn seeds(usual: Range<u64>) -> Range<u64> {
-    let Ok(text) = std::env::var("VESTA_SIMULATION_SEEDS") else { return usual };
+/// Seed 0 by default. `tests/run --full simulation` asks for more.
+fn seeds() -> Range<u64> {
+    let Ok(text) = std::env::var("VESTA_SIMULATION_SEEDS") else { return 0..1 };
     let (first, end) = text.split_once("..").unwrap_or((&text, ""));
     let first = first.parse().expect("VESTA_SIMULATION_SEEDS is a number, or two with .. between them");
     first..end.parse().unwrap_or(first + 1)
@@ -123,9 +124,9 @@ fn one_seed_among_contacts() {
     perform(|seed| contacts::play(seed, runs::bug()));
 }
 
-/// Plays the seeds that are asked for, or the usual ones: none breaks a rule.
-fn hold(play: &str, usual: Range<u64>) {
-    let (seeds, mut passed) = (seeds(usual), Duration::ZERO);
+/// Asserts that no seed breaks a rule.
+fn hold(play: &str) {
+    let (seeds, mut passed) = (seeds(), Duration::ZERO);
     for seed in seeds.clone() {
         let run = run(play, seed, runs::bug());
         print!("{}", run.told);
@@ -139,24 +140,25 @@ fn hold(play: &str, usual: Range<u64>) {
 
 #[test]
 fn the_promises_hold_whatever_the_seed() {
-    hold(ACCOUNTS, 0..4);
+    hold(ACCOUNTS);
 }
 
 #[test]
 fn messages_in_no_archive_come_whatever_the_seed() {
-    hold(NO_ARCHIVE, 0..4);
+    hold(NO_ARCHIVE);
 }
 
 #[test]
 fn rooms_hold_whatever_the_seed() {
-    hold(ROOMS, 0..2);
+    hold(ROOMS);
 }
 
 #[test]
 fn contacts_are_told_whatever_the_seed() {
-    hold(CONTACTS, 0..4);
+    hold(CONTACTS);
 }
 
+/// A change to the code can give a seed a different run, so these seeds may not replay their bugs. `tests::regressions` does.
 fn hold_again(play: &str, once_failed: &[u64]) {
     for seed in once_failed {
         let run = run(play, *seed, None);
