@@ -358,11 +358,16 @@ impl Plan {
         cluster.insert("certificate".into(), settings::path(&self.certificates.certificate(&name)));
         cluster.insert("key".into(), settings::path(&self.certificates.key(&name)));
         let mut file = self.options.common(&name, &self.certificate, http);
+        // A cluster's processes share the test machine's cores, and extra threads only wake each other.
+        file.insert("threads".into(), 1.into());
         file.insert("cluster".into(), cluster.into());
         file.extend(extra);
         let directory = self.directory.join(&name);
         std::fs::create_dir(&directory).expect("a writable directory");
         self.options.write(file, &directory.join("vesta.toml"));
+        if name == router_name(0) {
+            self.options.restore_data(&directory.join("data"));
+        }
         let process = launch(&name, role, &directory, &place);
         Node { name, process, http, internal: None, place, role, directory }
     }

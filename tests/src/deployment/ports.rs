@@ -1,29 +1,47 @@
-//! Free ports.
+//! Free ports for tests that run in parallel processes.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::ops::Range;
+use std::sync::Mutex;
 
 use crate::network::Host;
 
-/// Ports that the system gives to nobody by itself, so that nobody takes one between being found and being used.
-const FIRST: u32 = 10_000;
-const COUNT: u32 = 10_000;
+/// Below the ephemeral range, so that no outgoing connection takes a port between its allocation and its use.
+const PORTS: Range<u16> = 10_000..20_000;
+const BLOCK_SIZE: u16 = 50;
 
-/// An address that nobody listens at, and that no other test of this process is given: on loopback, or at a host of a network.
+/// The blocks of ports that this process has reserved. Listening on a block's first port keeps other test processes out of it.
+struct Reservations {
+    guards: Vec<TcpListener>,
+    unused: Range<u16>,
+}
+
+impl Reservations {
+    fn next_port(&mut self) -> u16 {
+        loop {
+            if let Some(port) = self.unused.next() {
+                return port;
+            }
+            let bind = |first| Some((first, TcpListener::bind((Ipv4Addr::LOCALHOST, first)).ok()?));
+            let (first, guard) = PORTS.step_by(BLOCK_SIZE.into()).find_map(bind).expect("a free block of ports");
+            self.guards.push(guard);
+            self.unused = first + 1..first + BLOCK_SIZE;
+        }
+    }
+}
+
+/// An address that nobody listens on and no other test is given: on loopback, or on a host of a test network.
 ///
 /// # Panics
-/// All are taken.
+/// All ports are taken.
 pub fn free_address(host: Option<&Host>) -> SocketAddr {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    // Two runs at the same time begin at different places.
-    let own = std::process::id().wrapping_mul(37);
-    for _ in 0..COUNT {
-        let port = FIRST + own.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % COUNT;
-        let address = SocketAddr::from((host.map_or(Ipv4Addr::LOCALHOST, |host| host.address), port as u16));
-        // A host's ports are the test's own.
+    static RESERVED: Mutex<Reservations> = Mutex::new(Reservations { guards: Vec::new(), unused: 0..0 });
+    let mut reserved = RESERVED.lock().expect("no earlier allocation panicked");
+    loop {
+        let address = SocketAddr::from((host.map_or(Ipv4Addr::LOCALHOST, |host| host.address), reserved.next_port()));
+        // A host belongs to one test, so its ports are free.
         if host.is_some() || TcpListener::bind(address).is_ok() {
             return address;
         }
     }
-    panic!("no port is free");
 }

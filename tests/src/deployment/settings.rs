@@ -1,7 +1,7 @@
 //! The configuration files that deployments are given.
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use toml::{Table, Value};
 
@@ -14,6 +14,10 @@ pub struct Options {
     pub hosts: Vec<String>,
     /// TOML that is laid over the file of every process.
     pub overrides: String,
+    /// TOML for the keys that the test harness does not set.
+    pub base: String,
+    /// A `.tar.gz` that is unpacked into the data directory of the single process, or of the first router, before it starts.
+    pub data: Option<PathBuf>,
 }
 
 impl Options {
@@ -57,9 +61,20 @@ impl Options {
     ///
     /// # Panics
     /// The overrides are no TOML.
-    pub(super) fn write(&self, mut settings: Table, file: &Path) {
-        lay_over(&mut settings, self.overrides.parse().expect("overrides in TOML"));
-        std::fs::write(file, settings.to_string()).expect("a writable directory");
+    pub(super) fn write(&self, settings: Table, file: &Path) {
+        let mut all = self.base.parse().expect("a base in TOML");
+        lay_over(&mut all, settings);
+        lay_over(&mut all, self.overrides.parse().expect("overrides in TOML"));
+        std::fs::write(file, all.to_string()).expect("a writable directory");
+    }
+
+    /// Unpacks [`Options::data`], if set, into a new data directory.
+    pub(super) fn restore_data(&self, directory: &Path) {
+        let Some(archive) = &self.data else { return };
+        std::fs::create_dir_all(directory).expect("a writable directory");
+        let mut tar = std::process::Command::new("tar");
+        let status = tar.args(["--no-same-owner", "-xzf"]).arg(archive).arg("-C").arg(directory).status();
+        assert!(status.expect("tar runs").success(), "cannot unpack {}", archive.display());
     }
 }
 

@@ -38,6 +38,7 @@ impl Single {
         let mut file = options.common("single", &certificate, http);
         file.insert("clients".into(), settings::clients(starttls, direct_tls));
         options.write(file, &config(directory.path()));
+        options.restore_data(&data(directory.path()));
         let process = launch(directory.path());
         let administered = data(directory.path());
         let access = Access { starttls: vec![starttls], direct_tls: vec![direct_tls], certificate, administered };

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use vesta_xmpp::{Element, ns};
 
-/// What placeholders stand for.
+/// The values of a transcript's placeholders, by name.
 #[derive(Clone, Default)]
-pub(super) struct Bindings(BTreeMap<String, String>);
+pub struct Bindings(pub BTreeMap<String, String>);
 
 impl Bindings {
     /// Puts what they stand for into text that is to be sent.

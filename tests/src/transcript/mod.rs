@@ -51,8 +51,9 @@ mod perform;
 
 use std::path::Path;
 
+pub use compare::Bindings;
 pub use parse::Transcript;
-pub use perform::perform;
+pub use perform::{continue_with, perform};
 
 /// All transcripts, in the order of their names.
 ///

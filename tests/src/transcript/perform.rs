@@ -15,17 +15,26 @@ use crate::player::{Incoming, Player, subscribe};
 ///
 /// # Panics
 /// Something else happens than it says. The message names file and line.
-pub async fn perform(transcript: &Transcript, access: &Access) {
+pub async fn perform(transcript: &Transcript, access: &Access) -> Bindings {
     for account in transcript.accounts() {
         access.add_user(account).await;
     }
+    continue_with(transcript, access, Bindings::default()).await
+}
+
+/// Performs a transcript whose accounts already exist, with the placeholder values of an earlier one.
+///
+/// # Panics
+/// As [`perform`].
+pub async fn continue_with(transcript: &Transcript, access: &Access, bindings: Bindings) -> Bindings {
     let players = transcript.actors.iter().enumerate();
     let players = players.map(|(index, actor)| Player::new(&actor.name, access.client(&actor.address, index)));
-    let mut performance = Performance { players: players.collect(), bindings: Bindings::default(), markers: 0 };
+    let mut performance = Performance { players: players.collect(), bindings, markers: 0 };
     for step in &transcript.steps {
         let place = format!("{}.xmpp:{}", transcript.name, step.line);
         Place(place).watch(performance.step(step)).await;
     }
+    performance.bindings
 }
 
 /// Where in a transcript we are: told when a step panics.

@@ -164,6 +164,18 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
     });
 }
 
+/// The gate's short version of the test above.
+#[test]
+fn short_run_of_kills() {
+    run(async {
+        let faults = planned(&[Fault::KillLeader, Fault::KillManager]);
+        let (database, url) = postgres::Server::start().await;
+        let cluster = Cluster::start_on(&Options::default(), &url).await;
+        let seen = live_through(scene(cluster, database, url, PACE).await, &faults, Scene::suffer).await;
+        assert!(seen.resumptions > 0, "the run is invalid: no session was resumed: {seen:?}");
+    });
+}
+
 /// P1 where nothing is stored for those who are there: two nodes hold each message.
 #[test]
 fn nothing_acknowledged_is_lost_without_archives() {
@@ -186,9 +198,14 @@ fn nothing_acknowledged_is_lost_when_the_network_fails() {
     });
 }
 
+/// The gate's short version of the test above.
+#[test]
+fn short_run_with_a_partition() {
+    sandbox::run(live_through_partitions(3, &[Partition::Minority]));
+}
+
 /// F7. Whichever three routers hold a shard, two of them reach each other: everybody is served.
 #[test]
-#[ignore = "eight processes for a minute or two: by hand"]
 fn nothing_acknowledged_is_lost_when_routers_reach_only_their_neighbours() {
     sandbox::run(live_through_partitions(5, &[Partition::Ring]));
 }

@@ -1,5 +1,5 @@
-//! The end-to-end tests, one binary: `cargo test -p vesta-tests`. They need the binary `vesta` and PostgreSQL; `tests/run`
-//! sees to both.
+//! The end-to-end tests, in one binary. `tests/run` provides the `vesta` binary and PostgreSQL, and `tests/nextest.toml` assigns
+//! each test to the gate or the full tier.
 
 mod contacts;
 mod disks;
@@ -10,6 +10,7 @@ mod managers;
 mod operations;
 mod peers;
 mod recovery;
+mod released;
 mod rooms;
 mod scaling;
 mod slixmpp;

@@ -1,7 +1,7 @@
 //! How soon a cluster is itself again after a loss: benchmarks, since machines differ and no test judges a time. Each loss happens five
 //! times, and the median is held against what is asked for.
 //!
-//! `VESTA_TEST_BINARY=$PWD/target/release/vesta cargo test -p vesta-tests -- recovery --ignored --nocapture`
+//! `tests/run --full large` runs them.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub fn report(what: &str, mut times: Vec<Duration>, asked: Duration) {
 /// The router that leads a third of the shards is killed. Everybody writes all the time: the message that took longest tells how long
 /// none came.
 #[test]
-#[ignore = "a benchmark: by hand, with a release build"]
+#[ignore = "a benchmark: tests/run --full large"]
 fn messages_flow_again_after_a_leader_was_killed() {
     run(async {
         let (database, url) = postgres::Server::start().await;
@@ -50,7 +50,7 @@ fn messages_flow_again_after_a_leader_was_killed() {
 }
 
 #[test]
-#[ignore = "a benchmark: by hand, with a release build"]
+#[ignore = "a benchmark: tests/run --full large"]
 fn a_minority_that_is_cut_off_falls_silent() {
     sandbox::run(cut_minority_off(TIMES));
 }

@@ -95,6 +95,31 @@ fn routers_and_connection_managers_come_and_go_and_no_client_notices() {
     });
 }
 
+/// The gate's short version of the test above: from one router to three, then the first one is decommissioned.
+#[test]
+fn short_run_of_scaling() {
+    run(async {
+        let mut cluster = Cluster::start_of(1, &Options::default(), &postgres::database().await).await;
+        let plan = Plan { pairs: 8, away: 0, pace: Duration::from_millis(200) };
+        let mut crew = Crew::assemble(plan, "short", &cluster.access, cluster.access.clone()).await;
+        crew.write();
+        cluster.add_router().await;
+        cluster.add_router().await;
+        cluster.ready().await;
+        cluster.settled().await;
+        crew.goes_on(BETWEEN).await;
+        cluster.access.administered = cluster.routers[1].data();
+        cluster.access.administer(&["cluster", "decommission", &cluster.routers[0].name], "").await;
+        assert_eq!(cluster.routers[0].process.ended().await.code(), Some(0));
+        crew.goes_on(BETWEEN).await;
+        crew.quiet().await;
+        let history = crew.history(Archives::Kept).await;
+        assert_eq!(check(&history), []);
+        let seen = summary(&history);
+        assert_eq!((seen.refused, seen.new_sessions), (0, 0));
+    });
+}
+
 #[test]
 fn a_router_that_has_lost_its_disk_takes_its_place_again() {
     run(async {
@@ -271,7 +296,7 @@ fn nodes_find_each_other_by_one_name_and_shards_spread_over_zones() {
 
 /// From 1 router to 16 and back to 3, with as many shards as a large deployment has, and every router restarted in between.
 #[test]
-#[ignore = "eighteen processes: by hand, with a release build"]
+#[ignore = "eighteen processes of a release build: tests/run --full large"]
 fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
     run(async {
         let options = Options::with_overrides("cluster.shards = 64");
@@ -325,7 +350,7 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
 /// P7, F18: while everybody writes, each node of a cluster gets the release after the one that it runs, routers first. The first router and
 /// the first connection manager go back once and get it again, as if it had disappointed.
 #[test]
-#[ignore = "needs an older build, which VESTA_PREVIOUS_BINARY names"]
+#[ignore = "needs an older build in VESTA_PREVIOUS_BINARY: tests/run --full upgrade"]
 fn a_cluster_is_upgraded_node_by_node_and_may_go_back_meanwhile() {
     run(async {
         let previous = PathBuf::from(std::env::var_os("VESTA_PREVIOUS_BINARY").expect("it names an older build"));

@@ -44,7 +44,7 @@ async fn perform_all(transcripts: &[Transcript], access: &Access) {
         let mut performance = std::pin::pin!(perform(transcript, access));
         let outcome = std::future::poll_fn(|context| {
             std::panic::catch_unwind(AssertUnwindSafe(|| performance.as_mut().poll(context)))
-                .map_or_else(|_| std::task::Poll::Ready(false), |polled| polled.map(|()| true))
+                .map_or_else(|_| std::task::Poll::Ready(false), |polled| polled.map(|_| true))
         });
         if !outcome.await {
             failed.push(format!("{}: {}", transcript.name, transcript.title));

@@ -1,0 +1,53 @@
+# shellcheck shell=bash
+# Functions for tests/run, tests/full and .ci/run, which source this file in the repository's root.
+
+timings=()
+
+# stage NAME COMMAND…: runs the command and records its duration. The caller's `set -e` ends the script if it fails.
+stage() {
+    local name=$1 start=$SECONDS
+    shift
+    echo "== $name"
+    "$@"
+    timings+=("$(printf '%6d s  %s' $((SECONDS - start)) "$name")")
+}
+
+summary() {
+    echo "== $1 in $SECONDS s"
+    printf '%s\n' "${timings[@]}"
+}
+
+# Installs, builds and starts everything that the Rust tests need.
+prepare() {
+    stage install install_test_tools
+    # Always the whole workspace with its tests: any other selection changes the dependencies' features and compiles them again.
+    stage build cargo build --workspace --bins --tests --locked --quiet
+    start_postgres
+    # Tests cannot ask for a password.
+    [[ $(id -u) == 0 ]] || sudo -v
+}
+
+install_test_tools() {
+    tests/install
+    tests/slixmpp/install >/dev/null
+    tests/tool cargo-nextest >/dev/null
+}
+
+start_postgres() {
+    [[ -z ${VESTA_TEST_POSTGRES:-} ]] || return 0
+    postgres_parent=$(mktemp -d)
+    # PostgreSQL may run as another user.
+    chmod 755 "$postgres_parent"
+    trap stop_postgres EXIT
+    VESTA_TEST_POSTGRES=$(VESTA_POSTGRES_DIR=$postgres_parent/server tests/postgres start)
+    export VESTA_TEST_POSTGRES
+}
+
+stop_postgres() {
+    VESTA_POSTGRES_DIR=$postgres_parent/server tests/postgres stop
+    rm -rf "$postgres_parent"
+}
+
+nextest() {
+    "$(tests/tool cargo-nextest)" nextest run --config-file tests/nextest.toml --workspace --locked "$@"
+}
