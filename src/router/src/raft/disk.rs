@@ -171,9 +171,27 @@ impl GroupDisk {
 
     /// Queues changes and waits until they are durable.
     pub(crate) async fn write_durably(&self, changes: Vec<Change>) -> io::Result<()> {
+        self.reserve().await?.write_durably(changes).await
+    }
+
+    /// Reserves a place in the queue, so that a write can be queued under a lock.
+    pub(crate) async fn reserve(&self) -> io::Result<Reservation<'_>> {
+        Ok(Reservation { group: self.group, permit: self.orders.reserve().await.map_err(|_| writer_gone())? })
+    }
+}
+
+/// A place in the writer's queue.
+pub(crate) struct Reservation<'a> {
+    group: GroupId,
+    permit: mpsc::Permit<'a, Order>,
+}
+
+impl Reservation<'_> {
+    /// Queues changes at once. The future ends when they, and all changes queued before, are durable.
+    pub(crate) fn write_durably(self, changes: Vec<Change>) -> impl Future<Output = io::Result<()>> + use<> {
         let (told, durable) = oneshot::channel();
-        self.write(changes, Done::Told(told)).await?;
-        durable.await.map_err(|_| writer_gone())
+        self.permit.send(Order::Write(Write { group: self.group, changes, done: Done::Told(told) }));
+        async { durable.await.map_err(|_| writer_gone()) }
     }
 }
 

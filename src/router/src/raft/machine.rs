@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use super::codec;
@@ -136,13 +136,12 @@ pub(crate) struct StateMachine<M> {
 impl<M: Machine> StateMachine<M> {
     /// In memory.
     pub(crate) fn in_memory(replica: Arc<Replica<M>>) -> Self {
-        StateMachine { replica, snapshots: Snapshots { current: Arc::default(), disk: None } }
+        StateMachine { replica, snapshots: Snapshots::new(None, None) }
     }
 
     /// `stored` is the snapshot found on the disk; openraft installs it before it applies what the log holds beyond.
     pub(crate) fn on_disk(replica: Arc<Replica<M>>, disk: GroupDisk, stored: Option<Snapshot>) -> Self {
-        let snapshots = Snapshots { current: Arc::new(RwLock::new(stored)), disk: Some(disk) };
-        StateMachine { replica, snapshots }
+        StateMachine { replica, snapshots: Snapshots::new(stored, Some(disk)) }
     }
 }
 
@@ -201,22 +200,40 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
 /// The newest snapshot of a group, in memory and, where there is one, on the disk.
 #[derive(Clone)]
 struct Snapshots {
+    /// The newest durable one.
     current: Arc<RwLock<Option<Snapshot>>>,
+    /// The `last_log_id` of the newest one queued for the disk.
+    queued: Arc<Mutex<Option<Option<LogId>>>>,
     disk: Option<GroupDisk>,
 }
 
 impl Snapshots {
-    /// Returns when the snapshot is durable: only then may the entries it covers be purged.
+    fn new(stored: Option<Snapshot>, disk: Option<GroupDisk>) -> Self {
+        let queued = Arc::new(Mutex::new(stored.as_ref().map(|stored| stored.meta.last_log_id)));
+        Self { current: Arc::new(RwLock::new(stored)), queued, disk }
+    }
+
+    /// Returns when the snapshot, or a newer one, is durable: only then may the entries it covers be purged.
+    ///
+    /// openraft builds and installs snapshots concurrently, so an older one can arrive after a newer one whose entries are purged.
     async fn keep(&self, snapshot: Snapshot) -> Result<(), io::Error> {
-        let known = self.current.read().as_ref().is_some_and(|current| current.meta == snapshot.meta);
-        if known {
-            return Ok(());
-        }
+        let position = Some(snapshot.meta.last_log_id);
         if let Some(disk) = &self.disk {
             let change = Change::snapshot(&snapshot).map_err(io::Error::other)?;
-            disk.write_durably(vec![change]).await?;
+            let reservation = disk.reserve().await?;
+            // Compared and queued under one lock, so that the disk gets snapshots in ascending order.
+            let durable = {
+                let mut queued = self.queued.lock();
+                let changes = if position > *queued { vec![change] } else { Vec::new() };
+                *queued = position.max(*queued);
+                reservation.write_durably(changes)
+            };
+            durable.await?;
         }
-        *self.current.write() = Some(snapshot);
+        let mut current = self.current.write();
+        if position > current.as_ref().map(|current| current.meta.last_log_id) {
+            *current = Some(snapshot);
+        }
         Ok(())
     }
 }

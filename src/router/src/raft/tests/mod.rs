@@ -5,4 +5,5 @@ mod damage;
 mod formats;
 mod groups;
 mod members;
+mod snapshots;
 mod suite;
