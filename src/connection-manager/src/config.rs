@@ -147,6 +147,10 @@ pub struct LimitsConfig {
     pub failures_max: u32,
     /// How long that lasts.
     pub ban: Duration,
+    /// Accounts that one address may register per hour (XEP-0077). 0: no limit.
+    pub registrations_per_hour: u32,
+    /// Whether that limit also applies to loopback addresses.
+    pub limit_loopback_registrations: bool,
     /// Bytes waiting for one client that does not read: more ends its stream with `resource-constraint` (T61).
     pub outgoing_bytes: usize,
     /// Stanzas waiting for one client that does not read: more ends its stream. As many as a router may have for it: who enters many rooms at
@@ -175,6 +179,8 @@ impl Default for LimitsConfig {
             attempts_max: 5,
             failures_max: 1_000,
             ban: Duration::from_secs(3600),
+            registrations_per_hour: 5,
+            limit_loopback_registrations: false,
             outgoing_bytes: 4 * 1024 * 1024,
             outgoing_stanzas: 10_000,
             close_timeout: Duration::from_secs(5),

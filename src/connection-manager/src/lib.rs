@@ -36,3 +36,4 @@ pub use metrics::{Metrics, register};
 #[cfg(feature = "testing")]
 pub use random::repeat as repeat_chance;
 pub use tls::TlsError;
+pub use tls::certificates::check_certificate;

@@ -5,6 +5,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use vesta_xmpp::BareJid;
 
 /// How a client is connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
@@ -67,6 +68,8 @@ pub enum LimitLabel {
     Outgoing,
     /// Silence: the stream was ended.
     Idle,
+    /// New accounts of one address per hour.
+    Registrations,
 }
 
 /// Label of limits.
@@ -74,6 +77,13 @@ pub enum LimitLabel {
 pub struct ByLimit {
     /// Which one.
     pub limit: LimitLabel,
+}
+
+/// The label of refused resumptions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub struct ByReason {
+    /// Why it was refused.
+    pub reason: &'static str,
 }
 
 /// All metrics of a connection manager. Cloning shares them.
@@ -111,6 +121,8 @@ pub struct Metrics {
     pub outgoing_bytes: Gauge,
     /// Sessions that wait here for their client to resume them.
     pub detached: Gauge,
+    /// Resumptions refused without a router's decision.
+    pub resumptions_refused: Family<ByReason, Counter>,
     /// Links to routers that are up.
     pub links: Gauge,
     /// Frames that were refused: of an older term, twice, or behind a gap.
@@ -121,6 +133,12 @@ impl Metrics {
     /// Counts a limit that was hit.
     pub(crate) fn limit(&self, limit: LimitLabel) {
         self.limits.get_or_create(&ByLimit { limit }).inc();
+    }
+
+    /// Logs and counts a resumption that this connection manager refuses by itself.
+    pub(crate) fn resumption_refused(&self, account: &BareJid, reason: &'static str) {
+        tracing::info!(%account, reason, "resumption refused");
+        self.resumptions_refused.get_or_create(&ByReason { reason }).inc();
     }
 
     /// Counts a handshake.
@@ -155,6 +173,8 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
     registry.register("xmpp_session_unaccepted", "Stanzas of clients that no router has accepted yet", m.unaccepted);
     registry.register("xmpp_session_outgoing_bytes", "Bytes waiting for clients", m.outgoing_bytes);
     registry.register("xmpp_session_detached", "Sessions whose connection is lost and may be resumed", m.detached);
+    let help = "Resumptions refused without a router's decision, by reason";
+    registry.register("xmpp_session_resumptions_refused", help, m.resumptions_refused);
     registry.register("vesta_uplink_links", "Links to routers that are up", m.links);
     registry.register("vesta_uplink_frames_refused", "Frames of routers that were refused", m.frames_refused);
 }

@@ -35,7 +35,7 @@ fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
             }
             return;
         }
-        session.ask_at_last();
+        session.sweep_acks();
         if look_after(session, config, now_s) {
             shared.metrics.limit(LimitLabel::Idle);
         }

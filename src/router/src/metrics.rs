@@ -50,6 +50,7 @@ fn is_said_in_room(stanza: &Envelope) -> bool {
 pub struct RouterMetrics {
     bound: Counter,
     resumed: Counter,
+    resumptions_refused: Family<Reason, Counter>,
     pruned: Counter,
     routed: Counter,
     forwarded: Counter,
@@ -84,6 +85,11 @@ impl RouterMetrics {
         let registry = registry.sub_registry_with_prefix("vesta_router");
         registry.register("sessions_bound", "Sessions bound since start", self.bound.clone());
         registry.register("sessions_resumed", "Sessions resumed over another stream since start", self.resumed.clone());
+        registry.register(
+            "resumptions_refused",
+            "Resumptions refused by a shard's leader, by reason",
+            self.resumptions_refused.clone(),
+        );
         registry.register("archive_entries_pruned", "Entries of archives that were too old", self.pruned.clone());
         registry.register("stanzas_routed", "Stanzas given to the owner of their address", self.routed.clone());
         registry.register("stanzas_forwarded", "Stanzas sent to other routers", self.forwarded.clone());
@@ -142,6 +148,11 @@ impl RouterMetrics {
     /// A session went on over another stream.
     pub fn resumed(&self) {
         self.resumed.inc();
+    }
+
+    /// A resumption was refused.
+    pub fn resumption_refused(&self, reason: &'static str) {
+        self.resumptions_refused.get_or_create(&Reason { reason }).inc();
     }
 
     /// So many entries of archives were taken away.

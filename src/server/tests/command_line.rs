@@ -38,6 +38,33 @@ fn what_is_wrong_with_a_configuration_is_said_with_the_remedy() {
 }
 
 #[test]
+fn config_check_takes_the_config_flag_and_reports_missing_certificate_files() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("vesta.toml");
+    let good = vesta(&["config", "check", "--config", &write(&file, "clients.resume_within = '5m'")]);
+    assert_eq!(good.status.code(), Some(0), "{}", text(&good.stderr));
+    for (content, key) in [
+        ("[[hosts]]\ncertificate = '/missing/a.pem'\nkey = '/missing/a.key'", "hosts.certificate"),
+        ("cluster.authority = '/missing/a.pem'", "cluster.authority"),
+    ] {
+        let refused = vesta(&["config", "check", "--config", &write(&file, content)]);
+        let errors = text(&refused.stderr);
+        assert_eq!(refused.status.code(), Some(78), "{errors}");
+        assert!(errors.contains(key) && errors.contains("/missing/a.pem"), "{errors}");
+    }
+}
+
+#[test]
+fn ctl_asks_for_a_domain_when_an_account_has_none() {
+    for action in ["add", "passwd", "remove"] {
+        let refused = vesta(&["ctl", "user", action, "juliet"]);
+        let errors = text(&refused.stderr);
+        assert_eq!(refused.status.code(), Some(64), "{errors}");
+        assert!(errors.contains("user@domain"), "{errors}");
+    }
+}
+
+#[test]
 fn the_printed_default_is_a_good_configuration() {
     let directory = tempfile::tempdir().expect("a directory");
     let default = text(&vesta(&["config", "print-default"]).stdout);

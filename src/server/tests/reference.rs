@@ -8,7 +8,7 @@ use std::path::Path;
 use clap::CommandFactory;
 use prometheus_client::registry::Registry;
 use vesta_connection_manager::metrics::{
-    ByLimit, ByResult, ByTransport, LimitLabel, Metrics, ResultLabel, TransportLabel,
+    ByLimit, ByReason, ByResult, ByTransport, LimitLabel, Metrics, ResultLabel, TransportLabel,
 };
 use vesta_server::command::Command;
 use vesta_server::config::document;
@@ -75,12 +75,14 @@ fn manager_metrics(registry: &mut Registry) {
     metrics.handshakes.get_or_create(&result).inc();
     metrics.authentications.get_or_create(&result).inc();
     metrics.limits.get_or_create(&ByLimit { limit: LimitLabel::Idle }).inc();
+    metrics.resumptions_refused.get_or_create(&ByReason { reason: "any" }).inc();
     vesta_connection_manager::register(&metrics, registry);
 }
 
 fn router_metrics(registry: &mut Registry) {
     let metrics = vesta_router::RouterMetrics::default();
     metrics.refused("any");
+    metrics.resumption_refused("any");
     metrics.durable("any", true);
     metrics.authentication("any");
     metrics.register(registry);

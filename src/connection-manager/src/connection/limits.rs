@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use vesta_xmpp::BareJid;
 
+use super::registrations::Registrations;
 use crate::config::{LimitsConfig, Rate};
 use crate::metrics::{ByTransport, LimitLabel, Metrics, TransportLabel};
 use crate::reputation::{Failures, Watch, network_of};
@@ -42,7 +43,7 @@ impl Bucket {
     }
 
     /// Takes one if there is one.
-    fn try_take(&mut self, rate: Rate, now: Instant) -> bool {
+    pub(super) fn try_take(&mut self, rate: Rate, now: Instant) -> bool {
         self.refill(rate, now);
         let there = self.level >= 1.0;
         if there {
@@ -51,7 +52,7 @@ impl Bucket {
         there
     }
 
-    fn is_full(&mut self, rate: Rate, now: Instant) -> bool {
+    pub(super) fn is_full(&mut self, rate: Rate, now: Instant) -> bool {
         self.refill(rate, now);
         self.level >= rate.burst
     }
@@ -72,6 +73,7 @@ pub(crate) struct Admission {
     limits: LimitsConfig,
     metrics: Metrics,
     table: Mutex<Table>,
+    registrations: Mutex<Registrations>,
     watch: Watch,
 }
 
@@ -98,7 +100,8 @@ const BUSY_MAX: usize = 1024;
 impl Admission {
     pub(crate) fn new(limits: LimitsConfig, metrics: Metrics, watch: Watch) -> Arc<Self> {
         let table = Table { connections: 0, addresses: HashMap::new(), tidy_at: TIDY_AT };
-        Arc::new(Self { limits, metrics, table: Mutex::new(table), watch })
+        let registrations = Mutex::new(Registrations::new(limits.registrations_per_hour));
+        Arc::new(Self { limits, metrics, table: Mutex::new(table), registrations, watch })
     }
 
     /// Keeps the limits that connection managers share until `stop`.
@@ -132,7 +135,7 @@ impl Admission {
         let by = ByTransport { transport };
         self.metrics.accepted.get_or_create(&by).inc();
         self.metrics.connections.get_or_create(&by).inc();
-        Some(Admitted { admission: self.clone(), network, transport })
+        Some(Admitted { admission: self.clone(), network, is_loopback: ip.to_canonical().is_loopback(), transport })
     }
 }
 
@@ -175,6 +178,7 @@ impl Table {
 pub(crate) struct Admitted {
     admission: Arc<Admission>,
     network: IpAddr,
+    is_loopback: bool,
     transport: TransportLabel,
 }
 
@@ -192,6 +196,28 @@ impl Admitted {
             tracing::warn!(address = %self.network, failures = of_address, lasts = ?limits.ban, "an address is banned");
             watch.ban(self.network, limits.ban).await;
         }
+    }
+
+    /// Counts a registration against the address's quota. `false`: the quota is used up.
+    pub(crate) fn begin_registration(&self, now: Instant) -> bool {
+        let Admission { registrations, metrics, .. } = &*self.admission;
+        let is_allowed = !self.has_registration_limit() || registrations.lock().try_take(self.network, now);
+        if !is_allowed {
+            metrics.limit(LimitLabel::Registrations);
+        }
+        is_allowed
+    }
+
+    /// The registration created no account, so it does not count.
+    pub(crate) fn registration_failed(&self, now: Instant) {
+        if self.has_registration_limit() {
+            self.admission.registrations.lock().refund(self.network, now);
+        }
+    }
+
+    fn has_registration_limit(&self) -> bool {
+        let limits = &self.admission.limits;
+        limits.registrations_per_hour > 0 && (!self.is_loopback || limits.limit_loopback_registrations)
     }
 
     /// An attempt at an account was right.
@@ -307,5 +333,18 @@ mod tests {
             drop(admit(&admission, IpAddr::V4((0x0a00_0000 + n).into()), now));
         }
         assert!(admission.table.lock().addresses.len() <= 4 * TIDY_AT);
+    }
+
+    #[test]
+    fn registrations_are_limited_except_from_loopback() {
+        let now = Instant::now();
+        let allowed = |admission: &Arc<Admission>, address: &str| {
+            let admitted = admit(admission, address.parse().expect("an address"), now).expect("room");
+            (0..20).filter(|_| admitted.begin_registration(now)).count()
+        };
+        let default = admission(|_| ());
+        assert_eq!(["192.0.2.7", "2001:db8::1", "2001:db8::2"].map(|it| allowed(&default, it)), [5, 5, 0]);
+        assert_eq!(["127.0.0.1", "::1", "::ffff:127.0.0.1"].map(|it| allowed(&default, it)), [20; 3]);
+        assert_eq!(allowed(&admission(|limits| limits.registrations_per_hour = 0), "192.0.2.7"), 20);
     }
 }

@@ -3,10 +3,12 @@
 //! | file | subject |
 //! |---|---|
 //! | [`limits`] | who is let in, how fast is read |
+//! | [`registrations`] | the rate limit on new accounts |
 //! | [`turns`] | whose turn it is while many log in |
 //! | [`memory`] | whether there is room for more |
 //! | [`transport`] | TCP or TLS |
 //! | [`negotiate`] | until a resource is bound: everything that costs memory lives here |
+//! | [`whitespace`] | whitespace between negotiation steps |
 //! | [`established`] | from then on: small, because most sessions are idle most of the time |
 //! | [`input`], [`output`] | its two halves |
 //! | [`close`] | the last words |
@@ -18,8 +20,10 @@ pub(crate) mod limits;
 mod memory;
 mod negotiate;
 mod output;
+mod registrations;
 mod transport;
 mod turns;
+mod whitespace;
 
 use std::sync::Arc;
 

@@ -4,11 +4,9 @@
 //! arrives (T10); while it waits for us, its time stands still.
 
 use std::io;
-use std::mem::MaybeUninit;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep};
@@ -23,7 +21,7 @@ use vesta_xmpp::sasl::{Answer, ChannelBindings, Mechanism, Question, SaslConditi
 use vesta_xmpp::scan::{Item, Scanner};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, Jid, StreamError, ns};
+use vesta_xmpp::{BareJid, Envelope, IqType, Jid, StanzaError, StanzaType, StreamError, ns};
 
 use super::Shared;
 use super::close::{self, END_TAG};
@@ -31,6 +29,7 @@ use super::established::Established;
 use super::limits::Admitted;
 use super::transport::Transport;
 use super::turns::{Crowded, Step};
+use super::whitespace;
 use crate::metrics::{LimitLabel, ResultLabel};
 use crate::tls;
 use crate::uplink::{self, BoundHandle};
@@ -54,6 +53,8 @@ pub(super) struct Negotiation {
     /// What was read; the scanner has taken the first `taken` bytes.
     input: Vec<u8>,
     taken: usize,
+    /// Whether the scanner has seen no byte of the current stream yet.
+    at_stream_start: bool,
     /// Bytes that came before authentication.
     received: usize,
     /// Over when the client has to be done. One timer for all reads: it costs most at its beginning and its end.
@@ -101,6 +102,7 @@ impl Negotiation {
             machine: Receiving::new(shared.offer.clone()),
             input: Vec::new(),
             taken: 0,
+            at_stream_start: true,
             received: 0,
             time: Box::pin(sleep(shared.limits.authentication_timeout)),
             output: Vec::new(),
@@ -173,6 +175,10 @@ impl Negotiation {
 
     async fn next_item(&mut self) -> Result<Item, Over> {
         loop {
+            if self.at_stream_start {
+                self.taken += whitespace::leading(&self.input[self.taken..]);
+                self.at_stream_start = self.taken == self.input.len();
+            }
             let mut rest = &self.input[self.taken..];
             let item = self.scanner.next(&mut rest).map_err(|error| Over::Failed(error.into()))?;
             self.taken = self.input.len() - rest.len();
@@ -226,7 +232,7 @@ impl Negotiation {
                 match action {
                     Action::Send(bytes) => self.output.extend_from_slice(&bytes),
                     Action::StartTls => next = Some(Event::TlsEstablished(self.start_tls().await?)),
-                    Action::Restart => self.scanner = Scanner::new(self.scan_limits()),
+                    Action::Restart => self.restart(),
                     Action::Ask(question) => next = Some(Event::Answered(self.ask(question).await?)),
                     Action::Bind { account, resource } => next = Some(self.bind(account, resource).await?),
                     Action::Resume { account, previous, handled } => {
@@ -252,8 +258,11 @@ impl Negotiation {
         Ok(Progress::Continues)
     }
 
-    fn scan_limits(&self) -> vesta_xmpp::scan::Limits {
-        if self.authenticated { self.shared.limits_after() } else { self.shared.limits_before() }
+    /// Begins a new stream on the connection, after TLS or SASL.
+    fn restart(&mut self) {
+        let limits = if self.authenticated { self.shared.limits_after() } else { self.shared.limits_before() };
+        self.scanner = Scanner::new(limits);
+        self.at_stream_start = true;
     }
 
     /// A client waits for its turn before `<proceed/>`: there it can still be told to come back later, and costs next to nothing. What a
@@ -265,19 +274,30 @@ impl Negotiation {
             Err(crowded) => Err(crowded),
         };
         let bindings = bindings.unwrap_or_else(|Crowded| Err(self.refuse_tls(&crowded())))?;
-        self.scanner = Scanner::new(self.scan_limits());
+        self.restart();
         Ok(bindings)
     }
 
-    /// T6: whatever the client sent behind `<starttls/>` was sent in clear, perhaps by somebody else. It is looked for
-    /// before `<proceed/>` is out, because behind that the client's handshake may come.
+    /// T6: bytes after `<starttls/>` were sent in plaintext, possibly by an attacker, so only whitespace is tolerated. The check comes
+    /// before `<proceed/>` is sent, because the client's handshake may follow that.
     async fn proceed(&mut self) -> Result<ChannelBindings, Over> {
-        if self.taken < self.input.len() || self.has_waiting_input() {
+        let limit = self.shared.limits.stanza_bytes_before;
+        self.taken += whitespace::leading(&self.input[self.taken..]);
+        let is_clean = match &self.transport {
+            Some(Transport::Tcp(stream)) => whitespace::discard_received(stream, limit)?,
+            _ => true,
+        };
+        if self.taken < self.input.len() || !is_clean {
             let error = StreamError::new(StreamCondition::PolicyViolation);
             return Err(self.refuse_tls(&error.with_text("nothing may follow <starttls/> before <proceed/>")));
         }
         self.flush().await?;
-        let hello = self.hello().await?;
+        let mut stream = self.take_tcp()?;
+        let hello = async {
+            whitespace::skip(&mut stream, limit).await?;
+            tls::hello(stream).await
+        };
+        let hello = in_time(&self.shared, hello).await?;
         self.accept(hello).await
     }
 
@@ -296,13 +316,6 @@ impl Negotiation {
         Ok(())
     }
 
-    /// Asks the kernel, not the runtime: that may not have heard of the bytes yet.
-    fn has_waiting_input(&self) -> bool {
-        let Some(Transport::Tcp(stream)) = &self.transport else { return false };
-        let mut byte = [MaybeUninit::uninit()];
-        SockRef::from(stream).peek(&mut byte).is_ok_and(|count| count > 0)
-    }
-
     /// TLS from the first byte. No place at work is held for who sends half of a message (T8).
     async fn direct_tls(&mut self) -> Result<ChannelBindings, Over> {
         // There is no way to say why not.
@@ -314,8 +327,15 @@ impl Negotiation {
     }
 
     async fn hello(&mut self) -> Result<Box<StartHandshake<TcpStream>>, Over> {
-        let Some(Transport::Tcp(stream)) = self.transport.take() else { return Err(Over::Lost) };
+        let stream = self.take_tcp()?;
         in_time(&self.shared, tls::hello(stream)).await
+    }
+
+    fn take_tcp(&mut self) -> Result<TcpStream, Over> {
+        match self.transport.take() {
+            Some(Transport::Tcp(stream)) => Ok(stream),
+            _ => Err(Over::Lost),
+        }
     }
 
     async fn accept(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, Over> {
@@ -377,11 +397,14 @@ impl Negotiation {
     async fn resume(&mut self, account: BareJid, previous: &str, handled: u32) -> Result<Event, Over> {
         self.flush().await?;
         let span = info_span!(parent: &self.login, "resume a session");
-        let resumed = self.shared.uplink.resume(account, previous, handled, self.stream).instrument(span);
+        let resumed = self.shared.uplink.resume(account.clone(), previous, handled, self.stream).instrument(span);
         let resumed = self.unless_gone(self.shared.turns.work(Step::Resume, resumed)).await?;
         // Told by `<failed/>`, the client would give its session up.
         let resumed = match resumed {
-            Err(Crowded) => return Err(Over::Failed(crowded())),
+            Err(Crowded) => {
+                self.shared.metrics.resumption_refused(&account, "overloaded");
+                return Err(Over::Failed(crowded()));
+            }
             Ok(Err(Refusal::Failed { condition: Condition::ResourceConstraint, .. })) => {
                 let text = "This session can't be resumed just now. Try again soon.";
                 return Err(Over::Failed(StreamError::new(StreamCondition::ResourceConstraint).with_text(text)));
@@ -441,8 +464,18 @@ impl Negotiation {
         let host = host.or_else(|| BareJid::parse(self.shared.offer.hosts.first()?).ok()).ok_or(Over::Lost)?;
         let account = named_account(&host, &stanza).unwrap_or(host);
         self.enter(Step::Authenticate).await.map_err(|Crowded| Over::Failed(crowded()))?;
+        let is_set = stanza.kind == StanzaType::Iq(IqType::Set);
+        if is_set && !self.admitted.begin_registration(Instant::now()) {
+            let text = "Too many accounts were registered from your address. Try again later.";
+            let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
+            return stanza.error(&error).ok_or(Over::Lost);
+        }
         let registered = self.shared.turns.work(Step::Authenticate, self.shared.uplink.register(account, stanza)).await;
-        registered.map_err(|Crowded| Over::Failed(crowded()))?.ok_or(Over::Lost)
+        let answer = registered.map_err(|Crowded| Over::Failed(crowded()))?.ok_or(Over::Lost)?;
+        if is_set && answer.kind == StanzaType::Iq(IqType::Error) {
+            self.admitted.registration_failed(Instant::now());
+        }
+        Ok(answer)
     }
 }
 

@@ -170,7 +170,8 @@ fn t6_whatever_follows_starttls_in_clear_closes_the_connection() {
         let world = World::start();
         let header = header(HOSTS[0]);
         let half = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mech";
-        for behind in [super::client::PLAIN, &header, half, " "] {
+        let far_behind = format!("{}<", "\n".repeat(5_000));
+        for behind in [super::client::PLAIN, &header, half, "\nx", "\0", "\u{c}", "\u{a0}", &far_behind] {
             let mut clear = Clear::connect(world.starttls()).await;
             clear.open(HOSTS[0]).await;
             clear.send(&format!("{STARTTLS}{behind}")).await;

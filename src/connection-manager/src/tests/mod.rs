@@ -8,10 +8,12 @@ mod hostile;
 mod leaving;
 mod login;
 mod management;
+mod registration;
 mod resumption;
 mod router;
 mod sessions;
 mod tls;
+mod whitespace;
 
 use std::future::Future;
 use std::net::SocketAddr;

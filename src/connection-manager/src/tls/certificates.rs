@@ -111,6 +111,14 @@ fn fingerprint(files: &HostCertificate) -> Fingerprint {
     })
 }
 
+/// Checks that a host's certificate and key can be read and belong together.
+///
+/// # Errors
+/// The error that a connection manager would fail to start with.
+pub fn check_certificate(files: &HostCertificate) -> Result<(), TlsError> {
+    read(&Arc::new(rustls::crypto::aws_lc_rs::default_provider()), files).map(drop)
+}
+
 fn read(provider: &Arc<CryptoProvider>, files: &HostCertificate) -> Result<HostTls, TlsError> {
     let chain = read_chain(&files.certificate)?;
     let key = read_key(&files.key)?;

@@ -12,6 +12,12 @@ use vesta_xmpp::management::{Counters, Resumable, TooMany};
 
 /// A client that can resume is asked when it has so many stanzas to acknowledge.
 const ASK_STANZAS: u64 = 8;
+/// Unwritten or unacked bytes at which a client's burst is held back. With the answers in flight, the outbox stays below its 4 MiB.
+pub(crate) const BACKLOG_BYTES: usize = 1024 * 1024;
+/// The same in unacked stanzas, of the outbox's 2,000.
+const BACKLOG_STANZAS: usize = 900;
+/// Sweeps without an ack after which a backlog no longer holds anything back.
+const STALLED_SWEEPS: u8 = 2;
 /// How many stanzas one piece of what is given back to a router holds at most, and about how many bytes.
 const PIECE_STANZAS: usize = 64;
 const PIECE_BYTES: usize = 256 * 1024;
@@ -29,6 +35,10 @@ pub(super) struct Management {
     /// What the client has not acknowledged, oldest first, up to the last frame that came in: the twin of the router's outbox, which
     /// bounds it.
     twin: VecDeque<Arc<Envelope>>,
+    /// The bytes of `twin`.
+    unacked_bytes: usize,
+    /// Sweeps that have found a backlog since the client last acknowledged a stanza.
+    stalled_sweeps: u8,
     resumption: Resumption,
     /// What is to be given back to a router: everything up to here.
     restoring: Option<Sequence>,
@@ -55,7 +65,7 @@ impl Management {
     pub(super) fn counting(counters: Counters, resumption: Resumption) -> Self {
         let asked = counters.acknowledged();
         let (owes, awaits, twin, restoring) = (false, false, VecDeque::new(), None);
-        Self { counters, owes, awaits, asked, twin, resumption, restoring }
+        Self { counters, owes, awaits, asked, twin, unacked_bytes: 0, stalled_sweeps: 0, resumption, restoring }
     }
 
     /// The client asks. What to answer, if everything up to `accepted` is done, and more has come where it `is_behind`.
@@ -106,6 +116,7 @@ impl Management {
     pub(super) fn asks(&mut self, sent: Sequence) -> bool {
         let enough = match self.resumption {
             Resumption::Never => 1,
+            Resumption::Granted(_) if self.has_backlog() => 1,
             Resumption::Granted(_) => ASK_STANZAS,
             // It does not count yet.
             Resumption::Asked(..) => return false,
@@ -135,7 +146,10 @@ impl Management {
         let before = self.counters.acknowledged();
         self.counters.acknowledge(handled, sent.0)?;
         let news = (self.counters.acknowledged() - before) as usize;
-        self.twin.drain(..news.min(self.twin.len()));
+        self.unacked_bytes -= self.twin.drain(..news.min(self.twin.len())).map(|stanza| stanza.weight()).sum::<usize>();
+        if news > 0 {
+            self.stalled_sweeps = 0;
+        }
         if self.twin.is_empty() {
             self.twin = VecDeque::new();
         }
@@ -150,7 +164,24 @@ impl Management {
 
     /// A frame to the client has come.
     pub(super) fn keep(&mut self, stanza: Arc<Envelope>) {
+        self.unacked_bytes += stanza.weight();
         self.twin.push_back(stanza);
+    }
+
+    /// Whether so much is unacked that the client's own stanzas should wait for its next ack.
+    pub(super) fn has_backlog(&self) -> bool {
+        (self.unacked_bytes >= BACKLOG_BYTES || self.twin.len() >= BACKLOG_STANZAS)
+            && self.stalled_sweeps < STALLED_SWEEPS
+    }
+
+    /// Whether `<enabled/>` is still held back, and with it everything else for the client.
+    pub(super) fn is_enabling(&self) -> bool {
+        matches!(self.resumption, Resumption::Asked(..))
+    }
+
+    /// Called at each sweep. A client that never acknowledges is not slowed for ever: its outbox overflows instead.
+    pub(super) fn sweep(&mut self) {
+        self.stalled_sweeps += u8::from(self.has_backlog());
     }
 
     /// A new leader lacks what the client has not acknowledged, or does not.
@@ -238,6 +269,20 @@ mod tests {
         assert_eq!(last, Sequence(110));
         assert_eq!(oldest, (6..=10).map(message).collect::<Vec<_>>());
         assert!(!management.restores() && management.next_piece().is_none());
+    }
+
+    #[test]
+    fn a_backlog_lasts_until_the_client_acks_or_has_stalled() {
+        let mut management = Management::counting(Counters::new(0, 0), Resumption::Granted(300));
+        let large = Envelope { content: vec![b' '; BACKLOG_BYTES / 2].into(), ..Envelope::clone(&message(0)) };
+        (0..4).for_each(|_| management.keep(Arc::new(large.clone())));
+        assert!(management.has_backlog() && management.asks(Sequence(4)), "asked although there are few stanzas");
+        (0..STALLED_SWEEPS).for_each(|_| management.sweep());
+        assert!(!management.has_backlog());
+        management.answered(1, Sequence(4)).expect("not too many");
+        assert!(management.has_backlog());
+        management.answered(3, Sequence(4)).expect("not too many");
+        assert!(!management.has_backlog());
     }
 
     #[test]

@@ -74,8 +74,12 @@ impl Uplink {
         handled: u32,
         stream: StreamId,
     ) -> Result<(BoundHandle, u32), Refusal> {
-        let failed = |condition| Refusal::Failed { condition, handled: None };
-        let (session, digest) = resumption::read(previous).ok_or(failed(Condition::ItemNotFound))?;
+        let failed = |condition, reason| {
+            self.metrics.resumption_refused(&account, reason);
+            Refusal::Failed { condition, handled: None }
+        };
+        let (session, digest) =
+            resumption::read(previous).ok_or_else(|| failed(Condition::ItemNotFound, "malformed_id"))?;
         let ask = |request| ToRouter::Resume { request, account: account.clone(), session, digest, handled, stream };
         match self.request(&account, ask).await {
             Some(Reply { bound: Some(handle), frame: ToManager::Resumed { result: Ok(resumed), .. } }) => {
@@ -84,7 +88,7 @@ impl Uplink {
                 Ok((handle, counters.handled(resumed.accepted.0)))
             }
             Some(Reply { frame: ToManager::Resumed { result: Err(refusal), .. }, .. }) => Err(refusal),
-            _ => Err(failed(Condition::ResourceConstraint)),
+            _ => Err(failed(Condition::ResourceConstraint, "no_router")),
         }
     }
 

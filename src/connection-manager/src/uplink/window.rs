@@ -1,25 +1,35 @@
-//! What came from a session's client and is not yet accepted by a router: kept to be sent again.
+//! The events from a session's client that no router has accepted yet. They are kept for retransmission, and released to the router
+//! slowly enough that their answers fit into the session's outbox.
 
 use std::collections::VecDeque;
 
 use vesta_wire::Sequence;
 use vesta_wire::attach::Inbound;
+use vesta_xmpp::{IqType, Jid, PresenceType, StanzaType, ns};
 
-/// Stanzas not yet accepted above which the client's socket is read no further.
+/// The most events in flight to the router. With that many unaccepted, the client's socket is read no further.
 pub(crate) const STANZAS_MAX: usize = 256;
 // All of them may be sent again, and their recipients have to know them.
 const _: () = assert!(STANZAS_MAX as u64 <= vesta_wire::postmarks::SPAN);
-/// Bytes not yet accepted above which the client's socket is read no further.
+/// The same limit in bytes.
 pub(crate) const BYTES_MAX: usize = 1024 * 1024;
+/// The most requests in flight whose answers may be large: an archive page has up to 512 KiB, and an outbox 4 MiB.
+pub(crate) const REQUESTS_MAX: usize = 4;
+/// How far the socket is read to find the client's acks, which are behind its other stanzas: events and bytes.
+const READ_AHEAD_STANZAS: usize = 16_384;
+const READ_AHEAD_BYTES: usize = 4 * 1024 * 1024;
 /// The room that an empty window may keep, in events.
 const IDLE_CAPACITY: usize = 4;
 
-/// The events behind the last accepted one, in order. The first `sent` of them are on their way.
+/// The events behind the last accepted one, in order.
 #[derive(Debug, Default)]
 pub(super) struct Window {
     accepted: Sequence,
     events: VecDeque<Inbound>,
-    sent: u32,
+    /// How many events were sent to the current leader.
+    sent: u16,
+    /// How many events were sent to any leader.
+    released: u16,
     bytes: u32,
 }
 
@@ -40,6 +50,11 @@ impl Window {
         self.events.len() < STANZAS_MAX && (self.bytes as usize) < BYTES_MAX
     }
 
+    /// Whether another stanza may be read while the session waits for an ack.
+    pub(super) fn has_room_to_read_ahead(&self) -> bool {
+        self.events.len() < READ_AHEAD_STANZAS && (self.bytes as usize) < READ_AHEAD_BYTES
+    }
+
     /// The last event that is done with.
     pub(super) fn accepted(&self) -> Sequence {
         self.accepted
@@ -50,6 +65,11 @@ impl Window {
         Sequence(self.accepted.0 + self.events.len() as u64)
     }
 
+    /// The last event that was sent to any leader.
+    pub(super) fn last_released(&self) -> Sequence {
+        Sequence(self.accepted.0 + u64::from(self.released))
+    }
+
     /// How many events are kept.
     pub(super) fn len(&self) -> usize {
         self.events.len()
@@ -57,14 +77,30 @@ impl Window {
 
     /// Takes the next event to be sent.
     pub(super) fn next_unsent(&mut self) -> Option<(Sequence, Inbound)> {
-        let event = self.events.get(self.sent as usize)?.clone();
+        let event = self.events.get(usize::from(self.sent))?.clone();
         self.sent += 1;
+        self.released = self.released.max(self.sent);
         Some((Sequence(self.accepted.0 + u64::from(self.sent)), event))
     }
 
-    /// Whether something is to be sent.
+    /// Whether an event has not been sent to the current leader.
     pub(super) fn has_unsent(&self) -> bool {
-        (self.sent as usize) < self.events.len()
+        usize::from(self.sent) < self.events.len()
+    }
+
+    /// Whether the next event was sent to an earlier leader. The new leader waits for those, so they are never held back.
+    pub(super) fn has_retransmission(&self) -> bool {
+        self.sent < self.released
+    }
+
+    /// Whether there is a next event, and the limits on events in flight let it go.
+    pub(super) fn may_release(&self) -> bool {
+        let sent = usize::from(self.sent);
+        let Some(next) = self.events.get(sent) else { return false };
+        let in_flight = || self.events.iter().take(sent);
+        sent < STANZAS_MAX
+            && ((self.bytes as usize) < BYTES_MAX || (in_flight().map(weight).sum::<u32>() as usize) < BYTES_MAX)
+            && (!is_request(next) || in_flight().filter(|event| is_request(event)).count() < REQUESTS_MAX)
     }
 
     /// Forgets everything up to `sequence`; what comes twice or too early changes nothing.
@@ -74,7 +110,8 @@ impl Window {
             self.bytes -= weight(&event);
         }
         self.accepted.0 += done as u64;
-        self.sent = self.sent.saturating_sub(done as u32);
+        let done = u16::try_from(done).unwrap_or(u16::MAX);
+        (self.sent, self.released) = (self.sent.saturating_sub(done), self.released.saturating_sub(done));
         if self.events.is_empty() && self.events.capacity() > IDLE_CAPACITY {
             self.events = VecDeque::new();
         }
@@ -96,6 +133,20 @@ fn weight(event: &Inbound) -> u32 {
     match event {
         Inbound::Stanza(stanza) | Inbound::Rejected(Some(stanza)) => stanza.weight() as u32,
         Inbound::Rejected(None) | Inbound::Ended(_) | Inbound::Resumable(_) => 0,
+    }
+}
+
+/// Whether the server itself answers the event, possibly with far more bytes than it has.
+fn is_request(event: &Inbound) -> bool {
+    let Inbound::Stanza(stanza) = event else { return false };
+    let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace);
+    match stanza.kind {
+        // A room passes a vCard request for an occupant to that occupant's account.
+        StanzaType::Iq(IqType::Get | IqType::Set) => {
+            !stanza.to.as_ref().is_some_and(Jid::is_full) || has_payload(ns::VCARD)
+        }
+        StanzaType::Presence(PresenceType::Available) => has_payload(ns::MUC),
+        _ => false,
     }
 }
 
@@ -125,6 +176,38 @@ mod tests {
         window.rewind();
         window.push(stanza());
         assert_eq!(sent(&mut window), [3, 4, 5]);
+    }
+
+    fn released(window: &mut Window) -> usize {
+        std::iter::from_fn(|| window.may_release().then(|| window.next_unsent())).count()
+    }
+
+    #[test]
+    fn only_a_few_requests_are_in_flight_and_other_stanzas_keep_their_place() {
+        let mut window = Window::default();
+        for _ in 0..REQUESTS_MAX + 1 {
+            window.push(Inbound::Stanza(Arc::new(Envelope::iq(IqType::Get, "1", None))));
+            window.push(stanza());
+        }
+        assert_eq!(released(&mut window), 2 * REQUESTS_MAX);
+        assert_eq!(window.last_released(), Sequence(2 * REQUESTS_MAX as u64));
+        window.accept(Sequence(1));
+        assert_eq!(released(&mut window), 2);
+    }
+
+    #[test]
+    fn events_that_were_read_ahead_are_released_within_the_limits() {
+        let mut window = Window::default();
+        (0..2 * STANZAS_MAX).for_each(|_| window.push(stanza()));
+        assert_eq!(released(&mut window), STANZAS_MAX);
+
+        let large = Envelope {
+            content: vec![b' '; BYTES_MAX / 4].into(),
+            ..Envelope::new(StanzaType::Message(MessageType::Chat))
+        };
+        let mut window = Window::default();
+        (0..10).for_each(|_| window.push(Inbound::Stanza(Arc::new(large.clone()))));
+        assert_eq!(released(&mut window), 4);
     }
 
     #[test]

@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use vesta_engine::SessionKey;
 use vesta_wire::attach::{BoundSession, Digest, RequestId, ResumedSession, ToManager};
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
-use vesta_xmpp::management::{Counters, Refusal};
+use vesta_xmpp::management::{Counters, Refusal, TooMany};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, FullJid, StreamError};
@@ -61,15 +61,55 @@ pub struct Resume {
     pub stream: StreamId,
 }
 
+/// Why a resumption is refused.
+#[derive(Clone, Copy, Debug)]
+enum Reason {
+    /// The session has ended; its client learns how many of its stanzas were handled.
+    Ended(u32),
+    /// No session has this id, secret and account. It may have ended under an earlier leader.
+    Unknown,
+    /// The session's manager and the leader that knew its counts were both lost.
+    StateLost,
+    /// The old stream's stanzas are still being processed. The client may try again.
+    Unsettled,
+    /// A later request has resumed the session.
+    Superseded,
+    /// The client acknowledged more than was sent.
+    TooMany(TooMany),
+}
+
+impl Reason {
+    /// The label in metrics and logs, and the answer.
+    fn describe(self) -> (&'static str, Refusal) {
+        let failed = |condition| Refusal::Failed { condition, handled: None };
+        match self {
+            Reason::Ended(handled) => {
+                ("ended", Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(handled) })
+            }
+            Reason::Unknown => ("unknown", failed(Condition::ItemNotFound)),
+            Reason::StateLost => ("state_lost", failed(Condition::ItemNotFound)),
+            Reason::Unsettled => ("unsettled", failed(Condition::ResourceConstraint)),
+            Reason::Superseded => ("superseded", failed(Condition::Conflict)),
+            Reason::TooMany(too_many) => ("handled_count_too_high", Refusal::TooMany(too_many)),
+        }
+    }
+}
+
 impl Resume {
     fn answer(&self, result: Result<ResumedSession, Refusal>) {
         self.manager.send(ToManager::Resumed { request: self.request, result });
     }
 
-    /// There is no such session, or no longer: then its client learns what was handled there.
-    fn refuse(&self, leading: &Leading) {
+    fn refuse(&self, leading: &Leading, account: &BareJid, reason: Reason) {
+        let (reason, refusal) = reason.describe();
+        tracing::info!(%account, shard = %leading.shard, session = self.number, reason, "resumption refused");
+        leading.router.metrics.resumption_refused(reason);
+        self.answer(Err(refusal));
+    }
+
+    fn refuse_missing(&self, leading: &Leading, account: &BareJid) {
         let handled = leading.last_counts.lock().of(self.digest);
-        self.answer(Err(Refusal::Failed { condition: Condition::ItemNotFound, handled }));
+        self.refuse(leading, account, handled.map_or(Reason::Unknown, Reason::Ended));
     }
 }
 
@@ -99,7 +139,7 @@ pub fn begin(leading: &Arc<Leading>, account: BareJid, resume: Resume) {
 
 /// Waits until the session is settled, then has the account's event take it over.
 async fn prepare(leading: &Arc<Leading>, account: BareJid, resume: Resume) {
-    let Some((key, _)) = find(leading, &account, &resume) else { return resume.refuse(leading) };
+    let Some((key, _)) = find(leading, &account, &resume) else { return resume.refuse_missing(leading, &account) };
     if testimony::hear_of_resumption(leading, key, &resume.manager.name, resume.stream) {
         // Of what its client had not got, only messages were kept.
         refresh(leading, key);
@@ -108,15 +148,11 @@ async fn prepare(leading: &Arc<Leading>, account: BareJid, resume: Resume) {
     match settled {
         Ok(true) => leading.submit_or_refuse(&account, Work::Resume { key, resume }),
         Ok(false) => {
-            tracing::info!(%account, session = key.number, "a session can't be resumed: its manager and its leader were lost");
             let error = StreamError::new(StreamCondition::Reset).with_text("The session was lost.");
             leading.submit_or_refuse(&account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
-            resume.answer(Err(Refusal::Failed { condition: Condition::ItemNotFound, handled: None }));
+            resume.refuse(leading, &account, Reason::StateLost);
         }
-        Err(_) => {
-            tracing::warn!(%account, session = key.number, "a session can't be resumed yet: what it had sent is not done");
-            resume.answer(Err(Refusal::Failed { condition: Condition::ResourceConstraint, handled: None }));
-        }
+        Err(_) => resume.refuse(leading, &account, Reason::Unsettled),
     }
 }
 
@@ -161,9 +197,11 @@ pub async fn resume(leading: &Arc<Leading>, account: &BareJid, key: SessionKey, 
     if !leading.router.managers.is_newest(&resume.manager) {
         return; // The manager has asked again over another link, and may go on over that already.
     }
-    let Some((newest, resumption)) = find(leading, account, &resume) else { return resume.refuse(leading) };
+    let Some((newest, resumption)) = find(leading, account, &resume) else {
+        return resume.refuse_missing(leading, account);
+    };
     if leading.delivery.is_granted_after(key, resume.wish) {
-        return resume.answer(Err(Refusal::Failed { condition: Condition::Conflict, handled: None }));
+        return resume.refuse(leading, account, Reason::Superseded);
     }
     // Another stream has resumed it meanwhile: that one is fenced now. Or something was still under way.
     let Some(settled) = leading.delivery.settled(key).filter(|_| newest == key) else {
@@ -172,14 +210,14 @@ pub async fn resume(leading: &Arc<Leading>, account: &BareJid, key: SessionKey, 
     let counters = Counters::new(resumption.received_before, resumption.sent_before);
     let mut counters = counters.with_acknowledged(settled.confirmed.0.max(resumption.sent_before));
     let Some(before) = leading.group.read(|machine| machine.0.record(key).cloned()) else {
-        return resume.refuse(leading);
+        return resume.refuse_missing(leading, account);
     };
     if let Err(too_many) = counters.acknowledge(resume.handled, settled.sent.0) {
         // Its client has left the old stream all the same.
         detach(leading, account, key).await;
         leading.delivery.left(key);
         close_before(leading, before);
-        return resume.answer(Err(Refusal::TooMany(too_many)));
+        return resume.refuse(leading, account, Reason::TooMany(too_many));
     }
     let delivered = Sequence(counters.acknowledged());
     // Only this leader has what is sent again from here on, until the new manager has it.
@@ -196,7 +234,7 @@ pub async fn resume(leading: &Arc<Leading>, account: &BareJid, key: SessionKey, 
                 close_before(leading, before);
             }
         }
-        Ok(_) => resume.refuse(leading),
+        Ok(_) => resume.refuse_missing(leading, account),
         // It may be resumed yet. The manager asks again, here or elsewhere, and its stream gets the epoch that it has.
         Err(_) => leading.not_leader(&resume.manager, resume.request),
     }

@@ -14,7 +14,7 @@ use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaType};
 
 use super::manager::{Manager, chat};
 use super::world::{GRACE, NAMES, World, shard};
-use crate::meta::shards::set_acting;
+use crate::meta::shards::{hand_over_one, set_acting};
 use crate::shard::leading::Leading;
 
 pub(super) const DIGEST: Digest = Digest([7; 32]);
@@ -257,7 +257,32 @@ async fn without_its_secret_a_session_is_not_to_be_had() {
     ] {
         assert_eq!(it.second.resumes(&account, number, digest, 0).await.err(), Some(NOT_FOUND), "{account}");
     }
+    assert_eq!(refusals(&it.world, "unknown"), 3);
     it.says(&["still here"]).await;
+}
+
+/// The sum over all routers of the resumptions refused for this reason.
+fn refusals(world: &World, reason: &str) -> u64 {
+    let (mut registry, mut text) = (prometheus_client::registry::Registry::default(), String::new());
+    NAMES[..3].iter().for_each(|name| world.router(name).metrics.register(&mut registry));
+    prometheus_client::encoding::text::encode(&mut text, &registry).expect("metrics can be encoded");
+    let series = format!("vesta_router_resumptions_refused_total{{reason=\"{reason}\"}} ");
+    text.lines().filter_map(|line| line.strip_prefix(&series)?.parse::<u64>().ok()).sum()
+}
+
+/// A restarted router gets shards handed back. A manager that dies before it has announced its sessions to the new leader takes their
+/// counts with it: the old leader saw a linked manager, and so replicated none.
+#[tokio::test(start_paused = true)]
+async fn resumption_is_refused_if_the_manager_dies_during_a_handover() {
+    let mut it = Verona::new().await;
+    let router = it.world.router(NAMES[0]);
+    let leading = router.leading(shard(&it.juliet)).expect("the leader");
+    it.second.while_waiting("the shard is handed over", hand_over_one(router.node(), &leading)).await;
+    drop(it.first);
+    it.second.leader_but(shard(&it.juliet), NAMES[0]).await;
+    let (juliet, number) = (it.juliet.clone(), it.session.number);
+    assert_eq!(it.second.resumes(&juliet, number, DIGEST, 0).await.err(), Some(NOT_FOUND));
+    assert_eq!(refusals(&it.world, "state_lost"), 1);
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,32 +3,65 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use vesta_connection_manager::check_certificate;
+use vesta_wire::tls::{NodeTls, NodeTlsFiles};
 
 use super::{Failure, output};
-use crate::config::{document, environment, load};
+use crate::compose::host_certificates;
+use crate::config::{ConfigError, Settings, document, environment, load};
 
-/// What may be asked of the configuration.
+/// The subcommands of `vesta config`.
 #[derive(Debug, Subcommand)]
 pub enum ConfigAction {
-    /// Prints every key with its documentation and default.
+    /// Print every key with its documentation and default.
     PrintDefault,
-    /// Says what is wrong with a file (and the VESTA_… variables), or that it is good.
+    /// Check a configuration file, the VESTA_… variables and the certificate files that they name.
     Check {
-        /// The file.
-        file: PathBuf,
+        /// The configuration file. Without one, the defaults and VESTA_… variables are checked.
+        file: Option<PathBuf>,
+        /// The same as FILE.
+        #[arg(long, value_name = "FILE", conflicts_with = "file")]
+        config: Option<PathBuf>,
     },
 }
 
 impl ConfigAction {
-    /// Does it.
+    /// Runs the subcommand.
     pub fn run(self) -> Result<(), Failure> {
         match self {
             ConfigAction::PrintDefault => output::text(document::default_file()),
-            ConfigAction::Check { file } => {
-                load(Some(&file), environment())?;
-                output::line(format_args!("{} is good.", file.display()));
+            ConfigAction::Check { file, config } => {
+                let file = file.or(config);
+                check_certificates(&load(file.as_deref(), environment())?)?;
+                match file {
+                    Some(file) => output::line(format_args!("{} is good.", file.display())),
+                    None => output::line("No file was given. The defaults and VESTA_… variables are good."),
+                }
             }
         }
         Ok(())
     }
+}
+
+/// Loads the certificates and keys as a starting server would.
+fn check_certificates(settings: &Settings) -> Result<(), ConfigError> {
+    let invalid = |key, reason| ConfigError::Invalid { key, reason };
+    for files in host_certificates(settings) {
+        check_certificate(&files).map_err(|error| invalid("hosts.certificate", format!("{}: {error}", files.host)))?;
+    }
+    let cluster = &settings.cluster;
+    for (key, path) in [
+        ("cluster.authority", &cluster.authority),
+        ("cluster.certificate", &cluster.certificate),
+        ("cluster.key", &cluster.key),
+    ] {
+        if let Some(path) = path {
+            std::fs::File::open(path).map_err(|error| invalid(key, format!("{}: {error}", path.display())))?;
+        }
+    }
+    if let (Some(ca), Some(certificate), Some(key)) = (&cluster.authority, &cluster.certificate, &cluster.key) {
+        let files = NodeTlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
+        NodeTls::load(files).map_err(|error| invalid("cluster.certificate", error.to_string()))?;
+    }
+    Ok(())
 }

@@ -123,7 +123,7 @@ impl Ctl {
     pub fn run(self) -> Result<(), Failure> {
         runtime(1)?.block_on(async {
             match &self.subject {
-                Subject::User(action) => user(&self.connect().await?, action).await,
+                Subject::User(action) => user(&self, action).await,
                 Subject::Session(action) => session(&self.connect().await?, action).await,
                 Subject::Room(action) => room::run(&self.connect().await?, action).await,
                 Subject::Cluster(ClusterAction::Recover { config }) => {
@@ -160,8 +160,14 @@ impl Ctl {
     }
 }
 
-fn account_of(text: &str) -> Result<BareJid, Failure> {
-    BareJid::parse(text).map_err(|error| Failure::Usage(format!("{text:?} is no account (user@domain): {error}")))
+pub(super) fn account_of(text: &str) -> Result<BareJid, Failure> {
+    let account = BareJid::parse(text);
+    let account =
+        account.map_err(|error| Failure::Usage(format!("{text:?} is not an account (user@domain): {error}")))?;
+    match account.local() {
+        Some(_) => Ok(account),
+        None => Err(Failure::Usage(format!("{text:?} is not an account: write it as user@domain"))),
+    }
 }
 
 async fn carry_out(server: &AdministrationClient, account: BareJid, action: AccountAction) -> Result<(), Failure> {
@@ -182,26 +188,26 @@ pub(super) async fn patiently<T>(mut answer: impl Future<Output = T> + Unpin) ->
     }
 }
 
-async fn user(server: &AdministrationClient, action: &UserAction) -> Result<(), Failure> {
+async fn user(ctl: &Ctl, action: &UserAction) -> Result<(), Failure> {
     match action {
         UserAction::Add { account } => {
-            let account = account_of(account)?;
+            let (account, server) = (account_of(account)?, ctl.connect().await?);
             let password = ask_password()?;
-            carry_out(server, account.clone(), AccountAction::Create { password }).await?;
+            carry_out(&server, account.clone(), AccountAction::Create { password }).await?;
             output::line(format_args!("{account} was added."));
         }
         UserAction::Passwd { account } => {
-            let account = account_of(account)?;
+            let (account, server) = (account_of(account)?, ctl.connect().await?);
             let password = ask_password()?;
-            carry_out(server, account.clone(), AccountAction::SetPassword { password }).await?;
+            carry_out(&server, account.clone(), AccountAction::SetPassword { password }).await?;
             output::line(format_args!("{account} has a new password; its sessions were ended."));
         }
         UserAction::Remove { account } => {
-            let account = account_of(account)?;
-            carry_out(server, account.clone(), AccountAction::Remove).await?;
+            let (account, server) = (account_of(account)?, ctl.connect().await?);
+            carry_out(&server, account.clone(), AccountAction::Remove).await?;
             output::line(format_args!("{account} was removed."));
         }
-        UserAction::List { domain } => list_users(server, domain).await?,
+        UserAction::List { domain } => list_users(&ctl.connect().await?, domain).await?,
     }
     Ok(())
 }
@@ -243,7 +249,7 @@ async fn session(server: &AdministrationClient, action: &SessionAction) -> Resul
             let address =
                 Jid::parse(address).map_err(|error| Failure::Usage(format!("{address:?} is no address: {error}")))?;
             let resource = address.resource().map(str::to_owned);
-            carry_out(server, address.to_bare(), AccountAction::CloseSessions { resource }).await?;
+            carry_out(server, account_of(address.bare_str())?, AccountAction::CloseSessions { resource }).await?;
             output::line(format_args!("{address} was closed."));
         }
     }

@@ -12,7 +12,7 @@ use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin};
 use vesta_xmpp::payload::{PayloadError, rsm};
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
-use super::ctl::patiently;
+use super::ctl::{account_of, patiently};
 use super::{Failure, output};
 
 /// What may be done with rooms.
@@ -86,14 +86,14 @@ pub enum Action {
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::List { domain } => return list(server, &address(domain)?).await,
-        Action::Show { room } => return show(server, &address(room)?).await,
+        Action::Show { room } => return show(server, &room_of(room)?).await,
         Action::Create { room, owner, settings } => {
-            let owners = owner.iter().map(|owner| address(owner)).collect::<Result<Vec<_>, _>>()?;
+            let owners = owner.iter().map(|owner| account_of(owner)).collect::<Result<Vec<_>, _>>()?;
             let form = form(settings)?
                 .with(Field::new("muc#roomconfig_persistentroom", ["1"]))
                 .with(Field::new("muc#roomconfig_roomowners", owners.iter().map(|owner| owner.as_str())));
             // Configuring one that is there would take its owners from it.
-            let room = address(room)?;
+            let room = room_of(room)?;
             match ask(server, &room, false, Query::Configure(None).to_element()).await {
                 Err(Failure::Administration(AdministrationError::NotFound(_))) => {}
                 Err(failure) => return Err(failure),
@@ -103,27 +103,27 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
             output::line(format_args!("{room} was made."));
         }
         Action::Configure { room, settings } => {
-            let room = address(room)?;
+            let room = room_of(room)?;
             ask(server, &room, true, Query::Configure(Some(form(settings)?)).to_element()).await?;
             output::line(format_args!("{room} was configured."));
         }
         Action::Affiliation { room, account, affiliation, reason } => {
-            let to = Affiliation::from_name(affiliation);
+            let to = Affiliation::from_name(&affiliation.to_ascii_lowercase());
             let to = to.ok_or_else(|| Failure::Usage(format!("{affiliation:?} is no affiliation")))?;
             let jid = Some(address(account)?.into());
             let item = Item { affiliation: Some(to), jid, reason: reason.clone(), ..Item::default() };
-            change(server, &address(room)?, item).await?;
+            change(server, &room_of(room)?, item).await?;
             output::line(format_args!("{account} is {affiliation} of {room} from now on."));
         }
         Action::Kick { room, nick, reason } => {
             let (role, nick) = (Some(Role::None), Some(nick.clone()));
-            change(server, &address(room)?, Item { role, nick, reason: reason.clone(), ..Item::default() }).await?;
+            change(server, &room_of(room)?, Item { role, nick, reason: reason.clone(), ..Item::default() }).await?;
             output::line(format_args!("Done."));
         }
         Action::Close { room, reason, alternate } => {
-            let alternate = alternate.as_ref().map(|alternate| address(alternate)).transpose()?;
+            let alternate = alternate.as_ref().map(|alternate| room_of(alternate)).transpose()?;
             let destroy = Destroy { alternate: alternate.map(Jid::from), reason: reason.clone(), password: None };
-            ask(server, &address(room)?, true, Query::Destroy(destroy).to_element()).await?;
+            ask(server, &room_of(room)?, true, Query::Destroy(destroy).to_element()).await?;
             output::line(format_args!("{room} was closed."));
         }
     }
@@ -207,6 +207,11 @@ fn answered(outcome: Outcome) -> Result<Element, Failure> {
 
 fn unreadable(error: PayloadError) -> Failure {
     Failure::Unreachable(format!("the answer of the server can't be read: {error}"))
+}
+
+fn room_of(text: &str) -> Result<BareJid, Failure> {
+    let room = Some(address(text)?).filter(|room| room.local().is_some());
+    room.ok_or_else(|| Failure::Usage(format!("{text:?} is not a room: write it as room@domain")))
 }
 
 fn address(text: &str) -> Result<BareJid, Failure> {

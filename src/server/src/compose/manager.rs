@@ -25,7 +25,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Config {
     // Whether a host offers it is decided where the request is answered; the feature is the listener's.
     config.registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
     config.features = engine.stream_features(&settings.hosts[0].domain);
-    config.tls = TlsConfig { certificates: certificates(settings), ..config.tls };
+    config.tls = TlsConfig { certificates: host_certificates(settings), ..config.tls };
     config.tls.reload_every = clients.certificate_check.0.max(Duration::from_secs(1));
     config.limits = limits(settings);
     config.liveness = LivenessConfig {
@@ -57,7 +57,8 @@ pub fn leaving(settings: &Settings) -> Leaving {
     Leaving { within: settings.clients.drain.0, settle: settings.clients.settle.0 }
 }
 
-fn certificates(settings: &Settings) -> Vec<HostCertificate> {
+/// The certificate files that the configuration names.
+pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
     let given = settings.hosts.iter().filter_map(|host| {
         let (certificate, key) = (host.certificate.clone()?, host.key.clone()?);
         Some(HostCertificate { host: host.domain.clone(), certificate, key })
@@ -88,6 +89,8 @@ fn limits(settings: &Settings) -> LimitsConfig {
         attempts_max: limits.login_attempts,
         failures_max: limits.failed_logins,
         ban: limits.ban.0,
+        registrations_per_hour: limits.registrations_per_hour,
+        limit_loopback_registrations: limits.limit_loopback_registrations,
         outgoing_bytes: limits.outgoing.0 as usize,
         ..LimitsConfig::default()
     }

@@ -9,6 +9,7 @@ mod router;
 use std::path::PathBuf;
 
 pub use self::redis::RedisReputation;
+pub use manager::host_certificates;
 pub use node::{Node, SOCKET};
 pub use router::forget_cluster;
 

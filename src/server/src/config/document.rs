@@ -12,8 +12,8 @@ pub fn default_file() -> String {
         "# Vesta's configuration: every key, with its default.\n\
          #\n\
          # Any key may be left out. Each can be overridden by an environment variable: VESTA_ and the key's path in capitals,\n\
-         # dots as underscores (VESTA_STORAGE_URL for storage.url). Durations have a unit (ms, s, min, h, d), sizes too (B,\n\
-         # KiB, MiB, GiB). `vesta config check FILE` says what is wrong with a file.\n",
+         # dots as underscores (VESTA_STORAGE_URL for storage.url). Durations need a unit: \"30s\", \"5 min\", \"1h30m\".\n\
+         # Sizes are bytes, or have a unit: \"512 MiB\", \"512Mi\", \"1 MB\". `vesta config check FILE` reports errors in a file.\n",
     );
     let schema = schema();
     let defaults = defaults();
@@ -73,6 +73,21 @@ impl<'a> Node<'a> {
     /// What an array's elements are.
     pub fn items(self) -> Option<Node<'a>> {
         Some(Node { root: self.root, schema: self.resolve().schema.get("items")? })
+    }
+
+    /// Whether values of this JSON type are allowed.
+    pub(super) fn has_type(self, name: &str) -> bool {
+        match &self.resolve().schema["type"] {
+            Value::Array(types) => types.iter().any(|it| it == name),
+            single => single == name,
+        }
+    }
+
+    /// The values of an enum; none for other types.
+    pub(super) fn variants(self) -> Vec<&'a str> {
+        let schema = self.resolve().schema;
+        let documented = schema["oneOf"].as_array().into_iter().flatten().map(|variant| &variant["const"]);
+        documented.chain(schema["enum"].as_array().into_iter().flatten()).filter_map(Value::as_str).collect()
     }
 
     fn description(self) -> Option<&'a str> {

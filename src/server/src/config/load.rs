@@ -8,6 +8,7 @@ use vesta_router::router::SHARDS_MAX;
 
 use super::Settings;
 use super::document::{Node, schema};
+use super::normalize::normalize;
 
 /// What is wrong with a configuration.
 #[derive(Debug, thiserror::Error)]
@@ -95,6 +96,7 @@ pub fn load(
         None => toml::Table::new(),
     };
     let origin = file.map_or_else(String::new, |path| path.display().to_string());
+    normalize(&mut table, root);
     check_keys(&table, root, "", &origin)?;
     let file_alone = Settings::deserialize(toml::Value::Table(table.clone()));
     let keys = paths(root);
@@ -103,6 +105,7 @@ pub fn load(
     for (name, value) in variables {
         override_key(&mut table, &keys, &name, &value)?;
     }
+    normalize(&mut table, root);
     let settings: Settings = toml::Value::Table(table).try_into().map_err(|error: toml::de::Error| {
         let origin = if file_alone.is_ok() { "the environment".into() } else { origin.clone() };
         ConfigError::Value { origin, reason: error.to_string() }
@@ -223,6 +226,9 @@ fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
     if settings.hosts.is_empty() {
         return invalid("hosts", "at least one virtual host is needed".into());
     }
+    if settings.storage.url.eq_ignore_ascii_case("sqlite") {
+        settings.storage.url.make_ascii_lowercase();
+    }
     let mut seen = std::collections::BTreeSet::new();
     for host in &mut settings.hosts {
         let prepared = vesta_xmpp::jid::prepare_domain(&host.domain).map(std::borrow::Cow::into_owned);
@@ -332,9 +338,9 @@ mod tests {
 
     #[test]
     fn a_wrong_value_is_refused_with_its_key() {
-        let error = check("[limits]\nstanza = 5", &[]).expect_err("no unit");
+        let error = check("[limits]\nstanza = 'big'", &[]).expect_err("no size");
         assert!(error.contains("limits.stanza") && error.contains("KiB") && !error.contains("environment"), "{error}");
-        let error = check("", &[("VESTA_LIMITS_STANZA", "5")]).expect_err("no unit");
+        let error = check("", &[("VESTA_LIMITS_STANZA", "big")]).expect_err("no size");
         assert!(error.contains("limits.stanza") && error.contains("environment"), "{error}");
         assert!(check("[[hosts]]\ndomain = 'a b'", &[]).expect_err("no domain").contains("hosts.domain"));
         assert!(check("[[hosts]]\ndomain = 'a'\n[[hosts]]\ndomain = 'A'", &[]).expect_err("twice").contains("twice"));
@@ -376,5 +382,48 @@ mod tests {
         assert!(!settings.modules.registration.enabled);
         let error = check("[[hosts]]\ndomain = 'a.example'\n[hosts.modules.registratoin]\nenabled = true", &[]);
         assert!(error.expect_err("unknown").contains("registration"));
+    }
+
+    #[test]
+    fn common_spellings_mean_the_same_as_the_canonical_ones() {
+        for (typed, canonical) in [
+            ("clients.starttls = '127.0.0.1:5222'", "clients.starttls = ['127.0.0.1:5222']"),
+            ("clients.starttls = 'localhost:1, [::1]:2'", "clients.starttls = ['127.0.0.1:1', '[::1]:2']"),
+            ("clients.starttls = ':5299'", "clients.starttls = ['0.0.0.0:5299', '[::]:5299']"),
+            ("clients.direct_tls = [443]", "clients.direct_tls = ['0.0.0.0:443', '[::]:443']"),
+            ("cluster.listen = ':7000'", "cluster.listen = '0.0.0.0:7000'"),
+            ("administration.http = ':7001'", "administration.http = '0.0.0.0:7001'"),
+            ("cluster.join = 'router:5280'", "cluster.join = ['router:5280']"),
+            ("[hosts]\ndomain = 'a.example'", "[[hosts]]\ndomain = 'a.example'"),
+            ("limits.stanza = 65536", "limits.stanza = '64 KiB'"),
+            ("limits.connections = '10'", "limits.connections = 10"),
+            ("clients.require_tls = 'False'", "clients.require_tls = false"),
+            ("telemetry.format = 'JSON'", "telemetry.format = 'json'"),
+            ("storage.url = 'SQLite'", "storage.url = 'sqlite'"),
+            ("modules.vcard.bytes_max = '64KiB'", "modules.vcard.bytes_max = 65536"),
+            (
+                "[[hosts]]\nmodules.archive.default = 'Never'\nmodules.muc.administrators = 'a@localhost'",
+                "[[hosts]]\nmodules.archive.default = 'never'\nmodules.muc.administrators = ['a@localhost']",
+            ),
+        ] {
+            assert_eq!(check(typed, &[]), Ok(check(canonical, &[]).expect(canonical)), "{typed}");
+        }
+        let variables =
+            [("VESTA_CLIENTS_STARTTLS", "127.0.0.1:1"), ("VESTA_TELEMETRY_FORMAT", "Json"), ("VESTA_NAME", "1")];
+        let canonical = "name = '1'\nclients.starttls = ['127.0.0.1:1']\ntelemetry.format = 'json'";
+        assert_eq!(check("", &variables), Ok(check(canonical, &[]).expect("valid")));
+    }
+
+    #[test]
+    fn ambiguous_values_are_refused_with_the_key_and_an_example() {
+        for (typed, key, hint) in [
+            ("clients.resume_within = 300", "clients.resume_within", "unit"),
+            ("clients.starttls = '127.0.0.1'", "clients.starttls", ":5222"),
+            ("clients.starttls = ':70000'", "clients.starttls", ":5222"),
+            ("telemetry.format = 'xml'", "telemetry.format", "json"),
+        ] {
+            let error = check(typed, &[]).expect_err(typed);
+            assert!(error.contains(key) && error.contains(hint), "{error}");
+        }
     }
 }

@@ -3,16 +3,17 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
+use bytesize::ByteSize;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-/// A duration: a number and `ms`, `s`, `min`, `h` or `d`.
+/// A duration with a unit, in any letter case: `30s`, `5 minutes`, `1h30m`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Written", into = "String")]
 pub struct Period(pub Duration);
 
-/// A size: a number and `B`, `KiB`, `MiB` or `GiB`.
+/// A size in bytes, or with a binary or decimal unit: `262144`, `512Mi`, `512 MiB`, `1MB`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Written", into = "String")]
 pub struct Size(pub u64);
@@ -39,20 +40,6 @@ impl From<Written> for String {
 const PERIODS: &[(&str, u64)] = &[("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
 const SIZES: &[(&str, u64)] = &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
-/// Splits `30 s` into number and unit, and multiplies.
-fn parse(text: &str, units: &[(&str, u64)]) -> Result<u64, String> {
-    let wrong = || {
-        let names: Vec<_> = units.iter().rev().map(|(name, _)| *name).collect();
-        format!("{text:?} is not a whole number with a unit ({})", names.join(", "))
-    };
-    let text = text.trim();
-    let digits = text.find(|letter: char| !letter.is_ascii_digit()).ok_or_else(wrong)?;
-    let number: u64 = text[..digits].parse().map_err(|_| wrong())?;
-    let unit = text[digits..].trim();
-    let (_, factor) = units.iter().find(|(name, _)| *name == unit).ok_or_else(wrong)?;
-    number.checked_mul(*factor).ok_or_else(wrong)
-}
-
 /// The greatest unit that divides the number.
 fn format(number: u64, units: &[(&str, u64)]) -> String {
     let (name, factor) = units
@@ -72,7 +59,11 @@ impl Period {
 impl TryFrom<String> for Period {
     type Error = String;
     fn try_from(text: String) -> Result<Self, String> {
-        parse(&text, PERIODS).map(|milliseconds| Self(Duration::from_millis(milliseconds)))
+        // In lower case, so that `5M` means minutes and not months.
+        let normalized = text.trim().to_lowercase().replace("milliseconds", "ms").replace(", ", " ");
+        humantime::parse_duration(&normalized).map(Self).map_err(|error| {
+            format!("{text:?} is not a duration with a unit, such as \"30s\", \"5 min\" or \"1h30m\": {error}")
+        })
     }
 }
 
@@ -92,7 +83,14 @@ impl From<Period> for String {
 impl TryFrom<String> for Size {
     type Error = String;
     fn try_from(text: String) -> Result<Self, String> {
-        parse(&text, SIZES).map(Self)
+        match text.trim().to_lowercase().replace("bytes", "b").parse::<ByteSize>() {
+            // The parser saturates.
+            Ok(size) if size.as_u64() == u64::MAX => Err(format!("{text:?} is too large")),
+            Ok(size) => Ok(Self(size.as_u64())),
+            Err(_) => {
+                Err(format!("{text:?} is not a number of bytes or a size with a unit, such as \"256 KiB\" or \"1 MB\""))
+            }
+        }
     }
 }
 
@@ -145,9 +143,36 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_unit_is_refused_with_the_units() {
+    fn common_spellings_are_accepted() {
+        for (text, seconds) in [
+            ("5m", 300),
+            ("5M", 300),
+            ("5 minutes", 300),
+            ("1h30m", 5_400),
+            ("1 h 30 min", 5_400),
+            ("1.5h", 5_400),
+            ("1 hour, 30 minutes", 5_400),
+            ("2000 milliseconds", 2),
+            ("0", 0),
+        ] {
+            assert_eq!(Period::try_from(text.to_owned()), Ok(Period::seconds(seconds)), "{text}");
+        }
+        for (text, bytes) in [
+            ("512Mi", 512 << 20),
+            ("1MB", 1_000_000),
+            ("64k", 64_000),
+            ("1.5 GiB", 3 << 29),
+            ("262144", 262_144),
+            (" 100 bytes ", 100),
+        ] {
+            assert_eq!(Size::try_from(text.to_owned()), Ok(Size(bytes)), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_duration_without_a_unit_and_a_size_out_of_range_are_refused() {
         let error = Period::try_from("30".to_owned()).expect_err("no unit");
-        assert!(error.contains("ms, s, min, h, d"), "{error}");
+        assert!(error.contains("with a unit"), "{error}");
         assert!(Size::try_from("99999999999999999999 GiB".to_owned()).is_err());
         assert!(Size::try_from("-1 B".to_owned()).is_err());
     }

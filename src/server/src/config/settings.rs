@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::address;
 use super::headers::Headers;
 use super::quantity::{Period, Size};
 
@@ -119,9 +120,11 @@ pub struct Redis {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Clients {
-    /// Addresses for connections that begin in clear and upgrade by STARTTLS.
+    /// Addresses for connections that begin in plaintext and upgrade by STARTTLS. `":5222"` means all IPv4 and IPv6 addresses.
+    #[serde(deserialize_with = "address::list")]
     pub starttls: Vec<SocketAddr>,
     /// Addresses for connections that begin with TLS (XEP-0368).
+    #[serde(deserialize_with = "address::list")]
     pub direct_tls: Vec<SocketAddr>,
     /// Whether a client must use TLS before it may log in. `false` is for development on one machine: then SCRAM is offered in
     /// clear, PLAIN never.
@@ -211,6 +214,11 @@ pub struct Limits {
     pub failed_logins: u32,
     /// How long such a ban lasts.
     pub ban: Period,
+    /// Accounts that one IPv4 address or IPv6 /64 network may register per hour, at each connection manager. Further registrations
+    /// get `resource-constraint`. 0: no limit.
+    pub registrations_per_hour: u32,
+    /// Whether `registrations_per_hour` also applies to loopback addresses.
+    pub limit_loopback_registrations: bool,
     /// Bytes that wait for one client that does not read. More end its stream with `resource-constraint`.
     pub outgoing: Size,
     /// Contacts in one roster. More are refused with `policy-violation`.
@@ -236,6 +244,8 @@ impl Default for Limits {
             login_attempts: 5,
             failed_logins: 1_000,
             ban: Period::seconds(3600),
+            registrations_per_hour: 5,
+            limit_loopback_registrations: false,
             outgoing: Size(4 * 1024 * 1024),
             roster_items: 3_000,
         }
@@ -261,6 +271,7 @@ impl Default for Authentication {
 #[serde(default, deny_unknown_fields)]
 pub struct Cluster {
     /// Where this router listens for connection managers, other routers and administrators.
+    #[serde(deserialize_with = "address::one")]
     pub listen: SocketAddr,
     /// Where the session routers are found, the same for routers and connection managers: `host:port` of any of them, this one
     /// included, or a DNS name that stands for all. Who is found tells of the others; it need not be changed when routers come or go.
@@ -273,7 +284,8 @@ pub struct Cluster {
     /// What to do with the disk of a router that the cluster has let go: `true` empties it, so that the next start joins as a new router;
     /// `false` refuses to start.
     pub rejoin: bool,
-    /// How many shards the cluster is founded with; can't be changed later. `vesta serve` uses 8.
+    /// The number of shards that the cluster is bootstrapped with. It can't be changed later. `vesta serve` ignores this key and uses
+    /// twice the number of cores, at least 4 and at most 64.
     pub shards: u32,
     /// How long a connection manager may be away before its sessions end.
     pub manager_grace: Period,
@@ -314,6 +326,7 @@ impl Default for Cluster {
 #[serde(default, deny_unknown_fields)]
 pub struct Administration {
     /// Where `/healthz`, `/readyz` and `/metrics` are served over plain HTTP. Not for the Internet.
+    #[serde(deserialize_with = "address::optional")]
     pub http: Option<SocketAddr>,
 }
 

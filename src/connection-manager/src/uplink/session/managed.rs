@@ -64,9 +64,13 @@ impl Session {
         }
     }
 
-    /// Asks the client for what it has not acknowledged yet, if there is something.
-    pub(crate) fn ask_at_last(&self) {
+    /// Called at each sweep: requests an ack for unacked stanzas, and stops waiting for a client that sends none.
+    pub(crate) fn sweep_acks(self: &Arc<Self>) {
         let mut state = self.state.lock();
+        if let Some(management) = state.management.as_mut().filter(|management| management.has_backlog()) {
+            management.sweep();
+            state.pump(self);
+        }
         let received = state.received;
         if state.writes() && state.management.as_mut().is_some_and(|management| management.asks_at_last(received)) {
             state.outgoing.push(management::write_request);

@@ -8,6 +8,7 @@
 //! outbox, until its client has resumed it anywhere or its time is over.
 
 mod activity;
+mod backpressure;
 mod got;
 mod managed;
 
@@ -263,7 +264,7 @@ impl Session {
     ///
     /// Only the router that the session is attached to is heard: a new leader goes on behind what it was announced as accepted,
     /// and an older one's word that comes later would leave a gap in what it is sent.
-    pub(super) fn accept(&self, epoch: Epoch, sequence: Sequence, link: &Arc<RouterLink>) -> bool {
+    pub(super) fn accept(self: &Arc<Self>, epoch: Epoch, sequence: Sequence, link: &Arc<RouterLink>) -> bool {
         let mut state = self.state.lock();
         let is_attached = matches!(&state.attachment, Attachment::Attached(on) if Arc::ptr_eq(on, link));
         if epoch != self.epoch || !is_attached {
@@ -273,6 +274,9 @@ impl Session {
         state.accept(sequence);
         if was_full && state.window.has_room() {
             state.wake();
+        }
+        if state.window.has_unsent() {
+            state.pump(self);
         }
         state.phase == Phase::Ended && state.window.len() == 0
     }
@@ -387,7 +391,7 @@ impl Session {
     /// the window has room again; the rest the task writes itself.
     pub(crate) fn may_read(&self, outgoing_bytes: usize) -> bool {
         let state = self.state.lock();
-        state.window.has_room() && state.outgoing.bytes() < outgoing_bytes
+        state.has_room_to_read() && state.outgoing.bytes() < outgoing_bytes
     }
 
     /// Keeps the task's waker for whatever happens next.
@@ -532,10 +536,10 @@ impl State {
             Attachment::ToAnnounce(_) => true,
             Attachment::Attached(_) => {
                 self.delivered > self.acknowledged
-                    || self.window.has_unsent()
+                    || self.may_send_event()
                     || self.restores()
                     || self.has_news_of_activity()
-                    || self.phase == (Phase::Detached { is_told: false })
+                    || self.may_send_detached()
             }
         }
     }
@@ -554,7 +558,7 @@ impl State {
                 received: self.received,
                 delivered: self.delivered,
                 accepted: self.window.accepted(),
-                sent: self.window.last(),
+                sent: self.window.last_released(),
                 entries,
                 heard,
             };
@@ -566,13 +570,14 @@ impl State {
         if let Some((last, stanzas)) = self.next_piece() {
             return ToRouter::Restore { session: session.id, epoch: session.epoch, last, stanzas };
         }
-        if let Some((sequence, event)) = self.window.next_unsent() {
+        if self.may_send_event()
+            && let Some((sequence, event)) = self.window.next_unsent()
+        {
             return ToRouter::Inbound { session: session.id, epoch: session.epoch, sequence, event };
         }
         if let Some((state, since_before)) = self.news_of_activity() {
             return ToRouter::State { session: session.id, epoch: session.epoch, state, since_before };
         }
-        // Behind all that the client has sent.
         self.phase = Phase::Detached { is_told: true };
         ToRouter::Detached { session: session.id, epoch: session.epoch }
     }

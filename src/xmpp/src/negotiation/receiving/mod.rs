@@ -308,7 +308,7 @@ impl Receiving {
                 false => SaslCondition::InvalidMechanism.into(),
             });
         };
-        let message = match auth.text().as_str() {
+        let message = match sasl_text(auth).as_str() {
             "" => None,
             text => match decode_base64(text) {
                 Ok(message) => Some(message),
@@ -324,7 +324,7 @@ impl Receiving {
 
     fn respond(&mut self, mut exchange: Box<Exchange>, item: &Item) -> Vec<Action> {
         match item {
-            Item::Element(element) if element.is(ns::SASL, "response") => match decode_base64(&element.text()) {
+            Item::Element(element) if element.is(ns::SASL, "response") => match decode_base64(&sasl_text(element)) {
                 Ok(message) => {
                     let step = exchange.respond(Some(&message));
                     self.advance(exchange, step)
@@ -443,6 +443,13 @@ fn wanted_resource(request: &Envelope) -> Result<Option<String>, StanzaError> {
     let resource = bind::Request::parse(&payload).map_err(|_| bad_request())?.resource;
     let prepared = resource.map(|resource| prepare_resource(&resource).map(|it| it.into_owned()));
     prepared.transpose().map_err(|error| bad_request().with_text(error.to_string()))
+}
+
+/// The base64 text of a SASL element. Some encoders wrap lines or end with a line feed.
+fn sasl_text(element: &Element) -> String {
+    let mut text = element.text();
+    text.retain(|character| !character.is_ascii_whitespace());
+    text
 }
 
 fn not_authorized() -> Vec<Action> {

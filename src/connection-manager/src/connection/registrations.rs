@@ -1,0 +1,76 @@
+//! The rate limit on in-band registration (XEP-0077): a token bucket per address that holds one hour's quota.
+//!
+//! Each connection manager counts by itself. An address is forgotten when its bucket is full again, so the table is bounded by the
+//! accounts that can be created in an hour.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+
+use tokio::time::Instant;
+
+use super::limits::Bucket;
+use crate::config::Rate;
+
+/// The table's size at which full buckets are first removed.
+const PRUNE_AT: usize = 1024;
+
+#[derive(Debug)]
+pub(super) struct Registrations {
+    rate: Rate,
+    buckets: HashMap<IpAddr, Bucket>,
+    prune_at: usize,
+}
+
+impl Registrations {
+    pub(super) fn new(per_hour: u32) -> Self {
+        let rate = Rate { per_second: f64::from(per_hour) / 3600.0, burst: f64::from(per_hour) };
+        Self { rate, buckets: HashMap::new(), prune_at: PRUNE_AT }
+    }
+
+    /// Takes one registration from the quota of `network`, if there is one left.
+    pub(super) fn try_take(&mut self, network: IpAddr, now: Instant) -> bool {
+        let rate = self.rate;
+        if self.buckets.len() >= self.prune_at {
+            self.buckets.retain(|_, bucket| !bucket.is_full(rate, now));
+            self.prune_at = (self.buckets.len() * 2).max(PRUNE_AT);
+        }
+        self.buckets.entry(network).or_insert_with(|| Bucket::new(rate, now)).try_take(rate, now)
+    }
+
+    /// Returns a registration that created no account.
+    pub(super) fn refund(&mut self, network: IpAddr, now: Instant) {
+        if let Some(bucket) = self.buckets.get_mut(&network) {
+            bucket.take(self.rate, -1.0, now);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    fn address(number: u32) -> IpAddr {
+        IpAddr::V4((0x0a00_0000 + number).into())
+    }
+
+    #[test]
+    fn each_address_has_its_own_quota_which_refills_over_an_hour() {
+        let (mut registrations, now) = (Registrations::new(2), Instant::now());
+        let taken = [1, 1, 1, 2].map(|number| registrations.try_take(address(number), now));
+        assert_eq!(taken, [true, true, false, true]);
+        assert!(!registrations.try_take(address(1), now + Duration::from_secs(29 * 60)));
+        assert!(registrations.try_take(address(1), now + Duration::from_secs(31 * 60)));
+    }
+
+    #[test]
+    fn addresses_with_a_full_quota_are_forgotten() {
+        let (mut registrations, mut now) = (Registrations::new(2), Instant::now());
+        for number in 0..20_000 {
+            now += Duration::from_secs(10);
+            assert!(registrations.try_take(address(number), now));
+        }
+        assert!(registrations.buckets.len() <= 2 * PRUNE_AT);
+    }
+}

@@ -1,0 +1,50 @@
+//! The rate limit on in-band registration.
+
+use std::sync::Arc;
+
+use vesta_wire::attach::{ToManager, ToRouter};
+use vesta_xmpp::stanza_error::Condition;
+
+use super::{Client, HOSTS, Router, World, run};
+use crate::metrics::{ByLimit, LimitLabel};
+
+fn request(name: &str) -> String {
+    format!(
+        "<iq type='set' id='r'><query xmlns='jabber:iq:register'><username>{name}</username><password>p</password></query></iq>"
+    )
+}
+
+/// Answers one registration. The name `taken` exists already.
+async fn answer(router: &mut Router) {
+    let ToRouter::Register { request, account, stanza } = router.next().await else { panic!("no registration") };
+    let answer = match account.local() {
+        Some("taken") => stanza.error(&Condition::Conflict.into()).expect("a request"),
+        _ => stanza.result(None),
+    };
+    router.send(ToManager::Registered { request, stanza: Arc::new(answer) }).await;
+}
+
+#[test]
+fn an_address_registers_its_quota_and_failed_attempts_do_not_count() {
+    run(async {
+        let world = World::start_with(|config| {
+            config.registration = true;
+            config.limits.registrations_per_hour = 2;
+            config.limits.limit_loopback_registrations = true;
+        });
+        let mut router = world.router().await;
+        for (name, outcome) in [("a", "type='result'"), ("taken", "<conflict "), ("b", "type='result'")] {
+            let mut client = Client::direct_tls(&world, HOSTS[0]).await;
+            client.open(HOSTS[0]).await;
+            client.send(&request(name)).await;
+            tokio::join!(answer(&mut router), client.expect(outcome));
+        }
+        let mut client = Client::direct_tls(&world, HOSTS[0]).await;
+        client.open(HOSTS[0]).await;
+        client.send(&request("c")).await;
+        let refusal = client.expect("</iq>").await;
+        assert!(refusal.contains("type='wait'") && refusal.contains("<resource-constraint "), "{refusal}");
+        assert!(router.is_quiet());
+        assert_eq!(world.metrics.limits.get_or_create(&ByLimit { limit: LimitLabel::Registrations }).get(), 1);
+    });
+}

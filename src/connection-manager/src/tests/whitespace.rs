@@ -1,0 +1,69 @@
+//! Whitespace between negotiation steps, as real libraries send it.
+
+use tokio::io::AsyncWriteExt;
+
+use super::client::{Clear, PLAIN, STARTTLS, bind, handshake, header, tls_config};
+use super::{Client, HOSTS, Router, World, run};
+
+/// Logs in over TLS with `gap` before and after every element.
+async fn log_in(mut client: Client, router: &mut Router, session: u64, gap: &str) {
+    let steps = async {
+        let header = header(HOSTS[0]);
+        let wrapped = PLAIN.replace("AGp1bGll", &format!("{gap}AGp1bGll{gap}"));
+        for (element, answer) in [
+            (header.as_str(), "</stream:features>"),
+            (&wrapped, "<success "),
+            (&header, "</stream:features>"),
+            (&bind("balcony"), "</jid>"),
+        ] {
+            client.send(&format!("{gap}{element}{gap}")).await;
+            client.expect(answer).await;
+        }
+    };
+    tokio::join!(steps, router.log_in(session));
+}
+
+#[test]
+fn whitespace_is_discarded_around_every_step_of_starttls_and_sasl() {
+    for gap in ["\n", "\r\n", " \t \n\n"] {
+        run(async {
+            let world = World::start();
+            let mut router = world.router().await;
+            let mut clear = Clear::connect(world.starttls()).await;
+            clear.send(gap).await;
+            clear.open(HOSTS[0]).await;
+            clear.send(&format!("{STARTTLS}{gap}")).await;
+            clear.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
+            // A line feed in its own TCP segment can arrive after `<proceed/>` was sent.
+            let mut tcp = clear.into_inner();
+            tcp.write_all(gap.as_bytes()).await.expect("sent");
+            let tls = handshake(tcp, tls_config(&world), HOSTS[0]).await.expect("a handshake");
+            log_in(Client::over(tls), &mut router, 7, gap).await;
+        });
+    }
+}
+
+#[test]
+fn whitespace_is_discarded_with_direct_tls() {
+    run(async {
+        let world = World::start();
+        let mut router = world.router().await;
+        log_in(Client::direct_tls(&world, HOSTS[0]).await, &mut router, 7, "\n").await;
+    });
+}
+
+#[test]
+fn other_bytes_or_endless_whitespace_before_the_handshake_close_the_connection() {
+    run(async {
+        let world = World::start();
+        for bytes in [format!("\n{PLAIN}"), " ".repeat(50_000)] {
+            let mut clear = Clear::connect(world.starttls()).await;
+            clear.open(HOSTS[0]).await;
+            clear.send(STARTTLS).await;
+            clear.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
+            clear.try_send(bytes.as_bytes()).await;
+            let rest = clear.rest().await;
+            assert!(!rest.contains('<'), "{rest}");
+        }
+    });
+}

@@ -1,0 +1,54 @@
+//! Listen addresses as people write them: `127.0.0.1:5222`, `[::1]:5222`, `localhost:5222`, and `:5222`, `*:5222` or `5222` for all
+//! interfaces.
+
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
+
+enum Address {
+    Exact(SocketAddr),
+    AllInterfaces(u16),
+}
+
+fn parse<E: Error>(text: &str) -> Result<Address, E> {
+    let text = text.trim();
+    if let Ok(address) = text.parse() {
+        return Ok(Address::Exact(address));
+    }
+    let (host, port) = text.rsplit_once(':').unwrap_or(("", text));
+    match (host.to_ascii_lowercase().as_str(), port.parse()) {
+        ("" | "*", Ok(port)) => Ok(Address::AllInterfaces(port)),
+        ("localhost", Ok(port)) => Ok(Address::Exact((Ipv4Addr::LOCALHOST, port).into())),
+        _ => Err(E::custom(format!(
+            "{text:?} is not an IP address and a port, such as \"127.0.0.1:5222\", \"[::1]:5222\" or \":5222\""
+        ))),
+    }
+}
+
+/// A key that takes one address. "All interfaces" means IPv4.
+pub(super) fn one<'de, D: Deserializer<'de>>(deserializer: D) -> Result<SocketAddr, D::Error> {
+    Ok(match parse(&String::deserialize(deserializer)?)? {
+        Address::Exact(address) => address,
+        Address::AllInterfaces(port) => (Ipv4Addr::UNSPECIFIED, port).into(),
+    })
+}
+
+pub(super) fn optional<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<SocketAddr>, D::Error> {
+    one(deserializer).map(Some)
+}
+
+/// A key that takes a list. "All interfaces" means IPv4 and IPv6.
+pub(super) fn list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<SocketAddr>, D::Error> {
+    let mut addresses = Vec::new();
+    for text in Vec::<String>::deserialize(deserializer)? {
+        match parse(&text)? {
+            Address::Exact(address) => addresses.push(address),
+            Address::AllInterfaces(port) => {
+                addresses.push((Ipv4Addr::UNSPECIFIED, port).into());
+                addresses.push((Ipv6Addr::UNSPECIFIED, port).into());
+            }
+        }
+    }
+    Ok(addresses)
+}

@@ -1,0 +1,59 @@
+//! Rewrites values that are unambiguous but not of the type that their key expects, before they are deserialized. The schema drives
+//! it, so new keys need no code here. A value that can't be rewritten stays as it is, and deserialization reports it.
+
+use toml::Value;
+
+use super::document::Node;
+use super::quantity::Size;
+
+/// Normalizes every value of a table.
+pub(super) fn normalize(table: &mut toml::Table, node: Node) {
+    let root = Node { root: node.root, schema: node.root };
+    for (key, value) in table.iter_mut() {
+        // A host's `modules` table has the keys of the top-level one.
+        let parent = if key == "modules" { root } else { node };
+        if let Some(field) = parent.field(key) {
+            normalize_value(key, value, field);
+        }
+    }
+}
+
+fn normalize_value(key: &str, value: &mut Value, field: Node) {
+    if field.has_type("array") && !value.is_array() {
+        *value = Value::Array(match &*value {
+            Value::String(text) => {
+                text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(Value::from).collect()
+            }
+            single => vec![single.clone()],
+        });
+    }
+    match value {
+        Value::Table(table) => normalize(table, field),
+        Value::Array(items) => {
+            if let Some(item_field) = field.items() {
+                items.iter_mut().for_each(|item| normalize_value(key, item, item_field));
+            }
+        }
+        Value::Integer(number) if field.has_type("string") => *value = Value::String(number.to_string()),
+        Value::String(text) => {
+            if let Some(converted) = from_text(key, text.trim(), field) {
+                *value = converted;
+            }
+        }
+        _ => {}
+    }
+}
+
+fn from_text(key: &str, text: &str, field: Node) -> Option<Value> {
+    if field.has_type("boolean") {
+        text.to_ascii_lowercase().parse().ok().map(Value::Boolean)
+    } else if field.has_type("integer") && key.ends_with("bytes_max") {
+        Size::try_from(text.to_owned()).ok()?.0.try_into().ok().map(Value::Integer)
+    } else if field.has_type("integer") {
+        text.parse().ok().map(Value::Integer)
+    } else if field.has_type("number") {
+        text.parse().ok().map(Value::Float)
+    } else {
+        field.variants().into_iter().find(|variant| variant.eq_ignore_ascii_case(text)).map(Value::from)
+    }
+}
