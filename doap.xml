@@ -13,7 +13,7 @@
       <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0004.html"/>
         <xmpp:status>complete</xmpp:status>
-        <xmpp:version>2.13.1</xmpp:version>
+        <xmpp:version>2.13.2</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
         <xmpp:note>read and written by modules and by the client library</xmpp:note>
       </xmpp:SupportedXep>
@@ -24,7 +24,7 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>2.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
-        <xmpp:note>strangers are told no more than of an account that does not exist</xmpp:note>
+        <xmpp:note>deviation: strangers get `service-unavailable` instead of `forbidden`, the same answer as for an account that does not exist</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -33,7 +33,7 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>2.5.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
-        <xmpp:note>strangers are told no more than of an account that does not exist</xmpp:note>
+        <xmpp:note>strangers get the same answers whether or not an account exists: `service-unavailable` for info, and no items</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -66,7 +66,7 @@
       <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0054.html"/>
         <xmpp:status>complete</xmpp:status>
-        <xmpp:version>1.2</xmpp:version>
+        <xmpp:version>1.3.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
       </xmpp:SupportedXep>
     </implements>
@@ -178,6 +178,7 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0.1</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
+        <xmpp:note>deviation: an error without the original content is copied only if it answers one of the account's last 64 eligible messages</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -217,7 +218,7 @@
       <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0334.html"/>
         <xmpp:status>complete</xmpp:status>
-        <xmpp:version>0.4.0</xmpp:version>
+        <xmpp:version>1.0.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
         <xmpp:note>for offline messages, archives and carbons</xmpp:note>
       </xmpp:SupportedXep>
@@ -237,7 +238,7 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>0.7.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
-        <xmpp:note>a message whose origin-id was seen is neither stored nor delivered again</xmpp:note>
+        <xmpp:note>a retransmission (same sender, recipient, origin-id and content) is neither stored nor delivered again; a room adds an origin-id to a private message for several devices</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -288,8 +289,9 @@
       <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0440.html"/>
         <xmpp:status>complete</xmpp:status>
-        <xmpp:version>0.4.1</xmpp:version>
+        <xmpp:version>1.0.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
+        <xmpp:note>`tls-exporter` with TLS 1.3, and `tls-server-end-point`; deviation: the latter is not offered with an Ed25519 certificate, for which RFC 5929 defines no hash</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>

@@ -85,6 +85,11 @@ impl Account {
         }
     }
 
+    /// Whether the account is known not to exist, without asking the store. Its sessions outlive it by a moment.
+    pub(crate) fn is_known_missing(&self) -> bool {
+        self.exists == Some(false)
+    }
+
     /// The account's roster, empty where there is no account. Asks the store the first time.
     ///
     /// # Errors

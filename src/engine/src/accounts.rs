@@ -5,17 +5,17 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::sasl::scram::{self, Keys};
-use vesta_xmpp::sasl::{Hash, prepare_password};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Secret, StreamError};
 
-use crate::Ports;
 use crate::engine::AdminError;
 use crate::hooks::{AccountError, AccountRemoved, Context};
 use crate::ports::Undecided;
 use crate::roster::subscribing;
-use crate::store::{Credentials, Verifier};
+use crate::store::{Credentials, StoreError, Verifier};
+use crate::{Ports, passwords};
 
 /// Bytes of a salt. Those of unknown accounts are as long.
 pub(crate) const SALT_BYTES: usize = 16;
@@ -28,6 +28,8 @@ pub(crate) async fn create(context: &mut Context<'_>, password: &Secret) -> Resu
     }
     let credentials = credentials(context, password).await?;
     let ports = context.ports;
+    // The new owner of the name must inherit nothing.
+    finish_removal(context).await?;
     context.account.reset(None);
     let made = ports.store().create_account(ports.fence(), &context.account.jid, &credentials, ports.now()).await;
     let made = ports.heed(made);
@@ -55,7 +57,7 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     // Read before it is gone, told after: the contacts learn of nothing that has not happened.
     let contacts: Vec<_> = context.account.roster(ports).await?.items().cloned().collect();
     context.account.reset(None);
-    let removed = ports.heed(ports.store().remove_account(ports.fence(), &context.account.jid).await);
+    let removed = ports.heed(ports.store().begin_removal(ports.fence(), &context.account.jid).await);
     context.logins.forget(&context.account.jid);
     if !removed? {
         return Err(AccountError::NotFound);
@@ -66,10 +68,38 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     }
     let hooks = context.hooks;
     hooks.account_removed.run(context, &mut AccountRemoved).await;
-    let error = || parting("the account has been removed");
-    end_other_sessions(context, error).await;
-    context.parting = Some(error());
+    // The removal stays pending in any case: a stanza of the account may still be on its way to a room.
+    if let Err(error) = notify_services(context).await {
+        tracing::warn!(account = %context.account.jid, %error, "could not revoke a removed account's affiliations; will retry");
+    }
+    end_other_sessions(context, removed_error).await;
+    context.parting = Some(removed_error());
     Ok(())
+}
+
+/// Completes the account's removal, if one is pending. The router that began it may have died at any step.
+pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), AccountError> {
+    let ports = context.ports;
+    if !ports.store().is_removal_pending(&context.account.jid).await? {
+        return Ok(());
+    }
+    // A router of an older release may have registered the name again.
+    if !context.account.exists(ports).await? {
+        end_other_sessions(context, removed_error).await;
+    }
+    notify_services(context).await?;
+    Ok(ports.heed(ports.store().finish_removal(ports.fence(), &context.account.jid).await)?)
+}
+
+async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {
+    for (domain, served) in context.services {
+        served.service.account_removed(context.ports, domain, &context.account.jid).await?;
+    }
+    Ok(())
+}
+
+fn removed_error() -> StreamError {
+    parting("the account has been removed")
 }
 
 /// Ends one session of the account, or all.
@@ -99,14 +129,15 @@ fn parting(why: &str) -> StreamError {
 
 /// The verifiers of a password as typed.
 async fn credentials(context: &Context<'_>, password: &Secret) -> Result<Credentials, AccountError> {
-    let password = prepare_password(password)
-        .ok_or(AccountError::Password("it is empty, or holds characters that are not allowed"))?;
+    let forms = passwords::forms(password).map_err(AccountError::Password)?;
     let iterations = context.settings.scram_iterations;
     let salts = HASHES.map(|hash| (hash, salt(context.ports)));
     let derive = move || {
         let verifiers = salts.into_iter().map(|(hash, salt)| {
-            let Keys { stored_key, server_key } = Keys::derive(hash, &password, &salt, iterations);
-            (hash, Verifier { salt, iterations, stored_key, server_key })
+            let derive = |form: &Secret| Keys::derive(hash, form, &salt, iterations);
+            let Keys { stored_key, server_key } = derive(&forms.primary);
+            let alternatives = forms.alternatives.iter().map(derive).collect();
+            (hash, Verifier { salt, iterations, stored_key, server_key, alternatives })
         });
         Credentials { verifiers: verifiers.collect::<BTreeMap<_, _>>() }
     };
@@ -118,6 +149,14 @@ fn salt(ports: &dyn Ports) -> Vec<u8> {
     let mut salt = hmac(&Secret::from(ports.random_id().as_str()), b"salt");
     salt.truncate(SALT_BYTES);
     salt
+}
+
+/// A secret that all nodes share, created on first use.
+pub(crate) async fn deployment_secret(ports: &dyn Ports, name: &str) -> Result<Secret, StoreError> {
+    let mut fresh = [0; 32];
+    let random = format!("{}{}", ports.random_id(), ports.random_id());
+    fresh.copy_from_slice(&hmac(&Secret::from(random.as_str()), name.as_bytes()));
+    ports.store().deployment_secret(name, fresh).await
 }
 
 /// HMAC-SHA-256: what RFC 5802 calls ServerSignature is just that.
@@ -205,6 +244,19 @@ mod tests {
         world.nobody_receives_anything();
         assert_eq!(world.administer(JULIET, AdminCommand::Remove), Err(AdminError::NotFound("account")));
         assert_eq!(world.store().roster_items(&BareJid::parse(JULIET).expect("a JID")), []);
+    }
+
+    /// The state that a router leaves if it dies right after the database has committed the removal.
+    #[test]
+    fn finishing_an_interrupted_removal_ends_the_old_sessions() {
+        for command in [AdminCommand::FinishRemoval, create("new owner")] {
+            let world = World::new(Vec::new());
+            let juliet = world.online(BALCONY);
+            world.interrupt_removal(JULIET);
+            assert_eq!(world.administer(JULIET, command), Ok(()));
+            assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
+            assert!(!world.is_removal_pending(JULIET));
+        }
     }
 
     #[test]

@@ -7,10 +7,10 @@ use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::{BareJid, Secret};
 
-use crate::accounts::{SALT_BYTES, hmac, run_blocking};
+use crate::accounts::{SALT_BYTES, deployment_secret, hmac, run_blocking};
 use crate::logins::Found;
 use crate::store::{StoreError, Verifier};
-use crate::{Engine, Ports};
+use crate::{Engine, Ports, passwords};
 
 /// The verifier that a PLAIN password is compared with.
 const PLAIN_HASH: Hash = Hash::Sha256;
@@ -39,21 +39,25 @@ async fn try_answer(engine: &Engine, question: Question, ports: &dyn Ports) -> R
                 Some(found) => found,
                 None => find(engine, &account, hash, ports).await?,
             };
-            let keys = Keys { stored_key: verifier.stored_key, server_key: verifier.server_key };
-            verdict(keys.verify_proof(hash, &auth_message, &proof).filter(|_| genuine))
+            let signature = verifier.into_keys().iter().find_map(|keys| keys.verify_proof(hash, &auth_message, &proof));
+            verdict(signature.filter(|_| genuine))
         }
         Question::Password { account, password } => {
             let Found { verifier, genuine } = find(engine, &account, PLAIN_HASH, ports).await?;
-            let verify = move || {
-                let Verifier { salt, iterations, stored_key, server_key } = verifier;
-                Keys { stored_key, server_key }.verify_password(PLAIN_HASH, &password, &salt, iterations)
-            };
-            match run_blocking(ports, verify).await {
+            match run_blocking(ports, move || verify_password(verifier, password)).await {
                 Ok(right) => verdict((right && genuine).then(Vec::new)),
                 Err(_) => Answer::Denied(SaslCondition::TemporaryAuthFailure),
             }
         }
     })
+}
+
+/// Checks a PLAIN password, and its SASLprep form where that differs (RFC 4616 §2). The work depends on the password alone.
+fn verify_password(verifier: Verifier, password: Secret) -> bool {
+    let prepared = passwords::saslprep(&password).filter(|prepared| !prepared.matches(password.expose()));
+    let derive = |form: Secret| Keys::derive(PLAIN_HASH, &form, &verifier.salt, verifier.iterations);
+    let derived: Vec<Keys> = std::iter::once(password).chain(prepared).map(derive).collect();
+    verifier.into_keys().iter().any(|keys| derived.iter().any(|it| keys.stored_key.matches(it.stored_key.expose())))
 }
 
 fn verdict(server_signature: Option<Vec<u8>>) -> Answer {
@@ -79,17 +83,14 @@ fn decoy(secret: &Secret, account: &BareJid, hash: Hash, iterations: u32) -> Ver
     let mut salt = part("salt");
     salt.truncate(SALT_BYTES);
     let key = Secret::new(part("key").into_iter().cycle().take(hash.output_len()).collect::<Vec<_>>());
-    Verifier { salt, iterations, stored_key: key.clone(), server_key: key }
+    Verifier { salt, iterations, stored_key: key.clone(), server_key: key, alternatives: Vec::new() }
 }
 
 async fn secret(engine: &Engine, ports: &dyn Ports) -> Result<Secret, StoreError> {
     if let Some(secret) = engine.decoy_secret.get() {
         return Ok(secret.clone());
     }
-    let mut fresh = [0; 32];
-    let random = format!("{}{}", ports.random_id(), ports.random_id());
-    fresh.copy_from_slice(&hmac(&Secret::from(random.as_str()), b"decoy"));
-    let secret = ports.store().deployment_secret("scram-decoy", fresh).await?;
+    let secret = deployment_secret(ports, "scram-decoy").await?;
     Ok(engine.decoy_secret.get_or_init(|| secret).clone())
 }
 
@@ -150,6 +151,22 @@ mod tests {
         }
         assert!(matches!(log_in_by_plain(&world, account, "pencil"), Answer::Accepted { .. }));
         assert!(is_denied(&log_in_by_plain(&world, account, "pencils")));
+    }
+
+    #[test]
+    fn a_password_works_however_the_client_prepares_it() {
+        let world = world();
+        let (account, typed) = ("juliet@example.com", "5\u{b5}m-cafe\u{301}");
+        world.administer(account, AdminCommand::SetPassword { password: Secret::from(typed) }).expect("changed");
+        let (opaque_string, saslprep) = ("5\u{b5}m-caf\u{e9}", "5\u{3bc}m-caf\u{e9}");
+        for form in [typed, opaque_string, saslprep] {
+            for hash in HASHES {
+                assert!(matches!(log_in_by_scram(&world, account, form, hash), Answer::Accepted { .. }), "{form}");
+            }
+            assert!(matches!(log_in_by_plain(&world, account, form), Answer::Accepted { .. }), "{form}");
+        }
+        assert!(is_denied(&log_in_by_scram(&world, account, "5um-caf\u{e9}", Hash::Sha1)));
+        assert!(is_denied(&log_in_by_plain(&world, account, "5um-caf\u{e9}")));
     }
 
     /// T14: the same shapes, the same at each try, the same conditions, the same work.

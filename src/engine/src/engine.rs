@@ -1,5 +1,6 @@
 //! The events of an account.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -44,7 +45,7 @@ pub struct Engine {
     settings: Settings,
     hosts: HashMap<String, Hooks>,
     /// What serves the domains beside them.
-    services: HashMap<String, Served>,
+    services: BTreeMap<String, Served>,
     /// The deployment's secret that unknown accounts' salts come from, once it has been read.
     pub(crate) decoy_secret: OnceLock<Secret>,
     /// Between SASL's two questions.
@@ -66,6 +67,8 @@ pub enum AdminCommand {
     },
     /// Removes the account, its data and its sessions.
     Remove,
+    /// Completes the account's removal, if one is pending ([`Store::begin_removal`]).
+    FinishRemoval,
     /// Ends one session, or all.
     CloseSessions {
         /// The resourcepart; `None` for all.
@@ -322,6 +325,7 @@ impl Engine {
             AdminCommand::Create { password } => accounts::create(&mut context, &password).await?,
             AdminCommand::SetPassword { password } => accounts::set_password(&mut context, &password).await?,
             AdminCommand::Remove => accounts::remove(&mut context).await?,
+            AdminCommand::FinishRemoval => accounts::finish_removal(&mut context).await?,
             AdminCommand::CloseSessions { resource } => accounts::close(&context, resource.as_deref()).await?,
             AdminCommand::Ask { is_set, payload } => {
                 let served = served.ok_or(AdminError::UnknownHost(domain))?;
@@ -357,6 +361,7 @@ impl Engine {
             hooks,
             session,
             settings: &self.settings,
+            services: &self.services,
             logins: &self.logins,
             parting: None,
         })

@@ -22,6 +22,7 @@
 
 pub mod account;
 mod accounts;
+pub mod archive_ids;
 mod authentication;
 pub mod engine;
 mod errors;
@@ -31,6 +32,7 @@ pub mod log;
 pub mod logging;
 mod logins;
 pub mod module;
+mod passwords;
 pub mod ports;
 mod presence;
 pub mod recent;

@@ -10,13 +10,16 @@ use bytes::Bytes;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
-use vesta_xmpp::payload::stanza_id::StanzaId;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid};
+use vesta_xmpp::payload::stanza_id::{OriginId, StanzaId};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, ns};
 
 use crate::Timestamp;
+use crate::archive_ids::ArchiveIds;
 
 /// Bits of an id below its milliseconds.
 const COUNTER_BITS: u32 = 20;
+/// The counter's highest bit, which no count reaches, marks an entry whose archive id is opaque.
+const OPAQUE: u64 = 1 << (COUNTER_BITS - 1);
 
 /// The id of an entry: only grows within an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -26,6 +29,17 @@ impl LogId {
     /// The id of an entry that comes `now`, behind `last`.
     pub fn next(last: LogId, now: Timestamp) -> Self {
         Self::first_of(now).max(Self(last.0 + 1))
+    }
+
+    /// An id of the same millisecond, not less than this one, that clients see in opaque form ([`crate::archive_ids`]).
+    #[must_use]
+    pub fn opaque(self) -> Self {
+        Self(self.0 | OPAQUE)
+    }
+
+    /// Whether clients see this id in opaque form.
+    pub fn is_opaque(self) -> bool {
+        self.0 & OPAQUE != 0
     }
 
     /// The least id of an entry that came at `time` or later.
@@ -54,17 +68,9 @@ impl LogId {
 }
 
 impl fmt::Display for LogId {
-    /// As clients see it.
+    /// The plain form.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{:x}", self.0)
-    }
-}
-
-impl LogId {
-    /// Reads what [`fmt::Display`] writes, and nothing else: `None` for what can't be an id of ours.
-    pub fn parse(text: &str) -> Option<Self> {
-        let id = u64::from_str_radix(text, 16).map(Self).ok()?;
-        (id.to_string() == text).then_some(id)
     }
 }
 
@@ -80,9 +86,19 @@ impl Mark {
         Self(digest128(&[b"ingress", numbers.as_flattened()]))
     }
 
-    /// The mark of a message that its sender's account calls `id` (XEP-0359).
-    pub fn origin(sender: &BareJid, id: &str) -> Self {
-        Self(digest128(&[b"origin", sender.as_str().as_bytes(), id.as_bytes()]))
+    /// The deduplication key of a message with an origin id (XEP-0359); `None` without one. Clients reuse origin ids, so the key also
+    /// covers sender, recipient, type and content. It leaves out the elements that a retransmission or the server adds.
+    pub fn origin(sender: &str, recipient: &str, message: &Envelope) -> Option<Self> {
+        if !message.flags.has(Flags::ORIGIN_ID) {
+            return None;
+        }
+        let element = message.to_element().ok()?;
+        OriginId::parse(element.child(ns::STANZA_ID, "origin-id")?).ok()?;
+        let is_added = |child: &Element| child.is(ns::STANZA_ID, "stanza-id") || child.is(ns::DELAY, "delay");
+        let mut content = Vec::with_capacity(message.content.len());
+        element.children().filter(|child| !is_added(child)).for_each(|child| child.write(&mut content, ns::CLIENT));
+        let kind = message.kind.attribute().unwrap_or_default();
+        Some(Self(digest128(&[b"origin", sender.as_bytes(), recipient.as_bytes(), kind.as_bytes(), &content])))
     }
 }
 
@@ -95,7 +111,7 @@ pub struct LogEntry {
     pub peer: Jid,
     /// What the message is recognised by when it comes again: where it came into the cluster.
     pub ingress: Option<Mark>,
-    /// Likewise: its sender's account and the id that the sender gave it (XEP-0359).
+    /// Likewise: see [`Mark::origin`].
     pub origin: Option<Mark>,
     /// Whether the archive shows it. An entry that is not shown is forgotten when it waits no longer.
     pub archived: bool,
@@ -158,17 +174,17 @@ pub struct LoggedMessage {
 impl LoggedMessage {
     /// The stanza as its owner may see it: one that the archive shows bears its id there (XEP-0313 §3.2). `None`: the store holds
     /// something that is no stanza.
-    pub fn read(&self, owner: &BareJid) -> Option<Envelope> {
+    pub fn read(&self, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {
         let mut stanza = Envelope::read_alone(&self.stanza).ok()?;
-        bear_id(&mut stanza, owner, self.id, self.archived);
+        bear_id(&mut stanza, owner, ids, self.id, self.archived);
         Some(stanza)
     }
 }
 
 /// The owner's copy of a message names its entry, to clients where the archive shows it (XEP-0313 §3.2, XEP-0359). Others never see that.
-pub(crate) fn bear_id(stanza: &mut Envelope, owner: &BareJid, id: LogId, archived: bool) {
+pub(crate) fn bear_id(stanza: &mut Envelope, owner: &BareJid, ids: ArchiveIds, id: LogId, archived: bool) {
     if archived {
-        stanza.append(&StanzaId { id: id.to_string(), by: owner.clone().into() }.to_element());
+        stanza.append(&StanzaId { id: ids.format(owner, id), by: owner.clone().into() }.to_element());
     }
     stanza.logged = id.0;
 }
@@ -176,16 +192,6 @@ pub(crate) fn bear_id(stanza: &mut Envelope, owner: &BareJid, id: LogId, archive
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_id_is_read_as_it_is_written_and_in_no_other_way() {
-        for id in [LogId(1), LogId(0xab_cdef), LogId(u64::MAX)] {
-            assert_eq!(LogId::parse(&id.to_string()), Some(id));
-        }
-        for text in ["", "01", "AB", "+1", "x", "10000000000000000"] {
-            assert_eq!(LogId::parse(text), None, "{text}");
-        }
-    }
 
     #[test]
     fn ids_grow_also_when_the_clock_goes_back() {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use vesta_xmpp::{Envelope, Jid, StanzaType};
 
 use crate::log::{LogId, LogState};
-use crate::recent::Marks;
+use crate::recent::{Marks, Name};
 use crate::service::Outgoing;
 use crate::{Ports, StoreError, Timestamp};
 
@@ -123,6 +123,8 @@ struct Known {
     waiting: u64,
     /// Whether any have waited since the store was asked, or did then.
     has_waited: bool,
+    /// A sender and a full JID between which no offline message is stored.
+    flushed: Option<Name>,
 }
 
 impl Known {
@@ -176,7 +178,8 @@ impl AccountLog {
 
     /// What the store says.
     pub(crate) fn learn(&mut self, state: &LogState) {
-        self.known = Some(Known { last: state.last, waiting: state.waiting, has_waited: state.waiting > 0 });
+        self.known =
+            Some(Known { last: state.last, waiting: state.waiting, has_waited: state.waiting > 0, flushed: None });
     }
 
     /// The account is another one from now on: what is under way was the old one's.
@@ -192,6 +195,18 @@ impl AccountLog {
     /// Whether entries wait, or have since the store was asked.
     pub(crate) fn has_waited(&self) -> bool {
         self.known.is_some_and(|known| known.has_waited)
+    }
+
+    /// Whether no offline message is stored for this pair of sender and full JID, as far as is known without the store.
+    pub(crate) fn is_flushed(&self, pair: Name) -> bool {
+        self.known.is_some_and(|known| known.flushed == Some(pair))
+    }
+
+    /// Sets the one pair that [`AccountLog::is_flushed`] knows, or forgets it.
+    pub(crate) fn set_flushed(&mut self, pair: Option<Name>) {
+        if let Some(known) = &mut self.known {
+            known.flushed = pair;
+        }
     }
 
     /// Whether anything is under way: until it is done nobody else knows which ids were given.
@@ -241,14 +256,16 @@ impl AccountLog {
             entry.wait = Wait::Yes;
             if let Some(known) = &mut self.known {
                 known.wait();
+                known.flushed = None;
             }
         }
     }
 
     /// Gives an entry its id. The store must have been asked.
-    pub(crate) fn next_id(&mut self, now: Timestamp) -> LogId {
+    pub(crate) fn next_id(&mut self, now: Timestamp, is_opaque: bool) -> LogId {
         let known = self.known.as_mut().expect("an entry is made only when the log's state was loaded");
-        known.last = LogId::next(known.last, now);
+        let next = LogId::next(known.last, now);
+        known.last = if is_opaque { next.opaque() } else { next };
         known.last
     }
 
@@ -315,6 +332,7 @@ impl crate::Account {
     /// The store's.
     pub async fn load_log(&mut self, ports: &dyn Ports) -> Result<(), StoreError> {
         if !self.log.is_known() {
+            ports.load_archive_ids().await?;
             let mut state = ports.heed(ports.store().log_state(ports.fence(), &self.jid, NEWEST).await)?;
             let (messages, since) = (ports.recent().messages(&self.jid), ports.remembers_since());
             // Nearly always the newest few reach back further than anybody remembers.

@@ -94,7 +94,13 @@ mod tests {
     fn found() -> Found {
         let key = Secret::from("key");
         Found {
-            verifier: Verifier { salt: vec![1], iterations: 1, stored_key: key.clone(), server_key: key },
+            verifier: Verifier {
+                salt: vec![1],
+                iterations: 1,
+                stored_key: key.clone(),
+                server_key: key,
+                alternatives: Vec::new(),
+            },
             genuine: true,
         }
     }

@@ -1,12 +1,13 @@
 //! What the engine asks of the world while it handles one event. The router implements it on the cluster, tests on maps.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use smallvec::SmallVec;
-use vesta_xmpp::{BareJid, Envelope, Jid, Postmark, StreamError};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, Postmark, StreamError};
 
+use crate::archive_ids::ArchiveIds;
 use crate::log::{LogId, Mark};
 use crate::recent::{Recent, before_a_turn};
 use crate::service::RecordChange;
@@ -130,6 +131,19 @@ pub trait Ports: Send + Sync {
     /// back as an event of the account ([`Engine::logged`](crate::Engine::logged)): in the order of these calls, before events that
     /// came later, and what waits for this event waits for that one too. No changes: when those before them are.
     fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged);
+
+    /// Has an entity process an administrator's IQ set with this payload, on whichever router leads its shard, and waits for it. An
+    /// entity that does not exist is no error. Only accounts' events may call this, so that no two events wait for each other.
+    ///
+    /// # Errors
+    /// The entity refused or could not be reached. It may have processed the request.
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided>;
+
+    /// The process's cache of the deployment's archive id codec.
+    fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds>;
+
+    /// Whether new entries get opaque archive ids: every router of the cluster can read them.
+    fn issues_opaque_ids(&self) -> bool;
 
     /// Ends a session of the event's own account with a stream error. Its end comes back as an event.
     async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError);

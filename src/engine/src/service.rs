@@ -14,7 +14,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaError, StanzaType};
 
-use crate::hooks::{Context, IqAnswer};
+use crate::Ports;
+use crate::hooks::{AccountError, Context, IqAnswer};
 use crate::logging::Step;
 use crate::ports::Undecided;
 use crate::routing::logging;
@@ -32,6 +33,13 @@ pub trait Service: Send + Sync + 'static {
 
     /// An IQ to an entity or to the service, in the service's own name: an administrator asks, who may do everything.
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer;
+
+    /// Revokes the rights that a removed account has in the entities under `domain`. Runs in the account's event, and is repeated
+    /// until it succeeds; the name can't be registered again before.
+    ///
+    /// # Errors
+    /// Some rights may remain.
+    async fn account_removed(&self, ports: &dyn Ports, domain: &str, account: &BareJid) -> Result<(), AccountError>;
 }
 
 /// A change to one record of an entity.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
 use crate::Timestamp;
@@ -56,6 +57,16 @@ pub struct Verifier {
     pub stored_key: Secret,
     /// ServerKey.
     pub server_key: Secret,
+    /// Keys for the password as other clients prepare it, with the same salt and iteration count. Empty for an ASCII password.
+    pub alternatives: Vec<Keys>,
+}
+
+impl Verifier {
+    /// The keys of every accepted form of the password.
+    pub(crate) fn into_keys(self) -> Vec<Keys> {
+        let primary = Keys { stored_key: self.stored_key, server_key: self.server_key };
+        std::iter::once(primary).chain(self.alternatives).collect()
+    }
 }
 
 /// A row of [`Store::accounts`].
@@ -155,6 +166,19 @@ pub trait Store: Send + Sync + 'static {
 
     /// Removes an account and all its data. `false`: there is no such account.
     async fn remove_account(&self, fence: Fence, account: &BareJid) -> Result<bool, StoreError>;
+
+    /// Like [`Store::remove_account`], and in the same transaction records the removal as pending: services still refer to the
+    /// account.
+    async fn begin_removal(&self, fence: Fence, account: &BareJid) -> Result<bool, StoreError>;
+
+    /// Ends the account's pending removal, if it has one.
+    async fn finish_removal(&self, fence: Fence, account: &BareJid) -> Result<(), StoreError>;
+
+    /// Whether the account's removal is pending.
+    async fn is_removal_pending(&self, account: &BareJid) -> Result<bool, StoreError>;
+
+    /// At most `limit` accounts whose removal is pending, in the order of their JIDs, starting after `after`.
+    async fn pending_removals(&self, after: Option<&BareJid>, limit: u32) -> Result<Vec<BareJid>, StoreError>;
 
     /// At most `limit` accounts of a host in the order of their JIDs, those behind `after`.
     async fn accounts(&self, host: &str, after: Option<&BareJid>, limit: u32)

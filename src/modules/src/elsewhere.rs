@@ -7,7 +7,7 @@ pub const ELSEWHERE: &[Spec] = &[
     Spec {
         number: 4,
         title: "Data Forms",
-        version: "2.13.1",
+        version: "2.13.2",
         status: Status::Complete,
         since: "0.1.0",
         note: "read and written by modules and by the client library",
@@ -39,10 +39,10 @@ pub const ELSEWHERE: &[Spec] = &[
     Spec {
         number: 440,
         title: "SASL Channel-Binding Type Capability",
-        version: "0.4.1",
+        version: "1.0.0",
         status: Status::Complete,
         since: "0.1.0",
-        note: "",
+        note: "`tls-exporter` with TLS 1.3, and `tls-server-end-point`; deviation: the latter is not offered with an Ed25519 certificate, for which RFC 5929 defines no hash",
     },
     Spec {
         number: 474,

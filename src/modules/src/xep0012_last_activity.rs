@@ -29,7 +29,7 @@ pub const SPEC: Spec = Spec {
     version: "2.0",
     status: Status::Complete,
     since: "0.1.0",
-    note: "strangers are told no more than of an account that does not exist",
+    note: "deviation: strangers get `service-unavailable` instead of `forbidden`, the same answer as for an account that does not exist",
 };
 
 /// The key of an account's record in the store.

@@ -26,7 +26,7 @@ pub const SPEC: Spec = Spec {
     version: "2.5.0",
     status: Status::Complete,
     since: "0.1.0",
-    note: "strangers are told no more than of an account that does not exist",
+    note: "strangers get the same answers whether or not an account exists: `service-unavailable` for info, and no items",
 };
 
 /// Forms beside identities and features.
@@ -73,7 +73,7 @@ impl Module for ServiceDiscovery {
 #[async_trait]
 impl IqHandler for AnswerInfo {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        let disco = what_is_told(context, request).await?;
+        let disco = what_is_told(context, request).await?.ok_or(Condition::ServiceUnavailable)?;
         let asked = disco::Info::parse(&request.payload()?)?;
         refuse_node(asked.node.as_deref())?;
         Ok(Some(info(disco)))
@@ -86,6 +86,8 @@ impl IqHandler for AnswerItems {
         let disco = what_is_told(context, request).await?;
         let asked = disco::Items::parse(&request.payload()?)?;
         refuse_node(asked.node.as_deref())?;
+        // §8: a stranger gets an empty list.
+        let Some(disco) = disco else { return Ok(Some(disco::Items::default().to_element())) };
         let mut items: Vec<disco::Item> = disco
             .items()
             .iter()
@@ -96,17 +98,23 @@ impl IqHandler for AnswerItems {
         }
         Ok(Some(disco::Items { node: None, items }.to_element()))
     }
+
+    fn answers_for_missing_accounts(&self) -> bool {
+        true
+    }
 }
 
 /// What the server or the account tells of itself, if the sender may know.
-async fn what_is_told<'a>(context: &mut Context<'a>, request: &IqRequest<'_>) -> Result<&'a Disco, StanzaError> {
+async fn what_is_told<'a>(
+    context: &mut Context<'a>,
+    request: &IqRequest<'_>,
+) -> Result<Option<&'a Disco>, StanzaError> {
     let hooks = context.hooks;
-    match request.scope {
-        Scope::Server => Ok(&hooks.server),
-        Scope::OwnAccount => Ok(&hooks.account),
-        Scope::OtherAccount if context.presence_is_visible_to(request.from).await? => Ok(&hooks.account),
-        Scope::OtherAccount => Err(Condition::ServiceUnavailable.into()),
-    }
+    Ok(match request.scope {
+        Scope::Server => Some(&hooks.server),
+        Scope::OwnAccount => Some(&hooks.account),
+        Scope::OtherAccount => context.presence_is_visible_to(request.from).await?.then_some(&hooks.account),
+    })
 }
 
 /// No module has nodes of its own.
@@ -228,7 +236,11 @@ mod tests {
         let world = world();
         let romeo = world.online("romeo@example.net/orchard");
         world.online("juliet@example.com/balcony");
-        for payload in [INFO, ITEMS, "<query xmlns='http://jabber.org/protocol/disco#info' node='n'/>"] {
+        for to in ["juliet@example.com", "nobody@example.com"] {
+            romeo.sends(&get(to, ITEMS));
+            romeo.receives(&result(to, ITEMS));
+        }
+        for payload in [INFO, "<query xmlns='http://jabber.org/protocol/disco#info' node='n'/>"] {
             for to in ["juliet@example.com", "nobody@example.com"] {
                 romeo.sends(&get(to, payload));
                 romeo.receives(&iq_error(&format!("id='d1' from='{to}'"), payload, "cancel", "service-unavailable"));

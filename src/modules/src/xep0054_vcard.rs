@@ -1,15 +1,14 @@
-//! XEP-0054: vcard-temp (version 1.2).
+//! XEP-0054: vcard-temp (version 1.3.0).
 //!
 //! Keeps one vCard for each account. Everybody may read it, its owner alone may write it (§3.2). An account without vCard answers others
-//! like one that does not exist (§3.3), and so does the attempt to write somebody else's: no handler is registered for that,
-//! the engine answers `service-unavailable`.
+//! like one that does not exist (§3.3). Writing somebody else's is `forbidden`, whether or not the account exists.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
+use vesta_engine::hooks::{Context, Forbidden, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::vcard::VCard;
@@ -18,7 +17,7 @@ use vesta_xmpp::{Element, StanzaError, ns};
 
 /// What is fulfilled.
 pub const SPEC: Spec =
-    Spec { number: 54, title: "vcard-temp", version: "1.2", status: Status::Complete, since: "0.1.0", note: "" };
+    Spec { number: 54, title: "vcard-temp", version: "1.3.0", status: Status::Complete, since: "0.1.0", note: "" };
 
 /// The key of an account's vCard in the store.
 const KEY: &str = "vcard";
@@ -82,6 +81,7 @@ impl Module for VCards {
             hooks.iq_get(ns::VCARD, "vCard", scope, self.clone());
         }
         hooks.iq_set(ns::VCARD, "vCard", Scope::OwnAccount, self);
+        hooks.iq_set(ns::VCARD, "vCard", Scope::OtherAccount, Arc::new(Forbidden));
     }
 }
 
@@ -147,9 +147,11 @@ mod tests {
         let romeo = world.online("romeo@example.net/orchard");
         world.account("juliet@example.com");
         for to in ["juliet@example.com", "nobody@example.com"] {
-            for (kind, payload) in [("get", ASKED), ("set", CARD)] {
+            for (kind, payload, error_type, condition) in
+                [("get", ASKED, "cancel", "service-unavailable"), ("set", CARD, "auth", "forbidden")]
+            {
                 romeo.sends(&format!("<iq type='{kind}' id='v5' to='{to}'>{payload}</iq>"));
-                romeo.receives(&iq_error(&format!("id='v5' from='{to}'"), payload, "cancel", "service-unavailable"));
+                romeo.receives(&iq_error(&format!("id='v5' from='{to}'"), payload, error_type, condition));
             }
         }
     }

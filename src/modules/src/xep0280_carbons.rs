@@ -10,7 +10,7 @@
 //! | message (§6) | copied |
 //! |---|---|
 //! | `chat`; `normal` with a body or what goes with one: receipts, chat states, markers, encrypted content and the like | yes |
-//! | `error` that sends such a message back | yes |
+//! | `error` that answers one of the account's last 64 such messages, or echoes one | yes |
 //! | `groupchat`, `headline` | no: a room has told all of its occupants |
 //! | from an occupant of a room, in private | no, likewise; but to one, yes |
 //! | an invitation to a room | yes |
@@ -18,20 +18,22 @@
 //!
 //! An error that comes back for a copy is addressed to the account and, by RFC 6121 §8.5.2, goes no further (§10.3).
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_engine::hooks::{
-    Context, Flow, Hook, Hooks, InboundMessage, IqAnswer, IqHandler, IqRequest, MessageDelivered, MessageSent, Order,
+    Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, MessageDelivered, MessageSent, Order, OutboundMessage,
     Scope,
 };
 use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::recent;
 use vesta_engine::{Session, SessionChange};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::carbon::{Carbon, Direction, Switch};
 use vesta_xmpp::payload::forwarded::Forwarded;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, Flags, MessageType, StanzaType, ns};
+use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
 pub use crate::switch::Switch as Config;
 
@@ -42,7 +44,7 @@ pub const SPEC: Spec = Spec {
     version: "1.0.1",
     status: Status::Complete,
     since: "0.1.0",
-    note: "",
+    note: "deviation: an error without the original content is copied only if it answers one of the account's last 64 eligible messages",
 };
 
 /// The module.
@@ -64,7 +66,7 @@ impl Module for Carbons {
         for switch in [Switch::Enable, Switch::Disable] {
             hooks.iq_set(ns::CARBONS, switch.name(), Scope::OwnAccount, Arc::new(Turn(switch)));
         }
-        hooks.inbound_message(Order::Changes, self.clone());
+        hooks.outbound_message(Order::Copies, self.clone());
         hooks.message_delivered(Order::Copies, self.clone());
         hooks.message_sent(Order::Copies, self);
     }
@@ -86,13 +88,11 @@ impl IqHandler for Turn {
 }
 
 #[async_trait]
-impl Hook<InboundMessage> for Carbons {
-    /// §9: the recipient need not see that the sender wanted no copies.
-    async fn on(&self, _: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
-        if event.stanza.flags.has(Flags::PRIVATE)
-            && let Some(stanza) = without_private(&event.stanza)
-        {
-            event.stanza = Arc::new(stanza);
+impl Hook<OutboundMessage> for Carbons {
+    /// Here rather than when the copy is made: an error can come back before the message is durable.
+    async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
+        if context.ports.session_count(&context.account.jid) > 1 {
+            remember(context, &event.stanza, Direction::Sent);
         }
         Flow::Continue
     }
@@ -103,7 +103,11 @@ impl Hook<MessageDelivered> for Carbons {
     async fn on(&self, context: &mut Context<'_>, event: &mut MessageDelivered) -> Flow {
         let got = |session: &Session| event.targets.iter().any(|target| target.key == session.key);
         // Mostly nobody else is there.
-        if context.ports.session_count(&context.account.jid) > event.targets.len() {
+        let sessions = context.ports.session_count(&context.account.jid);
+        if sessions > 1 {
+            remember(context, &event.stanza, Direction::Received);
+        }
+        if sessions > event.targets.len() {
             copy(context, &event.stanza, Direction::Received, got);
         }
         Flow::Continue
@@ -121,9 +125,51 @@ impl Hook<MessageSent> for Carbons {
     }
 }
 
+/// How many eligible messages of an account are remembered.
+const REMEMBERED_MAX: usize = 64;
+
+/// The account's latest eligible messages, by peer and id. An error need not echo the message that it answers (§6.1).
+#[derive(Default)]
+struct Eligible(VecDeque<recent::Name>);
+
+fn peer(stanza: &Envelope, direction: Direction) -> Option<&Jid> {
+    if direction == Direction::Sent { stanza.to.as_ref() } else { stanza.from.as_ref() }
+}
+
+/// What a message and its error have in common.
+fn exchange(context: &Context<'_>, stanza: &Envelope, direction: Direction) -> Option<recent::Name> {
+    Some(context.ports.recent().name((peer(stanza, direction)?.bare_str(), stanza.id.as_ref()?)))
+}
+
+fn remember(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) {
+    if !stanza.kind.is_error()
+        && is_eligible(stanza, direction)
+        && let Some(name) = exchange(context, stanza, direction)
+    {
+        let mut eligible = context.account.take_cached::<Eligible>().unwrap_or_default();
+        eligible.0.truncate(REMEMBERED_MAX - 1);
+        eligible.0.push_front(name);
+        context.account.cache(eligible);
+    }
+}
+
+/// By memory, or by the content that the error echoes, which also works after a leader change.
+fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: Direction) -> bool {
+    let is_remembered = |name| context.account.cached::<Eligible>().is_some_and(|eligible| eligible.0.contains(&name));
+    // A room's error may echo a `groupchat` message.
+    let hosts = context.ports.hosts();
+    let is_room =
+        peer(error, direction).is_some_and(|peer| hosts.reaches(peer.domain()) && !hosts.serves(peer.domain()));
+    exchange(context, error, direction).is_some_and(is_remembered) || (!is_room && is_eligible(error, direction))
+}
+
 /// Hands copies to the sessions that want them, but to the one that sent the message and those that `got` it.
 fn copy(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, got: impl Fn(&Session) -> bool) {
-    if !is_eligible(stanza, direction) {
+    let is_copied = match stanza.kind.is_error() {
+        true => answers_eligible_message(context, stanza, direction),
+        false => is_eligible(stanza, direction),
+    };
+    if !is_copied {
         return;
     }
     let is_sender = |session: &Session| stanza.from.as_ref().is_some_and(|from| *from == *session.jid);
@@ -179,14 +225,6 @@ fn is_invitation(stanza: &Envelope) -> bool {
         element.children().any(|child| child.is(ns::MUC_USER, "x") && child.child(ns::MUC_USER, "invite").is_some())
     };
     stanza.kind == StanzaType::Message(MessageType::Normal) && stanza.to_element().is_ok_and(invite)
-}
-
-/// The stanza without `<private/>`. What was seen of it is kept: no copies are made.
-fn without_private(stanza: &Envelope) -> Option<Envelope> {
-    let mut element = stanza.to_element().ok()?;
-    element.take_child(ns::CARBONS, "private")?;
-    let changed = Envelope::read_alone(&element.to_bytes("")).ok()?;
-    Some(Envelope { flags: stanza.flags, ..changed })
 }
 
 #[cfg(test)]
@@ -357,19 +395,60 @@ mod tests {
         }
     }
 
-    /// §9: the recipient does not see the wish.
+    /// §9
     #[test]
-    fn the_wish_for_no_copies_is_taken_out_for_the_recipient() {
+    fn the_recipient_gets_the_private_element() {
         let world = world();
-        let romeo = world.online(ORCHARD);
-        let juliet = world.online(BALCONY);
-        romeo.sends(&format!(
-            "<message type='chat' to='{BALCONY}' id='m'><body>Hi</body><private xmlns='urn:xmpp:carbons:2'/>\
-             <no-copy xmlns='urn:xmpp:hints'/></message>"
-        ));
-        juliet.receives(&format!(
-            "<message type='chat' from='{ORCHARD}' id='m'><body>Hi</body><no-copy xmlns='urn:xmpp:hints'/></message>"
-        ));
+        let (romeo, juliet) = (world.online(ORCHARD), world.online(BALCONY));
+        let content = "<body>Hi</body><private xmlns='urn:xmpp:carbons:2'/><no-copy xmlns='urn:xmpp:hints'/>";
+        romeo.sends(&format!("<message type='chat' to='{BALCONY}' id='m'>{content}</message>"));
+        juliet.receives(&format!("<message type='chat' from='{ORCHARD}' id='m'>{content}</message>"));
+    }
+
+    /// §6.1
+    #[test]
+    fn an_error_without_content_is_copied_if_it_answers_an_eligible_message() {
+        let private = "<private xmlns='urn:xmpp:carbons:2'/>";
+        for (kind, extra, error_id, is_copied) in [
+            ("chat", "", "m", true),
+            ("chat", "", "other", false),
+            ("chat", private, "m", false),
+            ("headline", "", "m", false),
+        ] {
+            let world = world();
+            let (romeo, juliet) = (world.online(ORCHARD), world.online(BALCONY));
+            let field = copied(&world, "romeo@example.net/field");
+            let chamber = copied(&world, "juliet@example.com/chamber");
+            romeo.sends(&format!("<message type='{kind}' id='m' to='{BALCONY}'><body>Hi</body>{extra}</message>"));
+            world.forget_received();
+            let error = "<error type='cancel'/>";
+            juliet.sends(&format!("<message type='error' id='{error_id}' to='{ORCHARD}'>{error}</message>"));
+            let attributes = format!("type='error' id='{error_id}' from='{BALCONY}' to='{ORCHARD}'");
+            romeo.receives(&format!("<message {attributes}>{error}</message>"));
+            if is_copied {
+                field.receives(&carbon("romeo@example.net", "error", "received", &attributes, error));
+                chamber.receives(&carbon("juliet@example.com", "error", "sent", &attributes, error));
+            }
+            world.nobody_receives_anything();
+        }
+    }
+
+    #[test]
+    fn the_copy_of_a_bounce_follows_the_copy_of_its_message() {
+        for to in ["example.com", "example.net", "juliet@nowhere.example"] {
+            let world =
+                World::new(vec![Arc::new(Archive::new(&xep0313_archive::Config::default())), Arc::new(Carbons)]);
+            let romeo = world.online(ORCHARD);
+            let field = copied(&world, "romeo@example.net/field");
+            world.hold_store();
+            // Too long for the error to echo.
+            romeo.sends(&format!("<message type='chat' id='m' to='{to}'><body>{}</body></message>", "x".repeat(5_000)));
+            world.release_store();
+            assert!(romeo.takes().is_some_and(|stanza| stanza.kind.is_error()), "{to}");
+            let copies =
+                std::iter::from_fn(|| field.takes()).map(|copy| copy.payload.expect("a copy").name.to_string());
+            assert_eq!(copies.collect::<Vec<_>>(), ["sent", "received"], "{to}");
+        }
     }
 
     /// T24: what the server calls a copy comes from the account itself, and a client's own copy never comes through. The edge takes

@@ -185,28 +185,9 @@ fn translate(error: AdminError) -> AdministrationError {
     }
 }
 
-impl RouterAdministration {
-    /// Has a command carried out by the account's leader, here or elsewhere.
-    async fn pass_on(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        let router = &self.router;
-        let shard = shard_of(command.account.as_str(), router.shards());
-        let leader = router.leader(shard).node.filter(|node| *node != router.node());
-        let Some(leader) = leader.and_then(|node| router.router(node)) else {
-            return router.administer_here(command).await;
-        };
-        // One that has died is found out before it could have got the command: that must not be carried out twice.
-        if router.dialers.cluster.identify(&leader.address).await.is_err() {
-            return Err(AdministrationError::NoLeader);
-        }
-        let outcome = router.dialers.cluster.administer(&leader.address, command).await;
-        outcome.unwrap_or_else(|error| Err(unavailable(error.to_string())))
-    }
-}
-
-#[async_trait]
-impl Administration for RouterAdministration {
-    #[instrument(name = "administration", skip_all, fields(rpc.method = command.action.name()))]
-    async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
+impl Router {
+    /// Runs a command on the leader of its account's shard, and waits for the shard to have one.
+    pub(crate) async fn administer(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
         let deadline = clock::instant() + LEADER_PATIENCE;
         loop {
             match self.pass_on(command.clone()).await {
@@ -216,6 +197,29 @@ impl Administration for RouterAdministration {
                 outcome => return outcome,
             }
         }
+    }
+
+    /// Has a command carried out by the account's leader, here or elsewhere.
+    async fn pass_on(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
+        let shard = shard_of(command.account.as_str(), self.shards());
+        let leader = self.leader(shard).node.filter(|node| *node != self.node());
+        let Some(leader) = leader.and_then(|node| self.router(node)) else {
+            return self.administer_here(command).await;
+        };
+        // One that has died is found out before it could have got the command: that must not be carried out twice.
+        if self.dialers.cluster.identify(&leader.address).await.is_err() {
+            return Err(AdministrationError::NoLeader);
+        }
+        let outcome = self.dialers.cluster.administer(&leader.address, command).await;
+        outcome.unwrap_or_else(|error| Err(unavailable(error.to_string())))
+    }
+}
+
+#[async_trait]
+impl Administration for RouterAdministration {
+    #[instrument(name = "administration", skip_all, fields(rpc.method = command.action.name()))]
+    async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
+        self.router.administer(command).await
     }
 
     #[instrument(name = "administration", skip_all, fields(rpc.method = "list users"))]

@@ -20,6 +20,7 @@ pub mod links;
 pub mod meta;
 pub mod metrics;
 pub mod raft;
+mod removals;
 mod retention;
 pub mod router;
 mod routing;

@@ -10,6 +10,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::{Engine, Hosts, Store};
 use vesta_wire::attach::{Leader, RequestId, RouterInfo, ToManager};
 use vesta_wire::cluster::{ClusterDialer, ClusterId, Identity};
@@ -57,6 +58,8 @@ pub struct Router {
     pub engine: Arc<Engine>,
     /// Durable data.
     pub store: Arc<dyn Store>,
+    /// The deployment's archive id codec, once its key has been read from the store.
+    pub archive_ids: OnceLock<ArchiveIds>,
     /// The virtual hosts, and the domains of services.
     pub hosts: Arc<Hosts>,
     /// The connection managers.
@@ -126,6 +129,7 @@ impl Router {
             config: parts.config,
             engine: parts.engine,
             store: parts.store,
+            archive_ids: OnceLock::new(),
             hosts: parts.hosts,
             managers: Managers::default(),
             metrics: parts.metrics,
@@ -148,6 +152,7 @@ impl Router {
         router.spawn(crate::sweep::run(router.clone()));
         router.spawn(crate::retention::run(router.clone()));
         router.spawn(crate::leftovers::run(router.clone()));
+        router.spawn(crate::removals::run(router.clone()));
         router
     }
 

@@ -1,8 +1,8 @@
 //! The two databases behind one face: the same SQL with the same parameters runs on both, and this file is all that knows
 //! the difference.
 //!
-//! Reads take a connection from a pool. Each writer keeps a [`Connection`] of its own, which it throws away when anything
-//! goes wrong: the database then rolls back, and nothing is left to guess.
+//! Reads take a connection from a pool. Each writer keeps a [`Connection`] of its own, which it keeps after a refused
+//! statement and drops after any other error: the database then rolls back.
 
 mod bulk;
 
@@ -278,6 +278,11 @@ impl Connection {
             Connection::Postgres(connection) => connection.execute("COMMIT").await.map(drop)?,
         }
         Ok(())
+    }
+
+    /// Rolls back after a refused statement, so that the connection can be used again.
+    pub(crate) async fn rollback(&mut self) -> Result<(), Fault> {
+        self.execute("ROLLBACK", &[]).await.map(drop)
     }
 
     /// Runs a statement and tells how many rows it changed.

@@ -11,6 +11,7 @@ use vesta_xmpp::{BareJid, Jid};
 use crate::database::{Connection, Value};
 use crate::fault::Fault;
 use crate::log::append::{self, Pending};
+use crate::verifiers::encode_keys;
 
 /// A write as the store is asked for it.
 pub(crate) enum Operation {
@@ -20,6 +21,10 @@ pub(crate) enum Operation {
     SetCredentials(Credentials),
     /// Removes the account with all that hangs on it: `false` if there is none.
     Remove,
+    /// Like [`Operation::Remove`], and records the removal as pending.
+    BeginRemoval,
+    /// Ends a pending removal.
+    FinishRemoval,
     /// Changes the account's data.
     Change(Vec<Change>),
     /// Reads what has to be known of the account's log before it is written, with so many marks. An operation like the others:
@@ -40,9 +45,19 @@ impl Operation {
     /// Whether the operation's outcome is the same when it had already been committed.
     pub(crate) fn may_be_repeated(&self) -> bool {
         match self {
-            Operation::SetCredentials(_) | Operation::Change(_) | Operation::ReadLogState(_) => true,
-            Operation::Create { .. } | Operation::Remove => false,
+            Operation::SetCredentials(_)
+            | Operation::FinishRemoval
+            | Operation::Change(_)
+            | Operation::ReadLogState(_) => true,
+            Operation::Create { .. } | Operation::Remove | Operation::BeginRemoval => false,
         }
+    }
+
+    /// Whether it inserts rows that the database refuses if the account does not exist.
+    pub(crate) fn needs_account(&self) -> bool {
+        let inserts =
+            |change: &Change| matches!(change, Change::Log(_) | Change::DataPut { .. } | Change::RosterPut { .. });
+        matches!(self, Operation::Change(changes) if changes.iter().any(inserts))
     }
 
     /// About how many bytes it takes while it waits.
@@ -76,10 +91,19 @@ impl Operation {
             Operation::SetCredentials(credentials) => {
                 set_credentials(connection, account, credentials).await.map(Answer::Done)
             }
-            Operation::Remove => {
+            Operation::Remove | Operation::BeginRemoval => {
                 pending.flush_of(account, connection).await?;
                 let key = [Value::Text(account.as_str())];
-                Ok(Answer::Done(connection.execute("DELETE FROM accounts WHERE account = $1", &key).await? > 0))
+                let existed = connection.execute("DELETE FROM accounts WHERE account = $1", &key).await? > 0;
+                if existed && matches!(self, Operation::BeginRemoval) {
+                    let sql = "INSERT INTO pending_removals (account) VALUES ($1) ON CONFLICT DO NOTHING";
+                    connection.execute(sql, &key).await?;
+                }
+                Ok(Answer::Done(existed))
+            }
+            Operation::FinishRemoval => {
+                let sql = "DELETE FROM pending_removals WHERE account = $1";
+                Ok(Answer::Done(connection.execute(sql, &[Value::Text(account.as_str())]).await? > 0))
             }
             Operation::Change(changes) => {
                 for one in changes {
@@ -131,9 +155,10 @@ async fn put_credentials(
     account: &BareJid,
     credentials: &Credentials,
 ) -> Result<(), Fault> {
-    let sql = "INSERT INTO credentials (account, hash, salt, iterations, stored_key, server_key) \
-               VALUES ($1, $2, $3, $4, $5, $6)";
+    let sql = "INSERT INTO credentials (account, hash, salt, iterations, stored_key, server_key, alternative_keys) \
+               VALUES ($1, $2, $3, $4, $5, $6, $7)";
     for (hash, verifier) in &credentials.verifiers {
+        let alternative_keys = encode_keys(&verifier.alternatives);
         let values = [
             Value::Text(account.as_str()),
             Value::Text(hash_name(*hash)),
@@ -141,6 +166,7 @@ async fn put_credentials(
             Value::Integer(verifier.iterations.into()),
             Value::Bytes(verifier.stored_key.expose()),
             Value::Bytes(verifier.server_key.expose()),
+            Value::OptionalBytes(alternative_keys.as_deref()),
         ];
         connection.execute(sql, &values).await?;
     }

@@ -50,6 +50,26 @@ impl Store for SqlStore {
         self.change_account(fence, account, Operation::Remove).await
     }
 
+    async fn begin_removal(&self, fence: Fence, account: &BareJid) -> Result<bool, StoreError> {
+        self.change_account(fence, account, Operation::BeginRemoval).await
+    }
+
+    async fn finish_removal(&self, fence: Fence, account: &BareJid) -> Result<(), StoreError> {
+        self.change_account(fence, account, Operation::FinishRemoval).await.map(drop)
+    }
+
+    async fn is_removal_pending(&self, account: &BareJid) -> Result<bool, StoreError> {
+        let sql = "SELECT account FROM pending_removals WHERE account = $1";
+        Ok(self.reader.row(sql, &[Value::Text(account.as_str())]).await?.is_some())
+    }
+
+    async fn pending_removals(&self, after: Option<&BareJid>, limit: u32) -> Result<Vec<BareJid>, StoreError> {
+        let sql = "SELECT account FROM pending_removals WHERE account > $1 ORDER BY account LIMIT $2";
+        let after = after.map_or("", |account| account.as_str());
+        let rows = self.reader.rows(sql, &[Value::Text(after), Value::Integer(limit.into())]).await?;
+        Ok(rows.iter().map(read_owner).collect::<Result<_, Fault>>()?)
+    }
+
     async fn accounts(
         &self,
         host: &str,

@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 use vesta_engine::StoreError;
 use vesta_engine::store::Verifier;
 use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Secret};
 
 use crate::database::{Row, Value};
@@ -26,7 +27,8 @@ static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| SIZES.map(statement)
 fn statement(accounts: usize) -> String {
     let places: Vec<_> = (2..=accounts + 1).map(|place| format!("${place}")).collect();
     format!(
-        "SELECT account, salt, iterations, stored_key, server_key FROM credentials WHERE hash = $1 AND account IN ({})",
+        "SELECT account, salt, iterations, stored_key, server_key, alternative_keys FROM credentials \
+         WHERE hash = $1 AND account IN ({})",
         places.join(", ")
     )
 }
@@ -110,12 +112,12 @@ async fn read(reader: &Reader, hash: Hash, asked: &[Asked]) -> Result<Found, Sto
     let values: Vec<_> = std::iter::once(Value::Text(hash_name(hash))).chain(accounts).collect();
     let mut found = Found::new();
     for row in reader.rows(&STATEMENTS[size], &values).await? {
-        found.insert(row.get("account")?, read_verifier(&row).map_err(StoreError::from));
+        found.insert(row.get("account")?, read_verifier(&row, hash).map_err(StoreError::from));
     }
     Ok(found)
 }
 
-fn read_verifier(row: &Row) -> Result<Verifier, Fault> {
+fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, Fault> {
     let iterations = row.number("iterations")?;
     Ok(Verifier {
         salt: row.get("salt")?,
@@ -123,5 +125,22 @@ fn read_verifier(row: &Row) -> Result<Verifier, Fault> {
             .map_err(|_| Fault::Broken(format!("a verifier has {iterations} iterations")))?,
         stored_key: Secret::new(row.get::<Vec<u8>>("stored_key")?),
         server_key: Secret::new(row.get::<Vec<u8>>("server_key")?),
+        alternatives: decode_keys(&row.get::<Option<Vec<u8>>>("alternative_keys")?.unwrap_or_default(), hash)?,
     })
+}
+
+/// The column `alternative_keys`: StoredKey and ServerKey of each alternative, concatenated. `None` where there is none.
+pub(crate) fn encode_keys(alternatives: &[Keys]) -> Option<Vec<u8>> {
+    let keys = alternatives.iter().flat_map(|keys| [keys.stored_key.expose(), keys.server_key.expose()]);
+    (!alternatives.is_empty()).then(|| keys.flatten().copied().collect())
+}
+
+fn decode_keys(bytes: &[u8], hash: Hash) -> Result<Vec<Keys>, Fault> {
+    let pairs = bytes.chunks_exact(2 * hash.output_len());
+    if !pairs.remainder().is_empty() {
+        return Err(Fault::Broken(format!("the column alternative_keys holds {} bytes", bytes.len())));
+    }
+    let keys =
+        |(stored, server): (&[u8], &[u8])| Keys { stored_key: Secret::new(stored), server_key: Secret::new(server) };
+    Ok(pairs.map(|pair| keys(pair.split_at(hash.output_len()))).collect())
 }

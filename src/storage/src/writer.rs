@@ -1,10 +1,11 @@
 //! Group commit. Writes wait in a queue; a writer takes all that wait, carries them out in one transaction and answers them
 //! when it is on disk. While one transaction is committed the next batch gathers, so that the batches grow with the load.
 //!
-//! One write must not fail its neighbours: a write that is fenced off is left out of the transaction; when a transaction
-//! is refused, it is tried once more, with a look at what is there already; then it is taken apart by shards and by single writes,
-//! until what is at fault stands alone.
+//! One write must neither fail nor delay the others. A fenced write is left out of the transaction. A refused transaction is retried
+//! once, without the writes for accounts that do not exist and tolerating entries that are already stored. If it is refused again, it
+//! is split by shard and then in halves until the refused write is alone.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,12 +15,14 @@ use tokio_util::sync::CancellationToken;
 use tracing::field::Empty;
 use tracing::{Instrument, info_span, warn};
 use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
 
 use crate::checkpoint;
-use crate::database::{Connection, Database, OPERATION_TIMEOUT};
+use crate::database::{Connection, Database, OPERATION_TIMEOUT, Value};
 use crate::fault::Fault;
 use crate::fence::Fences;
 use crate::log::append::Pending;
+use crate::operation::Operation;
 use crate::patience::Patience;
 use crate::queue::{Outcome, Queue, Room, Write};
 
@@ -37,7 +40,7 @@ pub(crate) struct Writer {
     patience: Patience,
     queue: mpsc::Receiver<Write>,
     stop: CancellationToken,
-    /// Only there between two transactions that went well.
+    /// Present between two transactions, unless the last one left it in an unknown state.
     connection: Option<Connection>,
     /// When the next transaction may begin.
     due: Instant,
@@ -156,8 +159,19 @@ impl Writer {
         };
         let outcomes = timeout(OPERATION_TIMEOUT, transact(&mut connection, part, self.is_again))
             .await
-            .unwrap_or_else(|_| Err(Fault::timed_out("a transaction")))
-            .map_err(before)?;
+            .unwrap_or_else(|_| Err(Fault::timed_out("a transaction")));
+        let outcomes = match outcomes {
+            Ok(outcomes) => outcomes,
+            Err(fault) => {
+                // Reconnecting costs far more than the refused statement did.
+                if matches!(fault, Fault::Broken(_))
+                    && let Ok(Ok(())) = timeout(OPERATION_TIMEOUT, connection.rollback()).await
+                {
+                    self.connection = Some(connection);
+                }
+                return Err(before(fault));
+            }
+        };
         timeout(OPERATION_TIMEOUT, connection.commit())
             .await
             .unwrap_or_else(|_| Err(Fault::timed_out("a commit")))
@@ -185,18 +199,45 @@ async fn transact(connection: &mut Connection, part: &[Write], is_again: bool) -
     let mut fences = Fences::pass(connection, part.iter().map(|write| write.fence)).await?;
     let mut pending = Pending::new(is_again);
     let mut outcomes = Vec::with_capacity(part.len());
+    let mut existence = Existence::default();
     for write in part {
-        outcomes.push(match fences.let_through(connection, write.fence).await? {
-            true => Ok(write.operation.apply(&write.account, connection, &mut pending).await?),
-            false => Err(StoreError::Fenced),
+        outcomes.push(if !fences.let_through(connection, write.fence).await? {
+            Err(StoreError::Fenced)
+        } else if is_again && existence.lacks_account(connection, write).await? {
+            Err(StoreError::Broken(format!("the account {} does not exist", write.account)))
+        } else {
+            Ok(write.operation.apply(&write.account, connection, &mut pending).await?)
         });
     }
     pending.flush(connection).await?;
     Ok(outcomes)
 }
 
-/// Takes a failed part apart where that may save some of it: by shards, whose locks are independent; within a shard by
-/// writes, if one of them is what the database refuses.
+/// Which accounts exist, at the current point of a transaction.
+#[derive(Default)]
+struct Existence<'a>(HashMap<&'a BareJid, bool>);
+
+impl<'a> Existence<'a> {
+    /// Whether the database would refuse the write because its account does not exist. Called for every write, in order.
+    async fn lacks_account(&mut self, connection: &mut Connection, write: &'a Write) -> Result<bool, Fault> {
+        if !matches!(write.operation, Operation::Change(_)) {
+            self.0.remove(&write.account);
+        }
+        if !write.operation.needs_account() {
+            return Ok(false);
+        }
+        if let Some(exists) = self.0.get(&write.account) {
+            return Ok(!exists);
+        }
+        let sql = "SELECT account FROM accounts WHERE account = $1";
+        let exists = !connection.rows(sql, &[Value::Text(write.account.as_str())]).await?.is_empty();
+        self.0.insert(&write.account, exists);
+        Ok(!exists)
+    }
+}
+
+/// Splits a failed batch where that may save some of it: by shard, because their locks are independent, and within a shard in halves,
+/// if the database refuses one of the writes.
 fn split(mut part: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Write>> {
     let one_shard = part.iter().all(|write| write.fence.shard == part[0].fence.shard);
     match fault {
@@ -210,7 +251,10 @@ fn split(mut part: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Wri
             }
             Ok(parts)
         }
-        Fault::Broken(_) if part.len() > 1 => Ok(part.drain(..).map(|write| vec![write]).collect()),
+        Fault::Broken(_) if part.len() > 1 => {
+            let second_half = part.split_off(part.len() / 2);
+            Ok(vec![part, second_half])
+        }
         _ => Err(part),
     }
 }
@@ -226,10 +270,8 @@ fn give_up(part: Vec<Write>, fault: Fault) {
 #[cfg(test)]
 mod tests {
     use vesta_engine::Fence;
-    use vesta_xmpp::BareJid;
 
     use super::*;
-    use crate::operation::Operation;
 
     fn write(shard: u32) -> Write {
         let account = BareJid::parse("romeo@montague.example").expect("a JID");
@@ -242,12 +284,12 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_batch_is_taken_apart_by_shards_and_then_by_writes() {
+    fn a_failed_batch_is_split_by_shard_and_then_in_halves() {
         let broken = Fault::Broken(String::new());
         let parts = split([1, 1, 2, 3, 3].map(write).into(), &broken).unwrap_or_default();
         assert_eq!(shards(&parts), [vec![1, 1], vec![2], vec![3, 3]]);
-        let parts = split([1, 1].map(write).into(), &broken).unwrap_or_default();
-        assert_eq!(shards(&parts), [vec![1], vec![1]]);
+        let parts = split([1, 1, 1].map(write).into(), &broken).unwrap_or_default();
+        assert_eq!(shards(&parts), [vec![1], vec![1, 1]]);
         assert!(split([1].map(write).into(), &broken).is_err(), "a single write that is refused has failed");
     }
 

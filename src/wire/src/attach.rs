@@ -46,7 +46,8 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | 3 | it does so entry by entry; generations of a shard share no session's number |
 /// | 4 | a shard that begins anew goes on with what one of its voters knew |
 /// | 5 | messages have postmarks; a shard keeps those that are in no log while no manager has them |
-pub const VERSION: u32 = 5;
+/// | 6 | new archive ids are opaque |
+pub const VERSION: u32 = 6;
 /// The oldest version that can still be talked to: that of the release before. Who says an older one is refused.
 pub const OLDEST: u32 = 1;
 

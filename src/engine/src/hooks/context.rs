@@ -1,5 +1,6 @@
 //! What a handler is given: the account that the event belongs to, and the world.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use vesta_xmpp::{Envelope, Jid, Secret, StreamError};
@@ -9,6 +10,7 @@ use crate::accounts;
 use crate::engine::Settings;
 use crate::logins::Logins;
 use crate::ports::{Sessions, Undecided};
+use crate::service::Served;
 use crate::store::{Change, StoreError};
 use crate::{Account, Host, Ports, Session, SessionKey};
 
@@ -26,6 +28,8 @@ pub struct Context<'a> {
     pub session: Option<&'a Arc<Session>>,
     /// The engine's settings.
     pub settings: &'a Settings,
+    /// The services of all virtual hosts, by domain.
+    pub(crate) services: &'a BTreeMap<String, Served>,
     /// The logins that are under way.
     pub(crate) logins: &'a Logins,
     /// What the session of this event ends with, once it has its answer.

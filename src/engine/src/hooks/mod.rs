@@ -22,6 +22,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_xmpp::hash::HashMap;
+use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, IqType, StanzaError};
 
 use crate::Host;
@@ -73,6 +74,26 @@ pub type IqAnswer = Result<Option<Element>, StanzaError>;
 pub trait IqHandler: Send + Sync {
     /// Answers the request. Every request gets exactly this answer; the handler sends none itself.
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer;
+
+    /// Whether the handler also answers for accounts that do not exist. Otherwise the engine answers `service-unavailable` for them.
+    /// Strangers must get the same answer either way (T14).
+    fn answers_for_missing_accounts(&self) -> bool {
+        false
+    }
+}
+
+/// Answers `forbidden`, whether or not the account exists.
+pub struct Forbidden;
+
+#[async_trait]
+impl IqHandler for Forbidden {
+    async fn answer(&self, _: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
+        Err(Condition::Forbidden.into())
+    }
+
+    fn answers_for_missing_accounts(&self) -> bool {
+        true
+    }
 }
 
 /// In-band registration before authentication (XEP-0077). The context's account is the one that the request names, or the

@@ -143,8 +143,8 @@ fn spied(spies: &[(&'static str, Order)]) -> (World, impl Fn() -> Vec<String>) {
 fn handlers_run_in_their_order_and_within_it_in_the_order_of_the_list() {
     let (world, noted) = spied(&[("c", Order::Copies), ("a", Order::Filters), ("b", Order::Filters)]);
     let romeo = world.connect("romeo@example.net/orchard");
-    romeo.sends("<message to='nobody@nowhere.example' type='headline'/>");
-    assert_eq!(noted(), ["a outbound", "b outbound", "c outbound"]);
+    romeo.sends("<message to='nobody@example.com' type='headline'/>");
+    assert_eq!(noted(), ["a outbound", "b outbound", "c outbound", "a sent", "b sent", "c sent"]);
 }
 
 #[test]

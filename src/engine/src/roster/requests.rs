@@ -11,7 +11,7 @@ use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
 use super::saving::{Push, check_room, save};
 use super::{RosterItem, subscribing};
 use crate::SessionChange;
-use crate::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
+use crate::hooks::{Context, Forbidden, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 
 /// Bytes of a name or of a group's name.
 const NAME_BYTES_MAX: usize = 1023;
@@ -22,6 +22,8 @@ const GROUPS_MAX: usize = 100;
 pub(crate) fn register(hooks: &mut Hooks) {
     hooks.iq_get(ns::ROSTER, "query", Scope::OwnAccount, Arc::new(RosterRequests));
     hooks.iq_set(ns::ROSTER, "query", Scope::OwnAccount, Arc::new(RosterRequests));
+    // §2.1.5.
+    hooks.iq_set(ns::ROSTER, "query", Scope::OtherAccount, Arc::new(Forbidden));
     hooks.stream_feature(Element::new(ns::ROSTER_VERSIONING, "ver"));
     hooks.stream_feature(Element::new(ns::PRE_APPROVAL, "sub"));
 }

@@ -300,11 +300,13 @@ fn a_roster_is_its_owners_alone() {
     let world = World::new(Vec::new());
     let (romeo, juliet) = strangers(&world);
     let query = "<query xmlns='jabber:iq:roster'><item jid='paris@example.com' subscription='both'/></query>";
-    romeo.sends(&format!("<iq type='set' to='juliet@example.com' id='set'>{query}</iq>"));
-    romeo.receives(&format!(
-        "<iq type='error' from='juliet@example.com' id='set'>{query}<error type='cancel'>\
-         <service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>"
-    ));
+    for to in ["juliet@example.com", "nobody@example.com"] {
+        romeo.sends(&format!("<iq type='set' to='{to}' id='set'>{query}</iq>"));
+        romeo.receives(&format!(
+            "<iq type='error' from='{to}' id='set'>{query}<error type='auth'>\
+             <forbidden xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>"
+        ));
+    }
     romeo.sends(&format!("<iq type='set' to='juliet@example.com/balcony' id='set'>{query}</iq>"));
     juliet.receives(&format!("<iq type='set' from='romeo@example.net/orchard' id='set'>{query}</iq>"));
     assert_eq!(stored(&world, JULIET), []);

@@ -34,7 +34,10 @@ async fn ask(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) -> IqAn
         return Err(Condition::ServiceUnavailable.into());
     };
     // T14: an account that does not exist says what one says that serves nothing.
-    if scope == Scope::OtherAccount && !context.account.exists(context.ports).await? {
+    if scope == Scope::OtherAccount
+        && !handler.answers_for_missing_accounts()
+        && !context.account.exists(context.ports).await?
+    {
         return Err(Condition::ServiceUnavailable.into());
     }
     handler.answer(context, &IqRequest { stanza, from, scope }).await

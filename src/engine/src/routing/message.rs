@@ -10,7 +10,7 @@ use vesta_xmpp::{Envelope, Flags, MessageType, StanzaError, StanzaType};
 
 use super::logging::waiting::{self, is_archived};
 use super::rules::{self, Situation, Verdict};
-use super::{Destination, bounce, deliver, destination, forward, logging, situation};
+use super::{Destination, bounce, deliver, destination, forward, logging, reply, situation};
 use crate::Session;
 use crate::hooks::{
     Context, Flow, InboundMessage, MessageDelivered, MessageSent, OutboundMessage, UndeliverableMessage,
@@ -35,13 +35,25 @@ pub(super) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope
     }
     match destination(context, stanza.to.as_ref()) {
         // To the account itself one entry is enough: the message comes in here as well.
-        Destination::OwnAccount | Destination::Server | Destination::Nowhere => forward(context, stanza).await,
+        Destination::OwnAccount => forward(context, stanza).await,
+        Destination::Server => Box::pin(refuse(context, stanza, Condition::ServiceUnavailable)).await,
+        Destination::Nowhere => Box::pin(refuse(context, stanza, Condition::RemoteServerNotFound)).await,
         Destination::Elsewhere => {
             if logging::sent(context, &stanza, archived).await {
                 context.ports.route(stanza);
             }
         }
     }
+}
+
+/// Bounces a client's message that has no recipient. The account's other sessions learn of the message and of the error, as they do
+/// when the error comes from elsewhere.
+async fn refuse(context: &mut Context<'_>, stanza: Arc<Envelope>, condition: Condition) {
+    let Some(error) = stanza.error(&condition.into()) else { return };
+    sent(context, stanza).await;
+    reply(context, error.clone());
+    let (point, targets) = (&context.hooks.message_delivered, context.session.cloned().into_iter().collect());
+    point.run(context, &mut MessageDelivered { stanza: Arc::new(error), targets }).await;
 }
 
 /// A message of the account has been routed, and is durable if it had to be.
@@ -233,6 +245,8 @@ pub(super) enum Fate {
 
 /// Asks the modules about a message that nobody takes.
 pub(super) async fn fate(context: &mut Context<'_>, stanza: &Arc<Envelope>, account_exists: bool) -> Fate {
+    // The unacked messages of a removed account's sessions come here too.
+    let account_exists = account_exists && !context.account.is_known_missing();
     let mut event = UndeliverableMessage { stanza: stanza.clone(), account_exists, waits: false };
     let point = &context.hooks.undeliverable_message;
     match point.run(context, &mut event).await {

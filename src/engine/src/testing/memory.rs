@@ -1,6 +1,6 @@
 //! The store, in memory. It can be made to fail, and tells what it was asked.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -26,6 +26,7 @@ type Way = dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync;
 #[derive(Default)]
 struct Data {
     accounts: BTreeMap<BareJid, Row>,
+    pending_removals: BTreeSet<BareJid>,
     secrets: HashMap<String, Secret>,
     generation: u64,
     /// The newest generation and term that has written for each shard.
@@ -306,6 +307,32 @@ impl Store for MemoryStore {
 
     async fn remove_account(&self, _: Fence, account: &BareJid) -> Result<bool, StoreError> {
         Ok(self.open("remove_account")?.accounts.remove(account).is_some())
+    }
+
+    async fn begin_removal(&self, _: Fence, account: &BareJid) -> Result<bool, StoreError> {
+        let mut data = self.open("begin_removal")?;
+        let existed = data.accounts.remove(account).is_some();
+        data.pending_removals.extend(existed.then(|| account.clone()));
+        Ok(existed)
+    }
+
+    async fn finish_removal(&self, _: Fence, account: &BareJid) -> Result<(), StoreError> {
+        self.open("finish_removal")?.pending_removals.remove(account);
+        Ok(())
+    }
+
+    async fn is_removal_pending(&self, account: &BareJid) -> Result<bool, StoreError> {
+        Ok(self.open("is_removal_pending")?.pending_removals.contains(account))
+    }
+
+    async fn pending_removals(&self, after: Option<&BareJid>, limit: u32) -> Result<Vec<BareJid>, StoreError> {
+        let data = self.lock();
+        if data.away {
+            return Err(StoreError::Unavailable("made to fail".into()));
+        }
+        // Routers poll this, so it is not among the calls that `take_asked` returns.
+        let rest = data.pending_removals.iter().filter(|account| after.is_none_or(|after| *account > after));
+        Ok(rest.take(limit as usize).cloned().collect())
     }
 
     async fn accounts(

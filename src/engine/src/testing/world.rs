@@ -14,6 +14,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, FullJid};
 use super::memory::MemoryStore;
 use super::transcript::{matches, printed, stanza};
 use super::world_ports::{Bound, Event, FENCE, State, WorldPorts};
+use crate::archive_ids::ArchiveIds;
 use crate::engine::{AdminCommand, AdminError, Settings, Undelivered};
 use crate::log::{LogId, Mark};
 use crate::module::Module;
@@ -55,6 +56,7 @@ impl World {
             hosts: Hosts::new(HOSTS.map(host)).with_services(engine.services()),
             store: MemoryStore::default(),
             recent: Recent::default(),
+            archive_ids: ArchiveIds::new([7; 16]).into(),
             state: Arc::new(Mutex::new(State::default())),
         };
         Self { engine, ports, accounts: RefCell::default() }
@@ -212,6 +214,24 @@ impl World {
         self.ports.state().slow = true;
     }
 
+    /// From now on new entries get opaque archive ids, as in a server. By default they are plain, so that tests can spell them out.
+    pub fn use_opaque_ids(&self) {
+        self.ports.state().opaque_ids = true;
+    }
+
+    /// Removes an account from the store and does nothing else, like a router that dies right after that commit.
+    pub fn interrupt_removal(&self, account: &str) {
+        let account = BareJid::parse(account).expect("the test's JID");
+        assert_eq!(ready(self.store().begin_removal(FENCE, &account)), Ok(true));
+        self.forget_caches();
+    }
+
+    /// See [`Store::is_removal_pending`].
+    pub fn is_removal_pending(&self, account: &str) -> bool {
+        ready(self.store().is_removal_pending(&BareJid::parse(account).expect("the test's JID")))
+            .expect("the store works")
+    }
+
     /// From now on the shard can't agree on changes to sessions, or can again.
     pub fn set_undecided(&self, undecided: bool) {
         self.ports.state().undecided = undecided;
@@ -300,6 +320,13 @@ impl World {
                         ready(engine.logged(account, logged, outcome, ports));
                     });
                 }
+                Event::Administer(entity, payload) => {
+                    let command = AdminCommand::Ask { is_set: true, payload };
+                    self.with_account(&entity, |engine, account, ports| {
+                        ready(engine.administer(account, command, ports))
+                    })
+                    .expect("the entity accepts the request");
+                }
                 Event::Ended(session) => {
                     let account = session.jid.to_bare();
                     self.with_account(&account, |engine, account, ports| {
@@ -340,9 +367,11 @@ impl Actor<'_> {
         let stanza = Arc::new(stanza.with_from(session.jid.clone()));
         let frame = self.world.ports.state().frames;
         self.world.ports.state().ingress = Some(Mark::ingress(1, 0, self.key.number, frame, 0));
+        self.world.ports.state().is_client_frame = true;
         self.world.with_account(&session.jid.to_bare(), |engine, account, ports| {
             ready(engine.outbound(account, &session, stanza, ports));
         });
+        self.world.ports.state().is_client_frame = false;
         self.world.settle();
     }
 

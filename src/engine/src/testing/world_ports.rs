@@ -1,13 +1,14 @@
 //! The ports onto a [`World`](super::World).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use vesta_xmpp::{BareJid, Envelope, Flags, StreamError};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, StreamError};
 
 use super::memory::MemoryStore;
+use crate::archive_ids::ArchiveIds;
 use crate::log::Mark;
 use crate::ports::{Sessions, Undecided};
 use crate::recent::Recent;
@@ -35,6 +36,7 @@ pub(super) struct Bound {
 pub(super) enum Event {
     Inbound(Arc<Envelope>, Option<Mark>),
     Ended(Arc<Session>),
+    Administer(BareJid, Element),
     Logged(BareJid, Logged, Option<Mark>, Result<(), StoreError>),
 }
 
@@ -54,13 +56,17 @@ pub(super) struct State {
     pub(super) undecided: bool,
     /// What the stanza of the event that is going on is recognised by.
     pub(super) ingress: Option<Mark>,
+    /// Whether the current event is a client's stanza. As on a router, only what those route has an ingress id.
+    pub(super) is_client_frame: bool,
     /// How many stanzas clients have sent, and whether the next one is the last one again.
     pub(super) frames: u64,
     /// How often keys were derived.
     pub(super) derivations: u64,
     /// Whether clients have to have read everything before there is room for what has waited.
     pub(super) slow: bool,
-    /// Accounts that wait for that.
+    /// Whether new entries get opaque archive ids.
+    pub(super) opaque_ids: bool,
+    /// Slow accounts that wait for room.
     pub(super) handing_on: BTreeSet<BareJid>,
 }
 
@@ -89,6 +95,7 @@ pub(super) struct WorldPorts {
     pub(super) hosts: Hosts,
     pub(super) store: MemoryStore,
     pub(super) recent: Recent,
+    pub(super) archive_ids: OnceLock<ArchiveIds>,
     pub(super) state: Arc<Mutex<State>>,
 }
 
@@ -179,11 +186,29 @@ impl Ports for WorldPorts {
         assert!(self.reaches(&domain), "routed to nowhere: {domain}");
         let mut state = self.state();
         if self.hosts.reaches(&domain) {
-            let ingress = state.ingress;
+            let ingress = state.ingress.filter(|_| state.is_client_frame);
             state.events.push_back(Event::Inbound(stanza, ingress));
         } else {
             state.remote.push_back(Arc::unwrap_or_clone(stanza));
         }
+    }
+
+    /// Nothing can wait here, so the entity processes the request after the current event.
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
+        let mut state = self.state();
+        if state.undecided {
+            return Err(Undecided);
+        }
+        state.events.push_back(Event::Administer(entity.clone(), payload));
+        Ok(())
+    }
+
+    fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds> {
+        &self.archive_ids
+    }
+
+    fn issues_opaque_ids(&self) -> bool {
+        self.state().opaque_ids
     }
 
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {

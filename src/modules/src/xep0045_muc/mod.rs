@@ -12,6 +12,7 @@
 //! | `commands` | what administrators ask of the service (XEP-0050) |
 //! | `settings` | the configuration |
 //! | `discovery` | what the service and its rooms tell of themselves (§6) |
+//! | `removal` | revokes a removed account's affiliations |
 //! | `relay` | requests between occupants, who know each other by their nicks only (§17.4) |
 //!
 //! Of what the specification leaves open, rooms don't change nicks or lock them down (status code 210), don't write to people whose
@@ -21,6 +22,7 @@
 mod commands;
 mod discovery;
 mod relay;
+mod removal;
 mod requests;
 mod room;
 mod service;

@@ -15,8 +15,10 @@ use super::room::{Effects, Occupant, Room};
 pub(super) fn pass(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Result<Effects, StanzaError> {
     let is_answer = !matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set));
     // A vCard comes from the account.
-    let of_account = || room.of_account(from.as_str()).filter(|_| is_answer);
-    let Some(asker) = room.occupant(from).or_else(of_account) else {
+    if is_answer && !from.is_full() {
+        return Ok(account_answer(room, from, nick, stanza).unwrap_or_default());
+    }
+    let Some(asker) = room.occupant(from) else {
         // §6.6 has another word for those who want to know what somebody is.
         let discovers = |payload: &Name| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*payload.namespace);
         let is_discovery = stanza.payload.as_ref().is_some_and(discovers);
@@ -30,26 +32,36 @@ pub(super) fn pass(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Re
     let other = room.with_nick(nick).ok_or(Condition::ItemNotFound)?;
     let id = stanza.id.as_deref().unwrap_or_default();
     if is_answer {
-        return Ok(answer(asker, other, id, stanza));
+        return Ok(answer(asker, other, id, stanza).unwrap_or_default());
     }
     let is_own = other.address == asker.address;
     if is_own && stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::PING, "ping")) {
         return Ok(to(from.clone(), stanza.result(None)));
     }
     let request = stanza.clone().with_from(asker.address.clone());
-    let request = Envelope { id: Some(marked(from, id).into()), ..request };
     // A vCard is the account's, everything else the client's.
-    let is_of_account = stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::VCARD, "vCard"));
-    let target = if is_of_account { Some(other.jid.clone().into()) } else { other.sessions().last().cloned() };
-    Ok(to(target.ok_or(Condition::ItemNotFound)?, request))
+    if stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::VCARD, "vCard")) {
+        // The account may be here under several nicks: the id also says which one was asked.
+        let id = marked(&other.address, &marked(from, id));
+        return Ok(to(other.jid.clone().into(), Envelope { id: Some(id.into()), ..request }));
+    }
+    let target = other.sessions().last().ok_or(Condition::ItemNotFound)?;
+    Ok(to(target.clone(), Envelope { id: Some(marked(from, id).into()), ..request }))
 }
 
-/// The answer goes to the session whose mark the id bears. One that nobody waits for is dropped.
-fn answer(from: &Occupant, asker: &Occupant, id: &str, stanza: &Envelope) -> Effects {
-    let found = asker.sessions().find_map(|session| Some((session, id.strip_prefix(&marked(session, ""))?)));
-    let Some((session, id)) = found else { return Effects::default() };
+/// The answer goes to the session whose mark the id bears. `None`: nobody waits for it.
+fn answer(from: &Occupant, asker: &Occupant, id: &str, stanza: &Envelope) -> Option<Effects> {
+    let (session, id) = asker.sessions().find_map(|session| Some((session, id.strip_prefix(&marked(session, ""))?)))?;
     let stanza = stanza.clone().with_from(from.address.clone());
-    to(session.clone(), Envelope { id: Some(id.into()), ..stanza })
+    Some(to(session.clone(), Envelope { id: Some(id.into()), ..stanza }))
+}
+
+/// An account's answer to the occupant `nick`. It comes from the nick that was asked.
+fn account_answer(room: &Room, account: &Jid, nick: &str, stanza: &Envelope) -> Option<Effects> {
+    let mut nicks = room.occupants().filter(|occupant| occupant.jid.as_str() == account.as_str());
+    let id = stanza.id.as_deref()?;
+    let (asked, id) = nicks.find_map(|occupant| Some((occupant, id.strip_prefix(&marked(&occupant.address, ""))?)))?;
+    answer(asked, room.with_nick(nick)?, id, stanza)
 }
 
 fn marked(session: &Jid, id: &str) -> String {

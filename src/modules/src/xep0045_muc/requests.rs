@@ -110,7 +110,9 @@ pub(super) fn names_owners(request: &Envelope) -> bool {
 
 /// XEP-0486 §4.4: everybody may read a room's vCard.
 async fn card(context: &Context<'_>, room: &Room) -> Result<Element, StanzaError> {
-    let card = context.ports.store().data(&room.jid, VCARD).await?.ok_or(Condition::ItemNotFound)?;
+    let Some(card) = context.ports.store().data(&room.jid, VCARD).await? else {
+        return Ok(Element::new(ns::VCARD, "vCard"));
+    };
     Element::parse(&card).map_err(|_| Condition::InternalServerError.into())
 }
 

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use vesta_engine::hooks::{Context, IqAnswer};
-use vesta_engine::log::{LogQuery, View};
+use vesta_engine::Ports;
+use vesta_engine::hooks::{AccountError, Context, IqAnswer};
+use vesta_engine::log::{LogQuery, Mark, View};
 use vesta_engine::service::{Outgoing, Service, is_service_itself};
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::muc::Affiliation;
@@ -17,7 +18,7 @@ use super::room::{
     Effects, Entering, HISTORY_MAX, Listing, Retraction, Room, Surroundings, has_left, made_by, not_there,
     owns_every_room, shown,
 };
-use super::{Creation, Rooms, discovery, relay, requests};
+use super::{Creation, Rooms, discovery, relay, removal, requests};
 
 #[async_trait]
 impl Service for Rooms {
@@ -40,6 +41,11 @@ impl Service for Rooms {
         }
         let from = Jid::from(context.account.jid.to_domain());
         let (mut room, made_now) = self.reach(context, &from, request).await?;
+        if let Some(account) = removal::requested(request) {
+            let is_current = removal::is_current(context, &account).await?;
+            let effects = if is_current { room.forget_account(&account) } else { Effects::default() };
+            return follow(context, room, request, effects).await.map(|()| None);
+        }
         match self.asked(context, &mut room, &from, request).await {
             Ok((effects, result)) => follow(context, room, request, effects).await.map(|()| result),
             Err(error) => {
@@ -47,6 +53,10 @@ impl Service for Rooms {
                 Err(error)
             }
         }
+    }
+
+    async fn account_removed(&self, ports: &dyn Ports, domain: &str, account: &BareJid) -> Result<(), AccountError> {
+        removal::revoke(ports, domain, account).await
     }
 }
 
@@ -77,7 +87,11 @@ impl Rooms {
             (StanzaType::Message(MessageType::Error), _) => Ok(unreachable(&mut room, from, stanza)),
             (StanzaType::Message(MessageType::Groupchat), None) => return say(context, room, stanza).await,
             (StanzaType::Message(_), None) => room.hear(stanza, context.ports.now()),
-            (StanzaType::Message(_), Some(nick)) => room.whisper(stanza, &nick, context.ports.now()),
+            (StanzaType::Message(_), Some(nick)) => {
+                let ports = context.ports;
+                let unique = || ports.ingress().map_or_else(|| ports.random_id(), |Mark(ingress)| ingress.to_string());
+                room.whisper(stanza, &nick, ports.now(), unique)
+            }
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
                 self.asked(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
                     let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
@@ -178,14 +192,15 @@ impl Rooms {
     async fn make(&self, context: &mut Context<'_>, owner: Option<&BareJid>) -> Result<Room, StanzaError> {
         context.create_entity().await?;
         let secret = context.ports.random_id();
-        let room = Room::new(context.account.jid.clone(), owner, secret, self.surroundings(context));
+        let room = Room::new(context.account.jid.clone(), owner, secret, self.surroundings(context).await?);
         context.write(room.keep_all().write).await?;
         Ok(room)
     }
 
-    fn surroundings(&self, context: &Context<'_>) -> Surroundings {
+    async fn surroundings(&self, context: &Context<'_>) -> Result<Surroundings, StanzaError> {
         let (generation, administrators) = (context.ports.fence().generation, self.administrators.clone());
-        Surroundings { generation, administrators, limits: self.config.limits }
+        let archive_ids = context.ports.load_archive_ids().await?;
+        Ok(Surroundings { generation, administrators, limits: self.config.limits, archive_ids })
     }
 
     /// The context's room as it is; `None`: there is none.
@@ -202,7 +217,8 @@ impl Rooms {
         let data = store.all_data(jid).await?;
         let newest = LogQuery { limit: HISTORY_MAX as u32, backwards: true, ..ARCHIVED };
         let newest = store.log_page(jid, &newest).await?;
-        let room = Room::load(jid, &data, &context.records(), &newest, self.surroundings(context));
+        let surroundings = self.surroundings(context).await?;
+        let room = Room::load(jid, &data, &context.records(), &newest, surroundings);
         if room.as_ref().is_none_or(Room::is_over) {
             // Its last occupants went with the cluster, or whoever made it did not get any further.
             context.remove_entity().await?;

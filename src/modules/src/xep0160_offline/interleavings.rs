@@ -1,9 +1,9 @@
 //! P1–P3 for one sender and one recipient, whatever way the recipient's coming and going falls between the steps of a slow store:
 //! nothing is overtaken, nothing is lost, nothing comes twice to one session.
 //!
-//! Where there is an archive, a message that it does not keep (a receipt, say) gets its place in the log only when nobody takes it: it may
-//! come behind what was archived meanwhile. So order is asked of archived messages there; where nothing is archived, of all that go to one
-//! address.
+//! Order holds per address: the bare JID and the full JID are separate. Where there is an archive, a message that it does not keep (a
+//! receipt, say) gets its place in the store only when nobody takes it, and may follow messages that were archived meanwhile. So order is
+//! asked of archived messages there, and of all where nothing is archived.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,7 +59,8 @@ fn steps(
 
 /// What Romeo has said, and what Juliet has seen of it, by number.
 struct Talk {
-    said: Vec<Kind>,
+    /// Each message's kind, and whether it went to the full JID.
+    said: Vec<(Kind, bool)>,
     /// Of which kind everything has to come in order.
     ordered: Kind,
     seen: BTreeSet<usize>,
@@ -70,8 +71,8 @@ impl Talk {
     /// What comes for the first time comes in order, and in one session everything comes once.
     fn sees(&mut self, number: usize) -> TestCaseResult {
         prop_assert!(self.seen_in_session.insert(number), "{} came twice in one session", number);
-        if self.seen.insert(number) && self.said[number] == self.ordered {
-            let younger = self.seen.range(number + 1..).find(|other| self.said[**other] == self.ordered);
+        if self.seen.insert(number) && self.said[number].0 == self.ordered {
+            let younger = self.seen.range(number + 1..).find(|other| self.said[**other] == self.said[number]);
             prop_assert_eq!(younger, None, "came before {}", number);
         }
         Ok(())
@@ -108,7 +109,7 @@ fn happens(steps: &[Step], ordered: Kind, is_slow: bool) -> TestCaseResult {
         match (*step, juliet) {
             (Step::Says { kind, to_resource }, _) => {
                 let number = talk.said.len();
-                talk.said.push(kind);
+                talk.said.push((kind, to_resource));
                 let to = if to_resource { "juliet@example.com/balcony" } else { "juliet@example.com" };
                 let hint = match kind {
                     Kind::Archived => "",

@@ -52,7 +52,7 @@ const DELAYED_DELIVERY: Spec = Spec {
 const PROCESSING_HINTS: Spec = Spec {
     number: 334,
     title: "Message Processing Hints",
-    version: "0.4.0",
+    version: "1.0.0",
     status: Status::Complete,
     since: "0.1.0",
     note: "for offline messages, archives and carbons",

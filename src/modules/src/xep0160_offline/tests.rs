@@ -431,3 +431,45 @@ fn what_waits_is_neither_overtaken_nor_doubled_when_another_leader_hands_it_on()
     romeo.sends_again(&second);
     assert_eq!(bodies(&juliet), [""; 0]);
 }
+
+/// RFC 6121 §8.5.3.1. P3 orders messages per address, so offline messages to the bare JID hold nothing back.
+#[test]
+fn a_resource_without_presence_gets_what_is_addressed_to_it() {
+    for world in [world(500), with_archive()] {
+        let romeo = world.online("romeo@example.net/orchard");
+        let says = |to: &str, body: &str| {
+            romeo.sends(&message(&format!("juliet@example.com{to}"), &format!("<body>{body}</body>")))
+        };
+        // More than a page, with the two addresses mixed.
+        let numbers = || (0..HANDED_ON_MAX + 3).map(|number| number.to_string());
+        for number in numbers() {
+            says("", &number);
+            says("/bot", &format!("early {number}"));
+        }
+        let bot = world.connect("juliet@example.com/bot");
+        says("", "last");
+        says("/bot", "command");
+        let early = numbers().map(|number| format!("early {number}"));
+        assert_eq!(bodies(&bot), early.chain(["command".into()]).collect::<Vec<_>>());
+
+        world.store().take_asked();
+        says("/bot", "another command");
+        assert_eq!(bodies(&bot), ["another command"]);
+        assert!(!world.store().take_asked().contains(&"log_page"), "the offline messages are searched once");
+
+        bot.sends("<presence/>");
+        assert_eq!(bodies(&bot), numbers().chain(["last".into()]).collect::<Vec<_>>());
+    }
+}
+
+#[test]
+fn unacked_messages_of_a_removed_account_are_not_stored() {
+    for world in [world(500), with_archive()] {
+        let (romeo, juliet) = (world.online("romeo@example.net/orchard"), world.online("juliet@example.com/balcony"));
+        (0..10).for_each(|_| romeo.sends(&message("juliet@example.com/balcony", "<body>Hi</body>")));
+        world.administer("juliet@example.com", vesta_engine::engine::AdminCommand::Remove).expect("removed");
+        world.store().take_asked();
+        juliet.is_lost();
+        assert!(!world.store().take_asked().contains(&"submit"));
+    }
+}

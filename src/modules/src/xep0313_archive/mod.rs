@@ -62,7 +62,7 @@ const STANZA_IDS: Spec = Spec {
     version: "0.7.0",
     status: Status::Complete,
     since: "0.1.0",
-    note: "a message whose origin-id was seen is neither stored nor delivered again",
+    note: "a retransmission (same sender, recipient, origin-id and content) is neither stored nor delivered again; a room adds an origin-id to a private message for several devices",
 };
 
 /// What owners want archived.

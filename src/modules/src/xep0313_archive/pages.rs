@@ -1,12 +1,13 @@
 //! Pages of an archive, the form that tells how to ask for them, and the metadata.
 //!
-//! Ids only grow with time, so that all conditions of time and of ids come down to one range of ids. A page is read with one message more
+//! Entries' ids only grow with time, so that all conditions of time and of ids come down to one range of ids. A page is read with one message more
 //! than it may have: whether there is one says whether the page is the last.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use vesta_engine::log::{LogId, LogQuery, LoggedMessage, View};
 use vesta_engine::{Session, SessionChange, StoreError, Timestamp};
@@ -94,15 +95,15 @@ impl Pages {
             return Err(Condition::ItemNotFound.into());
         }
         let asked = query.page.clone().unwrap_or_default();
-        let question = self.question(context, query, &asked).await?;
+        let (owner, ids) = (&context.account.jid, context.ports.load_archive_ids().await?);
+        let question = self.question(context, ids, query, &asked).await?;
         if asked.max == Some(0) {
             return Ok((Vec::new(), count(context, &question).await?));
         }
         let (messages, complete) = page(context, question).await?;
-        let end = |message: Option<&LoggedMessage>| message.map(|message| message.id.to_string());
+        let end = |message: Option<&LoggedMessage>| message.map(|message| ids.format(owner, message.id));
         let page = rsm::Page { first: end(messages.first()), last: end(messages.last()), ..rsm::Page::default() };
-        let owner = &context.account.jid;
-        let shown = |message| Some(result(message, query, owner, shown(read(message, owner)?)?));
+        let shown = |message| Some(result(message, query, owner, ids, shown(read(message, owner, ids)?)?));
         let mut results: Vec<_> = messages.iter().filter_map(shown).collect();
         if query.flip_page {
             results.reverse();
@@ -114,6 +115,7 @@ impl Pages {
     async fn question(
         &self,
         context: &Context<'_>,
+        ids: ArchiveIds,
         query: &Query,
         asked: &rsm::Request,
     ) -> Result<LogQuery, StanzaError> {
@@ -128,14 +130,14 @@ impl Pages {
         let behind = [query.after_id.as_ref(), after];
         let ahead = [query.before_id.as_ref(), before];
         let named: Vec<_> = [&behind[..], &ahead, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
-        self.check_presence(context, named.into_iter().flatten()).await?;
-        let id = |id: Option<&String>| id.and_then(|id| LogId::parse(id));
+        let id = |id: Option<&String>| ids.parse(&context.account.jid, id?);
+        self.check_presence(context, named.into_iter().filter(Option::is_some).map(id)).await?;
         Ok(LogQuery {
             view: View::Archived,
             peer: query.with.clone(),
             after: behind.into_iter().filter_map(id).chain(query.start.and_then(last_before)).max(),
             before: ahead.into_iter().filter_map(id).chain(query.end.and_then(first_behind)).min(),
-            ids: (!query.ids.is_empty()).then(|| query.ids.iter().filter_map(|it| LogId::parse(it)).collect()),
+            ids: (!query.ids.is_empty()).then(|| query.ids.iter().map(Some).filter_map(id).collect()),
             limit: asked.max.unwrap_or(self.page_default).min(self.page_max),
             backwards: matches!(asked.position, Position::Last | Position::Before(_)),
         })
@@ -145,9 +147,9 @@ impl Pages {
     async fn check_presence(
         &self,
         context: &Context<'_>,
-        named: impl Iterator<Item = &String>,
+        named: impl Iterator<Item = Option<LogId>>,
     ) -> Result<(), StanzaError> {
-        let ids: Option<BTreeSet<LogId>> = named.map(|id| LogId::parse(id)).collect();
+        let ids: Option<BTreeSet<LogId>> = named.collect();
         let Some(ids) = ids else { return Err(Condition::ItemNotFound.into()) };
         if ids.is_empty() {
             return Ok(());
@@ -194,7 +196,8 @@ async fn newest_read(
     if waiting == 0 && !end.complete {
         return Ok(None);
     }
-    let named = [query.after_id.as_ref(), after].into_iter().flatten().filter_map(|id| LogId::parse(id));
+    let (owner, ids) = (&context.account.jid, context.ports.load_archive_ids().await?);
+    let named = [query.after_id.as_ref(), after].into_iter().flatten().filter_map(|id| ids.parse(owner, id));
     let asked_from = named.chain(start).max();
     // Something may wait that the client has not come across: neither here nor on the pages before.
     if let Some(from) = asked_from.filter(|from| waiting > 0 && session.reads_archive < Some(*from)) {
@@ -204,7 +207,7 @@ async fn newest_read(
             return Ok(None);
         }
     }
-    let last = end.page.last.as_deref().and_then(LogId::parse);
+    let last = end.page.last.as_deref().and_then(|id| ids.parse(owner, id));
     Ok(last.max(asked_from))
 }
 
@@ -224,7 +227,10 @@ pub(crate) async fn ends(context: &Context<'_>) -> Result<Element, StanzaError> 
 async fn end(context: &Context<'_>, newest: bool) -> Result<Option<Bound>, StanzaError> {
     let query = LogQuery { limit: 1, backwards: newest, ..everything() };
     let found = context.ports.store().log_page(&context.account.jid, &query).await?;
-    Ok(found.first().map(|message| Bound { id: message.id.to_string(), timestamp: stamp(message) }))
+    let ids = context.ports.load_archive_ids().await?;
+    Ok(found
+        .first()
+        .map(|message| Bound { id: ids.format(&context.account.jid, message.id), timestamp: stamp(message) }))
 }
 
 /// XEP-0059 §2.6: how many there are, and no message.
@@ -258,8 +264,8 @@ async fn page(context: &Context<'_>, question: LogQuery) -> Result<(Vec<LoggedMe
     Ok((messages, complete))
 }
 
-fn read(message: &LoggedMessage, owner: &BareJid) -> Option<Envelope> {
-    let stanza = message.read(owner);
+fn read(message: &LoggedMessage, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {
+    let stanza = message.read(owner, ids);
     if stanza.is_none() {
         tracing::error!(account = %owner, id = %message.id, "a message of the archive can't be read");
     }
@@ -267,11 +273,12 @@ fn read(message: &LoggedMessage, owner: &BareJid) -> Option<Envelope> {
 }
 
 /// The message that carries a message of the archive to the client.
-fn result(message: &LoggedMessage, query: &Query, owner: &BareJid, stanza: Envelope) -> Envelope {
+fn result(message: &LoggedMessage, query: &Query, owner: &BareJid, ids: ArchiveIds, stanza: Envelope) -> Envelope {
     let delay = Some(Delay { from: None, stamp: stamp(message), reason: None });
     let forwarded = Forwarded { delay, stanza };
     let mut content = Vec::with_capacity(message.stanza.len() + 512);
-    ArchiveResult { query_id: query.query_id.clone(), id: message.id.to_string(), forwarded }.write(&mut content);
+    ArchiveResult { query_id: query.query_id.clone(), id: ids.format(owner, message.id), forwarded }
+        .write(&mut content);
     let mut result = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(owner.clone());
     result.payload = Some(Name::new(ns::ARCHIVE, "result"));
     result.flags.set(Flags::COPY);

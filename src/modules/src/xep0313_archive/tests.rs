@@ -575,25 +575,36 @@ fn a_message_that_an_earlier_leader_has_stored_goes_to_those_who_have_not_got_it
     world.nobody_receives_anything();
 }
 
-/// P3: what waits from the same sender comes first, also where the resource is connected and takes no messages of the account yet.
+/// XEP-0313 §3: new ids are opaque, and the plain ids that clients hold from before keep working next to them.
 #[test]
-fn a_message_to_a_resource_that_is_only_connected_does_not_overtake_what_waits() {
+fn plain_and_opaque_ids_page_through_one_archive() {
     let world = world(Config::default());
-    world.account("juliet@example.com");
-    let romeo = world.online(ROMEO);
-    says(&romeo, JULIET, "1");
-    let juliet = world.connect(JULIET);
-    says(&romeo, JULIET, "2");
-    juliet.receives_nothing();
-    juliet.sends("<presence/>");
-    juliet.takes().expect("her own presence");
-    for body in ["1", "2"] {
-        let message = juliet.takes().expect("a message that waited");
-        assert!(String::from_utf8_lossy(&message.content).contains(&format!("<body>{body}</body>")), "{message:?}");
-    }
-    says(&romeo, JULIET, "3");
-    juliet.takes().expect("the message");
-    world.nobody_receives_anything();
+    let (romeo, juliet) = five_messages(&world);
+    world.use_opaque_ids();
+    let opaque = ["6", "7"].map(|body| {
+        says(&romeo, JULIET, body);
+        let message = juliet.takes().expect("the message").to_element().expect("XML");
+        vesta_xmpp::payload::stanza_id::StanzaId::of(&message, "juliet@example.com").expect("an id").id
+    });
+    assert!(opaque.iter().all(|id| id.len() == 32) && opaque[0][..8] != opaque[1][..8], "{opaque:?}");
+    world.forget_caches();
+    let page = |position: &str, id: &str| {
+        asks(&juliet, &set(&format!("<max>2</max><{position}>{id}</{position}>")));
+        let results = std::iter::from_fn(|| juliet.takes()).filter_map(|it| it.payload_element().ok().flatten());
+        results.filter_map(|result| result.attribute("id").map(str::to_owned)).collect::<Vec<_>>()
+    };
+    assert_eq!(page("after", &id(4_000)), [id(5_000), opaque[0].clone()]);
+    assert_eq!(page("before", &opaque[1]), [id(5_000), opaque[0].clone()]);
+    assert_eq!(page("after", &opaque[0]), [opaque[1].clone()]);
+}
+
+/// XEP-0004 §3.2
+#[test]
+fn an_empty_filter_field_filters_nothing() {
+    let world = world(Config::default());
+    let (_, juliet) = five_messages(&world);
+    asks(&juliet, &form(&[("with", ""), ("start", ""), ("ids", "")]));
+    (1..=5).for_each(|second| result(&juliet, second));
 }
 
 /// A page of the archive that did not arrive is asked for again: nobody keeps it.

@@ -1,11 +1,12 @@
 //! The engine's ports, on a shard's leader: the world of one event.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::log::{LogId, Mark};
 use vesta_engine::ports::{Sessions, Undecided};
 use vesta_engine::recent::{Recent, before_a_turn};
@@ -13,8 +14,9 @@ use vesta_engine::service::{self, RecordChange};
 use vesta_engine::store::{Change, Fence, Store, StoreError};
 use vesta_engine::{Hosts, Logged, Ports, Session, SessionChange, SessionKey, Timestamp};
 use vesta_wire::Epoch;
+use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError};
 use vesta_wire::forward::IngressId;
-use vesta_xmpp::{BareJid, Envelope, Jid, Postmark, StreamError};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, Postmark, StreamError};
 
 use super::entities::in_pieces;
 use super::leading::{Leading, RETRY_AFTER};
@@ -28,6 +30,9 @@ use crate::clock;
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How long a connection manager may take for what waited, before the account's other events go on. Then it is asked again a little later.
 const TAKEN_WITHIN: Duration = Duration::from_millis(250);
+
+/// The feature level at which every router can read opaque archive ids (`vesta_wire::attach::VERSION`).
+const OPAQUE_IDS_LEVEL: u32 = 6;
 
 /// See the module's documentation.
 pub struct ShardPorts<'a> {
@@ -289,6 +294,26 @@ impl Ports for ShardPorts<'_> {
         // What was handed to nobody waits on.
         let changes = if self.is_futile.load(Ordering::Relaxed) { Vec::new() } else { changes };
         self.leading.log(account, changes, logged, self.ingress, &self.token);
+    }
+
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
+        let command = AccountCommand { account: entity.clone(), action: AccountAction::Ask { is_set: true, payload } };
+        match self.leading.over.run_until_cancelled(self.leading.router.administer(command)).await {
+            Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(()),
+            Some(Err(error)) => {
+                tracing::warn!(%entity, %error, "an internal request to a room failed");
+                Err(Undecided)
+            }
+            None => Err(Undecided),
+        }
+    }
+
+    fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds> {
+        &self.leading.router.archive_ids
+    }
+
+    fn issues_opaque_ids(&self) -> bool {
+        self.leading.level() >= OPAQUE_IDS_LEVEL
     }
 
     async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError) {

@@ -215,11 +215,10 @@ async fn what_has_waited_for_one_device_waits_until_that_has_it() {
     let mut second = Manager::attach(&world, "cm-2").await;
     let (sender, recipient) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);
     let sending = first.bind_as(&sender, None).await;
-    let desktop = second.bind_as(&recipient, Some("desktop")).await;
     first.says(sending, &chat(&recipient, "1"));
-    // It must not overtake the first, and waits too.
-    first.says(sending, &chat(&recipient, "2").replace(recipient.as_str(), second.jid(desktop).as_str()));
+    first.says(sending, &chat(&recipient, "2").replace(recipient.as_str(), &format!("{recipient}/desktop")));
     first.all_accepted(sending).await;
+    let desktop = second.bind_as(&recipient, Some("desktop")).await;
 
     second.set_deaf(true);
     let phone = first.bind_as(&recipient, Some("phone")).await;

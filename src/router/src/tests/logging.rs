@@ -171,14 +171,14 @@ async fn a_message_that_comes_to_a_leader_that_is_fenced_off_waits_for_the_next_
 #[tokio::test(start_paused = true)]
 async fn what_the_last_leader_has_stored_is_stored_and_delivered_no_second_time() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::together(NAMES[0], NAMES[1]).await;
-    let with_id =
-        |id: &str| chat(&recipient, id).replace("</message>", "<origin-id xmlns='urn:xmpp:sid:0' id='o'/></message>");
-    manager.says(sending, &with_id("log-1"));
+    let message =
+        chat(&recipient, "log-1").replace("</message>", "<origin-id xmlns='urn:xmpp:sid:0' id='o'/></message>");
+    manager.says(sending, &message);
     assert_eq!(manager.next_ids(receiving, 1).await, ["log-1"]);
     manager.all_accepted(sending).await;
     world.kill(NAMES[1]);
     manager.leader_but(shard(&recipient), NAMES[1]).await;
-    manager.says(sending, &with_id("log-2"));
+    manager.says(sending, &message);
     manager.all_accepted(sending).await;
     manager.nothing_more(receiving).await;
     assert_eq!((entries(&world, &sender), entries(&world, &recipient)), (1, 1));

@@ -123,14 +123,14 @@ async fn iq_answer_survives_a_broken_link_followed_by_a_leader_change() {
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.online(&world.account_at(NAMES[0]).await, "pc").await;
     manager.all_accepted(session).await;
-    world.store.hold();
+    // The write ends after the link is cut.
+    world.store.set_distant(|| tokio::time::sleep(Duration::from_millis(140)));
     let item = "<query xmlns='jabber:iq:roster'><item jid='nurse@example.com'/></query>";
     manager.says(session, &format!("<iq type='set' id='add'>{item}</iq>"));
     manager.take_frames_for(Duration::from_millis(200)).await;
     world.wires.cut("cm-1");
     manager.take_frames_for(Duration::from_millis(50)).await;
-    world.store.release();
-    tokio::time::sleep(Duration::from_millis(50)).await;
+    tokio::time::sleep(Duration::from_millis(100)).await;
     // The manager links again and learns which frames are done, but the answer is lost on its way.
     manager.set_deaf(true);
     world.wires.heal("cm-1");

@@ -10,6 +10,7 @@ use vesta_engine::store::{Credentials, Verifier};
 use vesta_engine::{Fence, Timestamp};
 use vesta_storage::{PostgresOptions, SqlStore};
 use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Secret};
 
 /// An empty database of a test's own.
@@ -113,23 +114,28 @@ pub const LEADER: Fence = Fence { shard: 1, generation: 1, term: 1 };
 pub const NOW: Timestamp = Timestamp(1_767_225_600_000);
 
 pub fn credentials(hashes: &[Hash], mark: u8) -> Credentials {
-    let verifier = Verifier {
-        salt: vec![mark; 16],
-        iterations: 10_000 + u32::from(mark),
-        stored_key: Secret::new(vec![mark; 32]),
-        server_key: Secret::new(vec![!mark; 32]),
+    let verifier = |hash: Hash| {
+        let key = |byte: u8| Secret::new(vec![byte; hash.output_len()]);
+        Verifier {
+            salt: vec![mark; 16],
+            iterations: 10_000 + u32::from(mark),
+            stored_key: key(mark),
+            server_key: key(!mark),
+            alternatives: (0..mark % 3).map(|byte| Keys { stored_key: key(byte), server_key: key(!byte) }).collect(),
+        }
     };
-    Credentials { verifiers: hashes.iter().map(|hash| (*hash, verifier.clone())).collect() }
+    Credentials { verifiers: hashes.iter().map(|hash| (*hash, verifier(*hash))).collect() }
 }
 
-/// A verifier as something that can be compared: hash, salt, iterations, StoredKey, ServerKey.
-type Shown = (Hash, Vec<u8>, u32, Vec<u8>, Vec<u8>);
+/// A verifier as something that can be compared: hash, salt, iterations, and all keys.
+type Shown = (Hash, Vec<u8>, u32, Vec<Vec<u8>>);
 
 /// Credentials as something that can be compared.
 pub fn shown(credentials: &Credentials) -> Vec<Shown> {
     let parts = |(hash, verifier): (&Hash, &Verifier)| {
-        let keys = (verifier.stored_key.expose().to_vec(), verifier.server_key.expose().to_vec());
-        (*hash, verifier.salt.clone(), verifier.iterations, keys.0, keys.1)
+        let alternatives = verifier.alternatives.iter().flat_map(|keys| [&keys.stored_key, &keys.server_key]);
+        let keys = [&verifier.stored_key, &verifier.server_key].into_iter().chain(alternatives);
+        (*hash, verifier.salt.clone(), verifier.iterations, keys.map(|key| key.expose().to_vec()).collect())
     };
     credentials.verifiers.iter().map(parts).collect()
 }

@@ -34,6 +34,28 @@ pub async fn unknown_accounts_have_nothing(place: &Place) {
     store.close().await;
 }
 
+pub async fn a_removal_stays_pending_across_a_restart_until_it_is_finished(place: &Place) {
+    let store = place.open().await;
+    let (juliet, romeo) =
+        (account(&store, "juliet@capulet.example").await, account(&store, "romeo@montague.example").await);
+    for removed in [&romeo, &juliet] {
+        assert_eq!(store.begin_removal(LEADER, removed).await, Ok(true));
+    }
+    assert_eq!(store.begin_removal(LEADER, &jid("nobody@montague.example")).await, Ok(false));
+    store.close().await;
+
+    let store = place.open().await;
+    assert_eq!(store.account_exists(&romeo).await, Ok(false));
+    assert_eq!(store.pending_removals(None, 1).await, Ok(vec![juliet.clone()]));
+    assert_eq!(store.pending_removals(Some(&juliet), 10).await, Ok(vec![romeo.clone()]));
+    assert_eq!(store.finish_removal(LEADER, &romeo).await, Ok(()));
+    assert_eq!(
+        (store.is_removal_pending(&juliet).await, store.is_removal_pending(&romeo).await),
+        (Ok(true), Ok(false))
+    );
+    store.close().await;
+}
+
 pub async fn verifiers_are_replaced_as_a_whole(place: &Place) {
     let store = place.open().await;
     let romeo = jid("romeo@montague.example");

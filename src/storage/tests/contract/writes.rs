@@ -110,6 +110,43 @@ pub async fn a_refused_write_does_not_fail_its_neighbours(place: &Place) {
     store.close().await;
 }
 
+/// The error shows that the write was left out of the batch, rather than refused by the database in a transaction of its own.
+pub async fn writes_for_a_removed_account_are_refused_within_their_batch(place: &Place) {
+    let store = place.open().await;
+    let (romeo, tybalt) =
+        (account(&store, "romeo@montague.example").await, account(&store, "tybalt@capulet.example").await);
+    assert_eq!(store.begin_removal(LEADER, &tybalt).await, Ok(true));
+    let (told, mut outcomes) = unbounded_channel();
+    for number in 1..=600 {
+        let (told, is_removed) = (told.clone(), number % 100 != 0);
+        let done = Box::new(move |outcome| told.send((is_removed, outcome)).expect("the test listens"));
+        store.submit(LEADER, if is_removed { &tybalt } else { &romeo }, vec![log(number)], done);
+    }
+    drop(told);
+    let refusal = Err(StoreError::Broken(format!("the account {tybalt} does not exist")));
+    while let Some((is_removed, outcome)) = outcomes.recv().await {
+        assert_eq!(outcome, if is_removed { refusal.clone() } else { Ok(()) });
+    }
+    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [100, 200, 300, 400, 500, 600]);
+    store.close().await;
+}
+
+pub async fn a_refused_row_is_isolated_from_the_other_writes_of_its_shard(place: &Place) {
+    let store = place.open().await;
+    let romeo = account(&store, "romeo@montague.example").await;
+    place.execute("CREATE UNIQUE INDEX refuses_equal_values ON account_data (value)").await;
+    let (first, second, refused, third) = tokio::join!(
+        store.write(LEADER, &romeo, put("a", "1")),
+        store.write(LEADER, &romeo, put("b", "2")),
+        store.write(LEADER, &romeo, put("c", "1")),
+        store.write(LEADER, &romeo, put("d", "3")),
+    );
+    assert_eq!((first, second, third), (Ok(()), Ok(()), Ok(())));
+    assert!(matches!(refused, Err(StoreError::Broken(_))), "{refused:?}");
+    assert_eq!(store.all_data(&romeo).await.map(|data| data.len()), Ok(3));
+    store.close().await;
+}
+
 /// As after a commit of which nobody has heard.
 pub async fn an_entry_that_is_there_does_not_fail_its_neighbours(place: &Place) {
     let store = place.open().await;

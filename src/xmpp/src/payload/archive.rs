@@ -124,7 +124,8 @@ impl Query {
             return Err(PayloadError::Invalid("FORM_TYPE"));
         }
         for field in &form.fields {
-            let value = field.values.first();
+            // XEP-0004 §3.2: an empty value is the same as none.
+            let value = field.values.first().filter(|value| !value.is_empty());
             match (field.name.as_deref().unwrap_or_default(), value) {
                 ("FORM_TYPE", _) => {}
                 ("with", Some(with)) => self.with = Some(Jid::parse(with)?),

@@ -23,13 +23,14 @@ pub(super) fn altered(books: &Books<'_>) -> Vec<String> {
     altered
 }
 
-/// C9: two walks see the same. Ids of one server grow by length, then by character.
+/// C9: no id occurs twice, and paging forwards and backwards finds the same rows.
 pub(super) fn torn(books: &Books<'_>) -> Vec<String> {
     let mut torn = Vec::new();
     for (owner, account) in books.accounts() {
         let forwards: Vec<_> = account.archive.iter().map(|row| &row.id).collect();
-        let falls = forwards.windows(2).filter(|pair| (pair[0].len(), pair[0]) >= (pair[1].len(), pair[1]));
-        torn.extend(falls.map(|pair| format!("in the archive of {owner}, {} follows {}", pair[1], pair[0])));
+        let mut seen = std::collections::HashSet::new();
+        let repeated = forwards.iter().filter(|id| !seen.insert(**id));
+        torn.extend(repeated.map(|id| format!("the id {id} occurs twice in the archive of {owner}")));
         let backwards = account.backwards.as_ref().map(|ids| ids.iter().rev().collect::<Vec<_>>());
         if let Some(backwards) = backwards.filter(|backwards| *backwards != forwards) {
             torn.push(format!("{} rows in the archive of {owner}, backwards {}", forwards.len(), backwards.len()));
@@ -58,9 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn an_archive_whose_ids_fall_or_that_differs_from_itself_is_not_whole() {
-        let falling = broken(|_, two| set_archive(two, vec![row(9, 1), row(0x100, 2), row(10, 3)]));
-        assert_eq!(falling, [Rule::ArchivesWhole]);
+    fn an_archive_that_repeats_an_id_or_differs_from_itself_is_not_whole() {
         let same = broken(|_, two| set_archive(two, vec![row(9, 1), row(10, 2), row(10, 3)]));
         assert_eq!(same, [Rule::ArchivesWhole]);
         let one_less = |two: &mut Account| drop(two.backwards.as_mut().and_then(Vec::pop));

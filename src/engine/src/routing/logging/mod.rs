@@ -8,6 +8,7 @@
 //! One that an earlier leader has stored goes once more to those sessions that have not got it: that leader may have died before it
 //! had delivered it.
 
+mod keys;
 #[cfg(test)]
 mod tests;
 pub(crate) mod waiting;
@@ -15,10 +16,10 @@ pub(crate) mod waiting;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use vesta_xmpp::payload::stanza_id::OriginId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
+use self::keys::{marks, marks_of_asked, origin, shared_key};
 use super::message::{self, Fate, Reach};
 use super::rules::Verdict;
 use super::{at_account, bounce};
@@ -83,7 +84,7 @@ pub(super) async fn received(
     archived: bool,
     reach: Reach,
 ) -> Result<(), StanzaError> {
-    let mut marks = Marks { ingress: None, origin: origin(&stanza) };
+    let mut marks = Marks { ingress: None, origin: origin(context, &stanza) };
     if archived || reach != Reach::Takers || waiting::has_waited(context).await? {
         context.account.load_log(context.ports).await?;
         marks.ingress = context.ports.ingress();
@@ -91,7 +92,21 @@ pub(super) async fn received(
     if is_again(context, &stanza, marks, archived) {
         return Ok(());
     }
-    let is_taken = reach != Reach::Nobody && !waiting::would_overtake(context, &stanza, reach).await?;
+    if archived && let Some(shared) = shared_key(context, &stanza) {
+        if let Some(first) = messages(context).find(Marks { ingress: Some(shared), origin: None }) {
+            // Another device's copy made the entry.
+            messages(context).insert(first, marks);
+            let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
+            once_more(context, &stanza, Way::In, first, step);
+            return Ok(());
+        }
+        // A room's stanzas have no ingress id. In its place the entry stores the shared key for the shard's next leader.
+        marks.ingress = Some(shared);
+    }
+    // Older offline messages go to a connected resource right before this one does, not while earlier ones are still being stored.
+    let is_decided_later = reach == Reach::Connected && (archived || must_wait(context, &stanza));
+    let is_taken =
+        reach != Reach::Nobody && (is_decided_later || !waiting::would_overtake(context, &stanza, reach).await?);
     if !archived && must_wait(context, &stanza) && (is_taken || is_behind_unplaced(context, &stanza)) {
         stay_behind(context, stanza);
         return Ok(());
@@ -133,7 +148,13 @@ pub(super) fn must_wait(context: &Context<'_>, stanza: &Envelope) -> bool {
     let asks_for_archive = || stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == ns::ARCHIVE);
     let is_behind =
         |from: &Jid| log.is_under_way(from, Way::In) || (asks_for_archive() && log.is_under_way(from, Way::Out));
-    log.is_busy() && stanza.from.as_ref().is_some_and(|from| from.is_full() && is_behind(from))
+    // The account's other sessions get a copy of a sent message when it is durable. The copy of its error must follow that.
+    let answers_unstored = || {
+        stanza.kind == StanzaType::Message(MessageType::Error)
+            && stanza.to.as_ref().is_some_and(|to| log.is_under_way(to, Way::Out))
+            && context.ports.session_count(&context.account.jid) > 1
+    };
+    log.is_busy() && (stanza.from.as_ref().is_some_and(|from| from.is_full() && is_behind(from)) || answers_unstored())
 }
 
 /// Whether something older of its sender, that has no place in the log yet, may get one.
@@ -237,9 +258,9 @@ fn append(
     if !context.account.log.has_room() {
         return Err(overloaded());
     }
-    let id = context.account.log.next_id(context.ports.now());
+    let id = context.account.log.next_id(context.ports.now(), context.ports.issues_opaque_ids());
     if waits {
-        context.account.log.count_waiting(true);
+        waiting::count(context, stanza);
     }
     messages(context).insert(id, marks);
     let Marks { ingress, origin } = marks;
@@ -334,10 +355,10 @@ pub(crate) async fn post(
     }
     let mut posted = None;
     let new = New { way: Way::In, marks, archived: true, waits: false };
-    let owner = context.account.jid.clone();
+    let (owner, ids) = (context.account.jid.clone(), context.ports.archive_ids());
     append(context, kept, new, |entry| {
         let mut message = message;
-        bear_id(&mut message, &owner, entry.id, true);
+        bear_id(&mut message, &owner, ids, entry.id, true);
         let message = posted.insert(Arc::new(message)).clone();
         Step::Posted { outgoing: Outgoing { stanza: message, to }, asked: asked.clone(), entry: entry.id }
     })?;
@@ -353,6 +374,7 @@ fn has_others(context: &Context<'_>, stanza: &Envelope) -> bool {
 /// The entry could not be made: the sender is told, unless a newer leader of the shard sees to the message.
 fn refused(context: &mut Context<'_>, stanza: &Envelope, entry: Entry, error: StoreError) {
     messages(context).forget(entry.id, marks(context, stanza));
+    messages(context).forget(entry.id, Marks { ingress: shared_key(context, stanza), origin: None });
     if error != StoreError::Fenced {
         bounce(context, stanza, &error.into());
     }
@@ -403,7 +425,7 @@ fn is_taken(verdict: Verdict) -> bool {
 
 /// The owner's copy of a message that has an entry.
 fn with_stanza_id(context: &Context<'_>, mut stanza: Arc<Envelope>, entry: Entry) -> Arc<Envelope> {
-    bear_id(Arc::make_mut(&mut stanza), &context.account.jid, entry.id, entry.archived);
+    bear_id(Arc::make_mut(&mut stanza), &context.account.jid, context.ports.archive_ids(), entry.id, entry.archived);
     stanza
 }
 
@@ -418,28 +440,6 @@ fn written(stanza: &Envelope) -> Bytes {
 /// What has come of the account's messages lately.
 fn messages<'a>(context: &'a Context<'_>) -> Messages<'a> {
     context.ports.recent().messages(&context.account.jid)
-}
-
-fn marks(context: &Context<'_>, stanza: &Envelope) -> Marks {
-    Marks { ingress: context.ports.ingress(), origin: origin(stanza) }
-}
-
-/// What an entity's message is recognised by: whatever it was made of, of whatever type.
-fn marks_of_asked(context: &Context<'_>, asked: &Envelope) -> Marks {
-    Marks { ingress: context.ports.ingress(), origin: origin_id(asked) }
-}
-
-/// How the sender calls a message that only one entity can have sent (XEP-0359).
-fn origin(stanza: &Envelope) -> Option<Mark> {
-    if !matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal)) {
-        return None;
-    }
-    origin_id(stanza)
-}
-
-fn origin_id(stanza: &Envelope) -> Option<Mark> {
-    let OriginId { id } = OriginId::of(stanza)?;
-    Some(Mark::origin(&stanza.from_bare()?, &id))
 }
 
 fn overloaded() -> StanzaError {

@@ -193,9 +193,15 @@ fn a_message_that_nobody_takes_any_more_waits() {
     world.nobody_receives_anything();
 }
 
-/// P2, P3: a resource that is connected and takes no messages of the account yet is handed what waits later, in order, once.
+/// The bodies of the messages that a session has received.
+fn bodies(actor: &Actor<'_>) -> Vec<String> {
+    let body = |stanza: Envelope| Some(stanza.to_element().ok()?.child(vesta_xmpp::ns::CLIENT, "body")?.text());
+    std::iter::from_fn(|| actor.takes()).filter_map(body).collect()
+}
+
+/// P2, P3, RFC 6121 §8.5.3.1
 #[test]
-fn a_resource_that_is_only_connected_gets_nothing_ahead_of_what_waits() {
+fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order() {
     let world = world();
     let romeo = world.online(ORCHARD);
     let lost = world.online(BALCONY);
@@ -203,11 +209,11 @@ fn a_resource_that_is_only_connected_gets_nothing_ahead_of_what_waits() {
     world.hold_store();
     says(&romeo, BALCONY, "<body>under way</body>");
     lost.is_lost();
-    let _connected = world.connect(BALCONY);
+    let connected = world.connect(BALCONY);
     world.release_store();
     says(&romeo, BALCONY, "<body>is behind</body>");
-    world.nobody_receives_anything();
-    assert_eq!(entries(&world, JULIET), [(true, true); 3]);
+    assert_eq!(bodies(&connected), ["comes back", "under way", "is behind"]);
+    assert_eq!(entries(&world, JULIET), [(true, false); 3]);
 }
 
 /// RFC 6121 §8.5.2.2.1: a headline never waits, whatever waits.
@@ -232,11 +238,11 @@ fn what_waits_again_is_not_overtaken_meanwhile() {
     says(&romeo, BALCONY, "<body>comes back</body>");
     world.hold_store();
     lost.is_lost();
-    let _connected = world.connect(BALCONY);
+    let connected = world.connect(BALCONY);
     says(&romeo, BALCONY, "<body>is behind</body>");
     world.release_store();
-    world.nobody_receives_anything();
-    assert_eq!(entries(&world, JULIET), [(true, true), (true, true)]);
+    assert_eq!(bodies(&connected), ["comes back", "is behind"]);
+    assert_eq!(entries(&world, JULIET), [(true, false); 2]);
 }
 
 #[test]
@@ -419,4 +425,30 @@ fn ids_grow_from_leader_to_leader() {
     let log = world.store().log(&world.account(JULIET));
     assert_eq!(log.len(), 4);
     assert!(log.windows(2).all(|pair| pair[0].id < pair[1].id));
+}
+
+/// XEP-0359: clients reuse origin ids, so only a true retransmission may be dropped.
+#[test]
+fn a_reused_origin_id_drops_only_an_identical_message() {
+    let id = "<origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
+    for hint in ["", "<no-store xmlns='urn:xmpp:hints'/>"] {
+        let world = world();
+        let (romeo, juliet, nurse) =
+            (world.online(ORCHARD), world.online(BALCONY), world.online("nurse@example.com/a"));
+        let send = |to: &str, content: &str| says(&romeo, to, &format!("{content}{hint}{id}"));
+        send(JULIET, "<body>one</body>");
+        send(JULIET, "<body>two</body>");
+        send(JULIET, "<body>two</body><thread>t</thread>");
+        send(BALCONY, "<body>one</body>");
+        send("nurse@example.com", "<body>one</body>");
+        assert_eq!(bodies(&juliet), ["one", "two", "two", "one"]);
+        assert_eq!(bodies(&nurse), ["one"]);
+
+        send(JULIET, "<body>one</body>");
+        send(JULIET, "<body>two</body><delay xmlns='urn:xmpp:delay' stamp='2002-09-10T23:08:25Z'/>");
+        world.nobody_receives_anything();
+        if hint.is_empty() {
+            assert_eq!((entries(&world, JULIET).len(), entries(&world, "romeo@example.net").len()), (4, 5));
+        }
+    }
 }

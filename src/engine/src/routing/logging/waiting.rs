@@ -2,7 +2,7 @@
 //!
 //! | where a younger message could pass an older one of its sender | what is done |
 //! |---|---|
-//! | it goes to a resource that is only connected, which was not handed what waits | it waits too |
+//! | it goes to a resource that has sent no presence | offline messages of the same sender to the same full JID are sent first |
 //! | a session begins to take messages while entries are under way | the store gets to have them all first; then everything is read from there |
 //! | a session was handed what waited, and ends without having taken it | it waits again at its old place |
 //! | a session reads more slowly than what waits is handed to it | what comes from the same senders meanwhile waits behind it |
@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use vesta_xmpp::payload::stanza_id::StanzaId;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Flags, MessageType, StanzaError, StanzaType};
+use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
 use super::{New, append, hand_over, marks, origin, written};
 use crate::hooks::Context;
@@ -31,8 +31,8 @@ const PAGE: u32 = HANDED_ON_MAX;
 /// How many bytes of them, where there are several.
 const PAGE_BYTES: usize = 512 * 1024;
 
-/// Whether a message to a resource that is connected but takes no messages of the account would overtake what waits from the same
-/// sender (P3): then it waits too. Whoever takes messages has been handed what waited.
+/// Whether a message would overtake offline messages of the same sender (P3), and so has to be stored behind them. For a resource
+/// without presence this first [flushes](flush_for_resource) the ones that it must follow.
 pub(in crate::routing) async fn would_overtake(
     context: &mut Context<'_>,
     stanza: &Envelope,
@@ -49,26 +49,85 @@ pub(in crate::routing) async fn would_overtake(
     if context.account.waiting_messages(context.ports).await? == 0 {
         return Ok(false);
     }
+    if reach == Reach::Connected {
+        return flush_for_resource(context, from, stanza).await.map(|is_complete| !is_complete);
+    }
     if context.account.log.is_waiting_under_way(from) {
         return Ok(true);
     }
     // Whoever is there gets what needs no store, and does not wait for one that is away.
-    if reach == Reach::Takers && context.ports.store().is_away() {
+    if context.ports.store().is_away() {
         return Ok(false);
     }
-    let query = LogQuery {
-        view: View::Waiting,
-        peer: Some(from.clone()),
-        after: None,
-        before: None,
-        ids: None,
-        limit: 1,
-        backwards: false,
-    };
-    match context.ports.store().log_page(&context.account.jid, &query).await {
-        Ok(waiting) => Ok(!waiting.is_empty()),
-        Err(_) if reach == Reach::Takers => Ok(false),
-        Err(error) => Err(error),
+    let waiting = context.ports.store().log_page(&context.account.jid, &offline_from(from, 1)).await;
+    Ok(waiting.is_ok_and(|waiting| !waiting.is_empty()))
+}
+
+fn offline_from(sender: &Jid, limit: u32) -> LogQuery {
+    let peer = Some(sender.clone());
+    LogQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit, backwards: false }
+}
+
+/// Sends a resource without presence the offline messages that `stanza` must follow: the older ones from the same sender to the same
+/// full JID. The others stay stored, and do not hold `stanza` back (RFC 6121 §8.5.3.1). `false`: the session's outbox is full.
+async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Envelope) -> Result<bool, StoreError> {
+    let pair = context.ports.recent().name((from, &stanza.to));
+    if context.account.log.is_flushed(pair) {
+        return Ok(true);
+    }
+    if context.account.log.is_waiting_under_way(from) {
+        context.write(Vec::new()).await?;
+    }
+    let targets: Vec<_> = message::takers(context, stanza).1.iter().map(|session| session.key).collect();
+    let is_for_resource =
+        |message: &LoggedMessage| Envelope::read_alone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
+    let (mut query, mut none_remains) = (offline_from(from, PAGE), true);
+    loop {
+        let page = context.ports.store().log_page(&context.account.jid, &query).await?;
+        let is_last = page.len() < PAGE as usize;
+        query.after = page.last().map(|message| message.id);
+        let is_older = |message: &LoggedMessage| stanza.logged == 0 || message.id < LogId(stanza.logged);
+        let (mut older, newer): (Vec<_>, Vec<_>) = page.into_iter().filter(is_for_resource).partition(is_older);
+        none_remains &= newer.is_empty();
+        let is_shortened = shorten(&mut older);
+        if is_shortened {
+            query.after = older.last().map(|message| message.id);
+        }
+        if !older.is_empty() {
+            if !context.ports.has_room(&targets) {
+                return Ok(false);
+            }
+            none_remains &= flush_page(context, &targets, &older).await?;
+        }
+        if is_last && !is_shortened {
+            context.account.log.set_flushed(none_remains.then_some(pair));
+            return Ok(true);
+        }
+    }
+}
+
+/// Sends offline messages that need not be consecutive. `false`: the connection manager has not confirmed them in time, so they also
+/// stay stored.
+async fn flush_page(
+    context: &mut Context<'_>,
+    targets: &[SessionKey],
+    page: &[LoggedMessage],
+) -> Result<bool, StoreError> {
+    let handed: Vec<_> = page.iter().map(|message| hand_out(context, message, None)).collect();
+    if !context.ports.have_taken(targets, &handed).await {
+        return Ok(false);
+    }
+    let ids: Vec<_> = page.iter().map(|message| message.id).collect();
+    context.write(ids.iter().map(|id| Change::LogSettle { from: *id, up_to: *id }).collect()).await?;
+    context.account.log.settle(&ids);
+    Ok(true)
+}
+
+/// Counts a message that is stored offline from now on.
+pub(super) fn count(context: &mut Context<'_>, stanza: &Envelope) {
+    context.account.log.count_waiting(true);
+    if stanza.to.as_ref().is_some_and(Jid::is_full) {
+        context.account.log.set_flushed(None);
     }
 }
 
@@ -178,7 +237,7 @@ pub(in crate::routing) async fn again(context: &mut Context<'_>, stanza: &Arc<En
         waiting: true,
         stanza: written(stanza),
     };
-    context.account.log.count_waiting(true);
+    count(context, stanza);
     let changes = vec![Change::Log(forgotten), Change::LogWait(id)];
     hand_over(context, changes, Some((from, Way::In)), id, Wait::Yes, Step::Waits { stanza: stanza.clone() });
     true
@@ -268,13 +327,13 @@ fn perhaps_again(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Ses
 /// A message that has waited: to those whom it is for, or to one of them alone. Who has found it in the archive is spared it.
 /// Returns who is handed it.
 fn hand_out(context: &Context<'_>, message: &LoggedMessage, alone: Option<&Session>) -> Vec<SessionKey> {
-    let Some(mut stanza) = message.read(&context.account.jid) else {
+    let Some(mut stanza) = message.read(&context.account.jid, context.ports.archive_ids()) else {
         tracing::error!(account = %context.account.jid, id = %message.id, "a message can't be read");
         return Vec::new();
     };
     // The log is about to forget it: should its sender send it again, the sessions that have got it know.
     if !message.archived
-        && let Some(Mark(origin)) = origin(&stanza)
+        && let Some(Mark(origin)) = origin(context, &stanza)
     {
         stanza.postmark.origin = origin as u64;
     }
@@ -294,6 +353,8 @@ async fn entries_of(context: &Context<'_>, ids: Vec<LogId>) -> Result<Vec<Logged
     if ids.is_empty() {
         return Ok(Vec::new());
     }
+    // Callers may not have loaded the log.
+    context.ports.load_archive_ids().await?;
     let query = LogQuery {
         view: View::Archived,
         peer: None,
@@ -315,7 +376,7 @@ pub(crate) async fn send_again(
     let owner = context.account.jid.clone();
     for ids in entries.chunks(PAGE as usize) {
         let page = entries_of(context, ids.to_vec()).await?;
-        for mut stanza in page.iter().filter_map(|message| message.read(&owner)) {
+        for mut stanza in page.iter().filter_map(|message| message.read(&owner, context.ports.archive_ids())) {
             stanza.flags.set(Flags::AGAIN);
             context.deliver(session, stanza);
         }

@@ -106,6 +106,8 @@ enum Place {
 }
 use Place::{AnyoneOrModerators, Count, Flag, LeastRole, Limit, Private, Roles, Text};
 
+const PROTECTED: &str = "muc#roomconfig_passwordprotectedroom";
+const SECRET: &str = "muc#roomconfig_roomsecret";
 const LOGGING: &str = "muc#roomconfig_enablelogging";
 const ARCHIVING: &str = "muc#roomconfig_enablearchiving";
 
@@ -120,8 +122,8 @@ const FIELDS: &[(&str, &str, Place)] = &[
     ("muc#roomconfig_membersonly",           "Only members may enter",                        Flag(|it| &mut it.is_members_only)),
     ("muc#roomconfig_moderatedroom",         "Only those who were given voice may speak",     Flag(|it| &mut it.is_moderated)),
     ("muc#roomconfig_whois",                 "Who sees real addresses",                       AnyoneOrModerators(|it| &mut it.is_non_anonymous)),
-    ("muc#roomconfig_passwordprotectedroom", "A password is needed to enter",                 Flag(|it| &mut it.has_password)),
-    ("muc#roomconfig_roomsecret",            "The password",                                  Private(|it| &mut it.secret)),
+    (PROTECTED,                              "A password is needed to enter",                 Flag(|it| &mut it.has_password)),
+    (SECRET,                                 "The password",                                  Private(|it| &mut it.secret)),
     (LOGGING,                                "Tell occupants that what is said is kept",      Flag(|it| &mut it.is_logged)),
     (ARCHIVING,                              "Keep what is said",                             Flag(|it| &mut it.is_archived)),
     ("muc#maxhistoryfetch",                  "How much of it those who enter are told at most", Count(|it| &mut it.history_max)),
@@ -158,13 +160,24 @@ impl RoomConfig {
     pub(crate) fn changed_by(&self, form: &Form) -> Result<Self, StanzaError> {
         let refused = |text: String| StanzaError::new(Condition::NotAcceptable).with_text(text);
         let mut config = self.clone();
+        let mut submitted = Vec::new();
         for (name, _, place) in FIELDS {
             let Some(field) = form.field(name) else { continue };
-            place.write(&mut config, &field.values).ok_or_else(|| refused(format!("{name} can't be so")))?;
+            // XEP-0004 §3.2: a field may have no value, or an empty one.
+            let values: Vec<_> = field.values.iter().filter(|value| !value.is_empty()).cloned().collect();
+            if !values.is_empty() || place.may_be_empty() {
+                place.write(&mut config, &values).ok_or_else(|| refused(format!("invalid value for {name}")))?;
+                submitted.push(*name);
+            }
         }
+        let only = |present, absent| submitted.contains(&present) && !submitted.contains(&absent);
         // Who knows only one of the two means both: nothing is kept in secret.
-        if form.field(LOGGING).is_some() && form.field(ARCHIVING).is_none() {
+        if only(LOGGING, ARCHIVING) {
             config.is_archived = config.is_logged;
+        }
+        // Some clients submit only the password, and mean it to apply.
+        if only(SECRET, PROTECTED) {
+            config.has_password = !config.secret.is_empty();
         }
         if config.has_password && config.secret.is_empty() {
             return Err(refused("the room is to have a password, which is missing".into()));
@@ -179,6 +192,11 @@ impl RoomConfig {
 }
 
 impl Place {
+    /// Whether an empty value clears the field. It leaves other fields unchanged.
+    fn may_be_empty(&self) -> bool {
+        matches!(self, Text(_) | Private(_) | Roles(_) | Limit(_))
+    }
+
     fn kind(&self) -> FieldKind {
         match self {
             Text(_) | Count(_) => FieldKind::TextSingle,
@@ -309,6 +327,30 @@ mod tests {
         assert_eq!(is_archived(&[("enablelogging", "0")]), Ok(false));
         assert_eq!(is_archived(&[("enablelogging", "0"), ("enablearchiving", "1")]), Ok(true));
         assert_eq!(is_archived(&[("roomname", "A Dark Cave")]), Ok(true));
+    }
+
+    #[test]
+    fn a_password_protects_the_room_unless_the_same_form_switches_protection_off() {
+        let password = |before: &RoomConfig, fields: &[_]| {
+            before.changed_by(&submit(fields)).expect("accepted").password().map(str::to_owned)
+        };
+        let open = RoomConfig::default();
+        let protected = RoomConfig { has_password: true, secret: "old".into(), ..RoomConfig::default() };
+        for before in [&open, &protected] {
+            assert_eq!(password(before, &[("roomsecret", "new")]), Some("new".into()));
+            assert_eq!(password(before, &[("roomsecret", "new"), ("passwordprotectedroom", "")]), Some("new".into()));
+            assert_eq!(password(before, &[("roomsecret", "new"), ("passwordprotectedroom", "0")]), None);
+            assert_eq!(password(before, &[("roomsecret", "")]), None);
+        }
+        assert_eq!(password(&protected, &[("roomname", "A Dark Cave")]), Some("old".into()));
+    }
+
+    #[test]
+    fn an_empty_value_clears_texts_and_lists_and_leaves_other_fields_unchanged() {
+        let config = RoomConfig { name: "A Dark Cave".into(), is_moderated: true, ..RoomConfig::default() };
+        let empty = ["roomname", "getmemberlist", "moderatedroom", "whois", "allowpm"].map(|name| (name, ""));
+        let expected = RoomConfig { name: String::new(), member_list_for: Vec::new(), ..config.clone() };
+        assert_eq!(config.changed_by(&submit(&empty)), Ok(expected));
     }
 
     #[test]

@@ -73,7 +73,7 @@ impl Room {
             if self.config.is_members_only && self.affiliation(to) == Affiliation::None {
                 self.make(&to.to_bare(), Affiliation::Member, None, &Telling::default(), &mut effects);
             }
-            effects.send_to(to, self.invitation(&from, invitation));
+            effects.send_to(to, Envelope { id: stanza.id.clone(), ..self.invitation(&from, invitation) });
         }
         Ok(effects)
     }
@@ -110,13 +110,15 @@ impl Room {
         let is_inviter =
             |it: &&Occupant| it.address.as_str() == to.as_str() || (is_open && it.jid.as_str() == to.bare_str());
         let may_answer = self.affiliation(from) > Affiliation::Outcast;
-        let Some(inviter) = self.occupants().find(is_inviter).filter(|_| may_answer) else {
+        let inviters = self.occupants().filter(is_inviter).filter(|_| may_answer);
+        let to: Vec<Jid> = inviters.flat_map(Occupant::addresses).collect();
+        if to.is_empty() {
             return Ok(Effects::default());
-        };
+        }
         let decline = Invitation { to: None, from: Some(from.to_bare().into()), ..decline.clone() };
         let user = User { decline: Some(decline), ..User::default() };
-        let stanza = self.own_message(MessageType::Normal, &user).into();
-        Ok(Effects { send: vec![Outgoing { stanza, to: inviter.addresses().collect() }], ..Effects::default() })
+        let stanza = Envelope { id: stanza.id.clone(), ..self.own_message(MessageType::Normal, &user) }.into();
+        Ok(Effects { send: vec![Outgoing { stanza, to }], ..Effects::default() })
     }
 
     /// §7.13: the moderators are asked.

@@ -40,6 +40,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_engine::Timestamp;
+use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::service::{Outgoing, RecordChange};
 use vesta_engine::store::Change;
 use vesta_xmpp::hash::{HashMap, digest128};
@@ -56,7 +57,7 @@ pub(super) use moderation::Retraction;
 pub(super) use owning::OWNERS;
 use pace::Paces;
 pub(super) use presence::{Entering, has_left, not_there, shown};
-pub(super) use records::{DIRECTORY, Listing, ROOM, VCARD, avatars, made_by};
+pub(super) use records::{DIRECTORY, Listing, ROOM, VCARD, avatars, is_ban, made_by, person_key};
 use versions::ListVersion;
 
 /// See the module's documentation.
@@ -73,6 +74,7 @@ pub(super) struct Room {
     /// The life of the cluster that a room which is not to stay ends with.
     generation: u64,
     administrators: Arc<[BareJid]>,
+    archive_ids: ArchiveIds,
     /// The id of the newest message in the archive; never 0. Who enters is told, so that it is known of each what came before.
     newest: u64,
     people: BTreeMap<BareJid, Affiliate>,
@@ -103,6 +105,8 @@ pub(super) struct Surroundings {
     pub(super) administrators: Arc<[BareJid]>,
     /// How much may be done.
     pub(super) limits: Limits,
+    /// Converts between archive entries and the ids that clients see.
+    pub(super) archive_ids: ArchiveIds,
 }
 
 /// What the room knows of somebody for good.
@@ -218,6 +222,7 @@ impl Room {
             secret,
             generation: surroundings.generation,
             administrators: surroundings.administrators,
+            archive_ids: surroundings.archive_ids,
             newest: 1,
             people: BTreeMap::new(),
             list_version: ListVersion::default(),

@@ -39,7 +39,7 @@ impl Room {
         let id = request.attribute("id").ok_or(Condition::BadRequest)?;
         let moderated = Element::new(ns::MODERATION, "moderated").with("by", moderator.address.as_str());
         Ok(Retraction {
-            message: LogId::parse(id).ok_or(Condition::ItemNotFound)?,
+            message: self.archive_ids.parse(&self.jid, id).ok_or(Condition::ItemNotFound)?,
             author: None,
             moderated: Some(moderated.with_child(occupant_id(&moderator.id))),
             reason: request.child(ns::MODERATION, "reason").map(Element::text),
@@ -51,7 +51,8 @@ impl Room {
         stanza.payload.as_ref().filter(|payload| payload.is(ns::RETRACTION, "retract"))?;
         let retract = stanza.payload_element().ok().flatten()?;
         let author = Some(self.occupant(stanza.from.as_ref()?)?.id.clone());
-        Some(Retraction { message: LogId::parse(retract.attribute("id")?)?, author, moderated: None, reason: None })
+        let message = self.archive_ids.parse(&self.jid, retract.attribute("id")?)?;
+        Some(Retraction { message, author, moderated: None, reason: None })
     }
 
     /// What is left of a message: the archive is to hold it from now on. `None`: it can't be taken back by this one.
@@ -62,7 +63,7 @@ impl Room {
         now: Timestamp,
     ) -> Option<LoggedMessage> {
         let said = LoggedMessage { stanza: retraction.tombstone(&said.stanza, now)?.to_bytes(""), ..said.clone() };
-        if let Some(stanza) = said.read(&self.jid) {
+        if let Some(stanza) = said.read(&self.jid, self.archive_ids) {
             self.history.replace(stanza);
         }
         Some(said)
@@ -72,7 +73,8 @@ impl Room {
 impl Retraction {
     /// What all are told: from the room itself, since only that may say it (XEP-0425 §6).
     pub(in super::super) fn announcement(&self, room: &Room) -> Envelope {
-        let mut retract = Element::new(ns::RETRACTION, "retract").with("id", self.message.to_string());
+        let mut retract =
+            Element::new(ns::RETRACTION, "retract").with("id", room.archive_ids.format(&room.jid, self.message));
         self.explain(&mut retract);
         let mut message = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room.jid.clone());
         message.append(&retract);

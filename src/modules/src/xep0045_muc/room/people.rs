@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use vesta_engine::service::Outgoing;
+use vesta_engine::store;
 use vesta_xmpp::payload::muc::admin::Query;
 use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::payload::muc::user::User;
@@ -11,6 +12,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 
 use super::privileges::{Act, AffiliationChange, RoleChange, may, role_on_entering};
+use super::records::made_by;
 use super::telling::Telling;
 use super::{Affiliate, Effects, Occupant, Room};
 
@@ -150,6 +152,20 @@ impl Room {
         }
     }
 
+    /// Revokes everything that a removed account has here, except a ban. The room may be left without an owner.
+    pub(in super::super) fn forget_account(&mut self, account: &BareJid) -> Effects {
+        let mut effects = Effects::default();
+        if let Some(affiliate) = self.people.get_mut(account).filter(|it| it.affiliation != Affiliation::Outcast) {
+            affiliate.hats.clear();
+            self.make(account, Affiliation::None, None, &Telling::default(), &mut effects);
+        }
+        if self.maker.take_if(|maker| maker == account).is_some() {
+            self.keep_config(&mut effects);
+        }
+        effects.write.push(store::Change::DataRemove { key: made_by(account) });
+        effects
+    }
+
     /// What an item asks for, if it is allowed.
     fn allowed(&self, asker: &Jid, item: &Item) -> Result<Change, StanzaError> {
         let by = self.affiliation(asker);
@@ -186,11 +202,12 @@ impl Room {
         }
     }
 
-    /// §10.6: a room always has an owner.
+    /// §10.6: no request takes the last owner away. A configured room has none if that owner's account was removed.
     fn check_owners(&self, changes: &[Change]) -> Result<(), StanzaError> {
         let is_owner =
             |(person, it): (&BareJid, &Affiliate)| (it.affiliation == Affiliation::Owner).then(|| person.clone());
         let mut owners: BTreeSet<BareJid> = self.people.iter().filter_map(is_owner).collect();
+        let needs_owner = self.is_locked || !owners.is_empty();
         for change in changes {
             match change {
                 Change::Affiliation { person, to: Affiliation::Owner, .. } => drop(owners.insert(person.clone())),
@@ -198,7 +215,7 @@ impl Room {
                 Change::Role { .. } => {}
             }
         }
-        if owners.is_empty() {
+        if needs_owner && owners.is_empty() {
             return Err(StanzaError::new(Condition::Conflict).with_text("a room needs an owner"));
         }
         Ok(())

@@ -228,7 +228,9 @@ impl Room {
             return effects;
         }
         // The others that share the nick are still here: only this one is told.
-        self.tell_self(&occupant, &telling, vec![session.clone()], &mut effects);
+        let mut leaving = occupant.clone();
+        leaving.sessions.retain(|it| it.jid == *session);
+        self.tell_self(&leaving, &telling, vec![session.clone()], &mut effects);
         let was_shown = occupant.sessions.last().is_some_and(|last| last.jid == *session);
         occupant.sessions.retain(|it| it.jid != *session);
         effects.forget.push(occupant.record());

@@ -42,6 +42,16 @@ pub(in super::super) fn made_by(account: &BareJid) -> String {
     format!("made-by:{account}")
 }
 
+/// The key of an account's affiliation.
+pub(in super::super) fn person_key(account: &BareJid) -> String {
+    [PERSON, account.as_str()].concat()
+}
+
+/// Whether a stored value is the affiliation `outcast`.
+pub(in super::super) fn is_ban(value: &[u8]) -> bool {
+    Affiliate::parse(value).is_some_and(|affiliate| affiliate.affiliation == Affiliation::Outcast)
+}
+
 /// The name of a room's vCard.
 pub(in super::super) const VCARD: &str = "vcard";
 
@@ -115,7 +125,7 @@ impl Room {
             }
         }
         for message in newest {
-            if let Some(stanza) = message.read(jid).and_then(without_user) {
+            if let Some(stanza) = message.read(jid, room.archive_ids).and_then(without_user) {
                 room.remember_message(Arc::new(stanza), Timestamp(message.id.at().0));
             }
         }
@@ -161,7 +171,7 @@ impl Room {
 
     /// Keeps what somebody is to the room.
     pub(super) fn keep_person(&self, person: &BareJid, effects: &mut Effects) {
-        let key = [PERSON, person.as_str()].concat();
+        let key = person_key(person);
         effects.write.push(match self.people.get(person) {
             Some(affiliate) => Change::DataPut { key, value: affiliate.to_bytes() },
             None => Change::DataRemove { key },

@@ -2,8 +2,10 @@
 
 use vesta_engine::Timestamp;
 use vesta_engine::service::Outgoing;
+use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
+use vesta_xmpp::payload::stanza_id::OriginId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
@@ -102,7 +104,7 @@ impl Room {
         Ok(())
     }
 
-    /// A message to one occupant (§7.5).
+    /// A message to one occupant (§7.5). `unique` names the stanza: the same if it is processed again, and different for any other.
     ///
     /// # Errors
     /// `not-acceptable` for who is no occupant, `item-not-found` where there is none of this nick, `forbidden` where the room allows none,
@@ -112,6 +114,7 @@ impl Room {
         stanza: &Envelope,
         nick: &str,
         now: Timestamp,
+        unique: impl FnOnce() -> String,
     ) -> Result<Effects, StanzaError> {
         let account = self.speaker(stanza)?.jid.clone();
         self.paces.whisper(&account, now)?;
@@ -127,6 +130,12 @@ impl Room {
         let mut message = passed_on(speaker, stanza)?;
         message.append(&Element::new(ns::MUC_USER, "x"));
         message.flags.set(Flags::MUC_USER);
+        // Each device gets a copy. The recipient's archive recognises them as one message by their origin id.
+        if listener.sessions.len() > 1 && !message.flags.has(Flags::ORIGIN_ID) {
+            let id = format!("{:032x}", digest128(&[b"origin", self.secret.as_bytes(), unique().as_bytes()]));
+            message.append(&OriginId { id }.to_element());
+            message.flags.set(Flags::ORIGIN_ID);
+        }
         let outgoing = Outgoing { stanza: message.into(), to: listener.addresses().collect() };
         Ok(Effects { send: vec![outgoing], ..Effects::default() })
     }
@@ -170,5 +179,5 @@ pub(super) fn without_user(message: Envelope) -> Option<Envelope> {
     let mut element = message.to_element().ok()?;
     while element.take_child(ns::MUC_USER, "x").is_some() {}
     let left = Envelope::read_alone(&element.to_bytes("")).ok()?;
-    Some(Envelope { logged: message.logged, ..left })
+    Some(Envelope { logged: message.logged, postmark: message.postmark, ..left })
 }

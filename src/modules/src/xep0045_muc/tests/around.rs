@@ -22,13 +22,13 @@ fn stanza_id(message: &str) -> String {
 }
 
 /// All that the archive shows to somebody.
-fn archive(who: &Actor<'_>) -> String {
+pub(super) fn archive(who: &Actor<'_>) -> String {
     who.sends(&format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>"));
     rest(who)
 }
 
 /// All that has come to somebody.
-fn rest(who: &Actor<'_>) -> String {
+pub(super) fn rest(who: &Actor<'_>) -> String {
     let written = |it: vesta_xmpp::Envelope| it.to_element().expect("XML").to_bytes("");
     std::iter::from_fn(|| who.takes()).map(|it| String::from_utf8_lossy(&written(it)).into_owned()).collect()
 }
@@ -37,6 +37,7 @@ fn rest(who: &Actor<'_>) -> String {
 #[test]
 fn a_moderator_takes_a_message_back() {
     let world = world();
+    world.use_opaque_ids();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     say(&hag, "free magic potions");
     let id = stanza_id(&next(&crone));
@@ -128,6 +129,12 @@ fn a_room_has_a_picture() {
     assert!(info.contains("muc#roominfo_avatarhash"), "{info}");
     // SHA-1 of "abc" (RFC 3174 §7.3).
     assert!(info.contains("a9993e364706816aba3e25717850c26c9cd0d89d"), "{info}");
+
+    let empty = "<vCard xmlns='vcard-temp'/>";
+    crone.sends(&format!("<iq type='set' id='v' to='{ROOM}'>{empty}</iq>"));
+    world.forget_received();
+    hag.sends(&format!("<iq type='get' id='v' to='{ROOM}'>{empty}</iq>"));
+    hag.receives(&format!("<iq type='result' id='v' from='{ROOM}'>{empty}</iq>"));
 }
 
 /// XEP-0500 §5: between two messages of one speaker there is time; not for those who look after the room.

@@ -11,19 +11,19 @@ fn somebody_is_invited_and_declines() {
     let (crone, []) = coven(&world, &[], []);
     let hecate = world.online("hecate@example.com/broom");
     crone.sends(&format!(
-        "<message to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='hecate@example.com'>\
+        "<message id='i1' to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='hecate@example.com'>\
          <reason>Hey Hecate</reason></invite></x></message>"
     ));
     hecate.receives(&format!(
-        "<message from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite from='{ROOM}/firstwitch'>\
+        "<message id='i1' from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite from='{ROOM}/firstwitch'>\
          <reason>Hey Hecate</reason></invite></x>\
          <x xmlns='jabber:x:conference' jid='{ROOM}' reason='Hey Hecate'/></message>"
     ));
     hecate.sends(&format!(
-        "<message to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><decline to='{ROOM}/firstwitch'/></x></message>"
+        "<message id='i1' to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><decline to='{ROOM}/firstwitch'/></x></message>"
     ));
     crone.receives(&format!(
-        "<message from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><decline from='hecate@example.com'/></x></message>"
+        "<message id='i1' from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><decline from='hecate@example.com'/></x></message>"
     ));
     world.nobody_receives_anything();
 }

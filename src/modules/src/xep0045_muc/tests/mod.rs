@@ -4,12 +4,14 @@ mod administration;
 mod archive;
 mod around;
 mod commands;
+mod devices;
 mod hats;
 mod invitations;
 mod lists;
 mod options;
 mod presence;
 mod registration;
+mod removal;
 mod versions;
 
 use std::sync::Arc;

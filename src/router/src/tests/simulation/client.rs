@@ -23,7 +23,10 @@ const PASSWORD: &str = "pencil";
 pub(super) fn credentials() -> Credentials {
     let (salt, iterations) = (b"a pinch of salt.".to_vec(), 4_096);
     let Keys { stored_key, server_key } = Keys::derive(Hash::Sha256, &Secret::from(PASSWORD), &salt, iterations);
-    Credentials { verifiers: [(Hash::Sha256, Verifier { salt, iterations, stored_key, server_key })].into() }
+    Credentials {
+        verifiers: [(Hash::Sha256, Verifier { salt, iterations, stored_key, server_key, alternatives: Vec::new() })]
+            .into(),
+    }
 }
 
 /// What has happened to a client.

@@ -1,0 +1,88 @@
+//! A removed account's name is registered again: its new owner inherits nothing but bans.
+
+use vesta_engine::engine::{AdminCommand, AdminError};
+use vesta_engine::testing::World;
+use vesta_xmpp::Secret;
+
+use super::around::{archive, rest};
+use super::{ROOM, coven, enter, say, world};
+
+const CRONE: &str = "crone1@example.com";
+const CLOSED: [(&str, &str); 2] = [("persistentroom", "1"), ("membersonly", "1")];
+
+fn register(world: &World, account: &str) -> Result<(), AdminError> {
+    world.administer(account, AdminCommand::Create { password: Secret::from("new owner") })
+}
+
+fn admin_query(world: &World, is_set: bool, item: &str) -> String {
+    let query = format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item {item}/></query>");
+    let answer = world.ask(ROOM, is_set, &query).expect("accepted");
+    answer.map(|answer| String::from_utf8_lossy(&answer.to_bytes("")).into_owned()).unwrap_or_default()
+}
+
+fn assert_is_stranger(world: &World, account: &str) {
+    world.forget_caches();
+    let newcomer = world.online(&format!("{account}/new"));
+    enter(&newcomer, "newcomer");
+    assert!(rest(&newcomer).contains("registration-required"));
+    assert!(archive(&newcomer).contains("forbidden"));
+}
+
+#[test]
+fn the_next_owner_of_a_name_does_not_own_its_rooms() {
+    let world = world();
+    let (crone, []) = coven(&world, &CLOSED, []);
+    say(&crone, "secret");
+    assert_eq!(world.administer(CRONE, AdminCommand::Remove), Ok(()));
+    assert!(!admin_query(&world, false, "affiliation='owner'").contains(CRONE));
+    assert_eq!(register(&world, CRONE), Ok(()));
+    assert_is_stranger(&world, CRONE);
+
+    // The room stays manageable without an owner.
+    admin_query(&world, true, "affiliation='member' jid='hag66@example.com'");
+    admin_query(&world, true, "affiliation='owner' jid='hecate@example.com'");
+}
+
+#[test]
+fn a_reserved_nickname_is_released_and_a_ban_stays() {
+    let world = world();
+    coven(&world, &CLOSED, []);
+    for (account, item) in
+        [("hag66@example.com", "affiliation='member' nick='hag'"), ("macbeth@example.net", "affiliation='outcast'")]
+    {
+        world.account(account);
+        admin_query(&world, true, &format!("jid='{account}' {item}"));
+        assert_eq!(world.administer(account, AdminCommand::Remove), Ok(()));
+        assert_eq!(register(&world, account), Ok(()));
+    }
+    assert_is_stranger(&world, "hag66@example.com");
+    assert!(admin_query(&world, false, "affiliation='outcast'").contains("macbeth@example.net"));
+    admin_query(&world, true, "affiliation='member' jid='hecate@example.com' nick='hag'");
+}
+
+#[test]
+fn a_name_cannot_be_registered_until_an_interrupted_removal_is_finished() {
+    let world = world();
+    let (crone, []) = coven(&world, &CLOSED, []);
+    crone.disconnects();
+    world.interrupt_removal(CRONE);
+    world.set_undecided(true);
+    assert!(matches!(register(&world, CRONE), Err(AdminError::Undecided(_))));
+    world.set_undecided(false);
+    // In this world the room answers only after the first attempt has ended.
+    let attempts = [(); 2].map(|()| world.administer(CRONE, AdminCommand::FinishRemoval).is_ok());
+    assert_eq!((attempts, world.is_removal_pending(CRONE)), ([false, true], false));
+    assert_eq!(register(&world, CRONE), Ok(()));
+    assert_is_stranger(&world, CRONE);
+}
+
+#[test]
+fn the_request_to_forget_an_account_does_nothing_if_it_is_late_or_from_a_client() {
+    let world = world();
+    let (crone, []) = coven(&world, &CLOSED, []);
+    let request = format!("<forget xmlns='urn:vesta:rooms:account-removed' jid='{CRONE}'/>");
+    crone.sends(&format!("<iq type='set' id='f' to='{ROOM}'>{request}</iq>"));
+    assert!(rest(&crone).contains("service-unavailable"));
+    assert_eq!(world.ask(ROOM, true, &request), Ok(None));
+    assert!(admin_query(&world, false, "affiliation='owner'").contains(CRONE));
+}

@@ -1,0 +1,57 @@
+//! Completes pending account removals ([`vesta_engine::Store::begin_removal`]). Each router handles the accounts of the shards that it
+//! leads, so a removal survives the death of the router that began it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use vesta_engine::StoreError;
+use vesta_engine::engine::AdminCommand;
+use vesta_wire::ids::shard_of;
+use vesta_xmpp::BareJid;
+
+use crate::router::Router;
+use crate::shard::work::Work;
+
+const INTERVAL: Duration = Duration::from_secs(10);
+/// Accounts per query.
+const PAGE: u32 = 100;
+
+/// Runs until the router stops.
+pub async fn run(router: Arc<Router>) {
+    router.founded().await;
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        // An unavailable database is reported elsewhere.
+        if !router.store.is_away()
+            && let Err(error) = finish_all(&router).await
+        {
+            tracing::warn!(%error, "could not list pending account removals; will retry");
+        }
+    }
+}
+
+async fn finish_all(router: &Arc<Router>) -> Result<(), StoreError> {
+    let mut after = None;
+    loop {
+        let mut accounts = router.store.pending_removals(after.as_ref(), PAGE).await?;
+        for account in accounts.iter().filter(|account| router.hosts.serves(account.domain())) {
+            finish(router, account).await;
+        }
+        if accounts.len() < PAGE as usize {
+            return Ok(());
+        }
+        after = accounts.pop();
+    }
+}
+
+/// A removal that is not completed stays pending for the next round, here or on the shard's next leader.
+async fn finish(router: &Arc<Router>, account: &BareJid) {
+    let Some(leading) = router.leading(shard_of(account.as_str(), router.shards())) else { return };
+    let (reply, outcome) = oneshot::channel();
+    if leading.submit(account, Work::Administer { command: AdminCommand::FinishRemoval, reply }).is_ok()
+        && let Ok(Err(error)) = outcome.await
+    {
+        tracing::warn!(%account, %error, "could not complete an account's removal; will retry");
+    }
+}
