@@ -279,8 +279,18 @@ pub async fn copy_account(url: &str, name: &str, domain: &str, count: usize) {
          INSERT INTO credentials (account, hash, salt, iterations, stored_key, server_key) \
          SELECT {copy}, hash, salt, iterations, stored_key, server_key FROM credentials, {copies} WHERE account = '{model}'"
     );
-    let status = psql(url, &sql).wait().await.expect("it can be waited for");
-    assert!(status.success(), "the accounts can't be copied");
+    execute(url, &sql).await;
+}
+
+/// Runs statements and returns what the last one selects.
+///
+/// # Panics
+/// The database refuses.
+pub async fn execute(url: &str, sql: &str) -> String {
+    let output = Command::new("psql").args(["--quiet", "--no-psqlrc", "-At", "-c", sql, url]).output().await;
+    let output = output.expect("psql is installed (Debian: postgresql-client)");
+    assert!(output.status.success(), "{sql}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
 /// Runs statements until the result is dropped.

@@ -1,6 +1,8 @@
 //! The end-to-end tests, in one binary. `tests/run` provides the `vesta` binary and PostgreSQL, and `tests/nextest.toml` assigns
 //! each test to the gate or the full tier.
 
+mod backpressure;
+mod clients;
 mod contacts;
 mod disks;
 mod faults;
@@ -11,6 +13,7 @@ mod operations;
 mod peers;
 mod recovery;
 mod released;
+mod removal;
 mod rooms;
 mod scaling;
 mod slixmpp;

@@ -6,8 +6,8 @@
 //! | `VESTA_PACE` | how many messages all occupants together say in a second | 64 |
 //! | `VESTA_KILLS` | how many routers are killed, one after the other | 3: all |
 //!
-//! A debug build of the tests can't read for more than some 200 occupants. For more, measure with a release build of both:
-//! `VESTA_ROOMS=50 VESTA_OCCUPANTS=100 cargo test --release -p vesta-tests --test e2e rooms_outlive -- --nocapture`.
+//! A debug build of the tests can't read for more than about 200 occupants. For more, use release builds:
+//! `VESTA_ROOMS=50 VESTA_OCCUPANTS=100 tests/run --release --no-capture rooms_outlive`.
 
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single
 use vesta_tests::{run, within};
 
 /// Where `tests/slixmpp/install` has put it; installs it if nobody has.
-async fn python() -> PathBuf {
+pub async fn python() -> PathBuf {
     let place = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp");
     let output = Command::new(place.join("install")).output().await.expect("the script runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -1,0 +1,64 @@
+//! A client that sends many requests in one write is slowed, and gets every answer.
+
+use std::time::Duration;
+
+use vesta_client::xmpp::ns;
+use vesta_tests::deployment::{Access, Cluster, DOMAIN, Single};
+use vesta_tests::player::Player;
+use vesta_tests::run;
+
+/// How long the client takes to answer an ack request. Without backpressure the server fills the outbox meanwhile.
+const ROUND_TRIP: Duration = Duration::from_millis(50);
+
+/// Sends `count` copies of a stanza at once and reads as many answers, in order. `enable` turns stream management on.
+async fn pipeline(access: &Access, enable: Option<&str>, count: usize, stanza: &str) {
+    let mut player = Player::logged_in("romeo", access.client(&format!("romeo@{DOMAIN}/bot"), 0)).await;
+    if let Some(attributes) = enable {
+        player.send(&format!("<enable xmlns='{}' {attributes}/>", ns::STREAM_MANAGEMENT)).await;
+        player.wait_for("<enabled/>", |it| it.name() == "enabled").await;
+    }
+    player.send(&(0..count).map(|id| stanza.replace("{id}", &id.to_string())).collect::<String>()).await;
+    let mut received = 0;
+    while received < count {
+        let element = player.receive_element().await;
+        if element.is(ns::STREAM_MANAGEMENT, "r") {
+            tokio::time::sleep(ROUND_TRIP).await;
+            player.send(&format!("<a xmlns='{}' h='{received}'/>", ns::STREAM_MANAGEMENT)).await;
+            continue;
+        }
+        let is_answer =
+            element.attribute("id") == Some(&received.to_string()) && element.attribute("type") != Some("error");
+        assert!(is_answer, "after {received} answers: {element:?}");
+        received += 1;
+    }
+    player.leave().await;
+}
+
+async fn every_answer_arrives(access: &Access) {
+    for (name, bytes) in [("romeo", 12_000), ("juliet", 120_000)] {
+        access.add_user(&format!("{name}@{DOMAIN}")).await;
+        let mut player = Player::logged_in(name, access.client(&format!("{name}@{DOMAIN}"), 0)).await;
+        let card = format!("<vCard xmlns='vcard-temp'><DESC>{}</DESC></vCard>", "x".repeat(bytes));
+        assert_eq!(player.ask("type='set'", &card).await.attribute("type"), Some("result"));
+        player.leave().await;
+    }
+    let vcard =
+        |name: &str| format!("<iq type='get' id='{{id}}' to='{name}@{DOMAIN}'><vCard xmlns='vcard-temp'/></iq>");
+    for enable in [Some("resume='true'"), Some(""), None] {
+        pipeline(access, enable, 600, &vcard("romeo")).await;
+        pipeline(access, enable, 100, &vcard("juliet")).await;
+    }
+    // More answers than the outbox holds stanzas.
+    pipeline(access, Some("resume='true'"), 2_500, "<iq type='get' id='{id}'><query xmlns='jabber:iq:roster'/></iq>")
+        .await;
+}
+
+#[test]
+fn pipelined_requests_are_all_answered_by_one_process() {
+    run(async { every_answer_arrives(&Single::start().await.access).await });
+}
+
+#[test]
+fn pipelined_requests_are_all_answered_by_a_cluster() {
+    run(async { every_answer_arrives(&Cluster::start().await.access).await });
+}

@@ -1,0 +1,100 @@
+//! Removing an account in a cluster: its rooms, and its unacked messages.
+
+use vesta_client::xmpp::{Element, ns};
+use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options};
+use vesta_tests::player::Player;
+use vesta_tests::{postgres, run, until};
+
+/// Enough rooms that every router leads some.
+const ROOMS: usize = 12;
+
+fn address(name: &str) -> String {
+    format!("{name}@{DOMAIN}")
+}
+
+fn room(owner: &str, number: usize) -> String {
+    format!("{owner}{number}@rooms.{DOMAIN}")
+}
+
+async fn new_user(access: &Access, name: &str) -> Player {
+    access.add_user(&address(name)).await;
+    Player::online(name, access.client(&format!("{}/pc", address(name)), 0)).await
+}
+
+/// The room's answer to a join.
+async fn join(player: &mut Player, room: &str) -> Element {
+    let occupant = format!("{room}/nick");
+    player.send(&format!("<presence to='{occupant}'><x xmlns='{}'/></presence>", ns::MUC)).await;
+    player.wait_for("the room's answer", |it| it.name() == "presence" && it.attribute("from") == Some(&occupant)).await
+}
+
+async fn owner_of_closed_rooms(access: &Access, name: &str) -> Player {
+    let mut owner = new_user(access, name).await;
+    let fields = ["persistentroom", "membersonly"]
+        .map(|it| format!("<field var='muc#roomconfig_{it}'><value>1</value></field>"));
+    let form = format!(
+        "<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'>{}</x></query>",
+        ns::MUC_OWNER,
+        fields.concat()
+    );
+    for room in (0..ROOMS).map(|number| room(name, number)) {
+        join(&mut owner, &room).await;
+        assert_eq!(owner.ask(&format!("type='set' to='{room}'"), &form).await.attribute("type"), Some("result"));
+    }
+    owner
+}
+
+async fn assert_newcomer_is_shut_out(access: &Access, name: &str) {
+    let mut newcomer = new_user(access, name).await;
+    for room in (0..ROOMS).map(|number| room(name, number)) {
+        let answer = join(&mut newcomer, &room).await;
+        assert!(format!("{answer:?}").contains("registration-required"), "{answer:?}");
+    }
+}
+
+#[test]
+fn removal_revokes_affiliations_and_stores_no_unacked_message() {
+    run(async {
+        let cluster = Cluster::start_with(&Options::with_overrides("modules.registration.enabled = true")).await;
+        let mut juliet = owner_of_closed_rooms(&cluster.access, "juliet").await;
+        juliet.send(&format!("<enable xmlns='{}'/>", ns::STREAM_MANAGEMENT)).await;
+        juliet.wait_for("<enabled/>", |it| it.name() == "enabled").await;
+        let mut romeo = new_user(&cluster.access, "romeo").await;
+        let message =
+            |id| format!("<message type='chat' id='{id}' to='{}'><body>Hi</body></message>", juliet.address());
+        romeo.send(&(1..=1_000).map(message).collect::<String>()).await;
+        juliet.wait_for("the last message", |it| it.attribute("id") == Some("1000")).await;
+
+        let answer = juliet.ask("type='set'", "<query xmlns='jabber:iq:register'><remove/></query>").await;
+        assert_eq!(answer.attribute("type"), Some("result"), "{answer:?}");
+        juliet.receive_the_rest().await;
+        assert_newcomer_is_shut_out(&cluster.access, "juliet").await;
+        for router in &cluster.routers {
+            let log = router.process.log();
+            assert!(!log.contains("could not write") && log.matches("does not exist").count() <= 1, "{log}");
+        }
+    });
+}
+
+/// The statements are the first step of a removal, after which its router is killed.
+#[test]
+fn an_interrupted_removal_is_finished_by_another_router() {
+    run(async {
+        let database = postgres::database().await;
+        let mut cluster = Cluster::start_on(&Options::default(), &database).await;
+        owner_of_closed_rooms(&cluster.access, "juliet").await.leave().await;
+        let account = address("juliet");
+        let sql = format!(
+            "DELETE FROM accounts WHERE account = '{account}'; INSERT INTO pending_removals VALUES ('{account}')"
+        );
+        postgres::execute(&database, &sql).await;
+        cluster.routers[1].process.kill().await;
+
+        let affiliations = format!("SELECT count(*) FROM account_data WHERE key LIKE '%:{account}'");
+        until("the affiliations to be revoked", async || {
+            (postgres::execute(&database, &affiliations).await == "0").then_some(())
+        })
+        .await;
+        assert_newcomer_is_shut_out(&cluster.access, "juliet").await;
+    });
+}
