@@ -250,7 +250,13 @@ impl AccountLog {
         self.under_way.iter().filter(|it| it.is_on_its_way_in()).map(|it| it.id).collect()
     }
 
-    /// These of them wait instead.
+    /// The first of those that comes from this sender.
+    pub(crate) fn first_on_its_way_in(&self, from: &Jid) -> Option<LogId> {
+        let is_of_sender = |it: &&UnderWay| it.from.as_ref().is_some_and(|(other, _)| other == from);
+        self.under_way.iter().filter(is_of_sender).find(|it| it.is_on_its_way_in()).map(|it| it.id)
+    }
+
+    /// These entries are stored offline instead.
     pub(crate) fn let_wait(&mut self, ids: &[LogId]) {
         for entry in self.under_way.iter_mut().filter(|it| it.is_on_its_way_in() && ids.contains(&it.id)) {
             entry.wait = Wait::Yes;

@@ -148,6 +148,18 @@ fn happens(steps: &[Step], ordered: Kind, is_slow: bool) -> TestCaseResult {
     Ok(())
 }
 
+#[test]
+fn an_unarchived_message_flushes_nothing_past_an_undelivered_one() -> TestCaseResult {
+    let says = |kind, to_resource| Step::Says { kind, to_resource };
+    let (to_bare, to_full, unarchived) =
+        (says(Kind::Archived, false), says(Kind::Archived, true), says(Kind::Waits, true));
+    happens(
+        &[Step::Binds, to_bare, unarchived, to_full, Step::IsLost { after: 0 }, to_full, Step::Binds],
+        Kind::Archived,
+        false,
+    )
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 

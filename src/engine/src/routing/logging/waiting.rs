@@ -81,12 +81,15 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     let targets: Vec<_> = message::takers(context, stanza).1.iter().map(|session| session.key).collect();
     let is_for_resource =
         |message: &LoggedMessage| Envelope::read_alone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
+    // A message without an entry has no id to compare. It must not bring others past its sender's next undelivered one.
+    let before =
+        Some(LogId(stanza.logged)).filter(|id| *id > LogId(0)).or(context.account.log.first_on_its_way_in(from));
     let (mut query, mut none_remains) = (offline_from(from, PAGE), true);
     loop {
         let page = context.ports.store().log_page(&context.account.jid, &query).await?;
         let is_last = page.len() < PAGE as usize;
         query.after = page.last().map(|message| message.id);
-        let is_older = |message: &LoggedMessage| stanza.logged == 0 || message.id < LogId(stanza.logged);
+        let is_older = |message: &LoggedMessage| before.is_none_or(|before| message.id < before);
         let (mut older, newer): (Vec<_>, Vec<_>) = page.into_iter().filter(is_for_resource).partition(is_older);
         none_remains &= newer.is_empty();
         let is_shortened = shorten(&mut older);
