@@ -1,11 +1,8 @@
 //! XEP-0030: Service Discovery (version 2.5.0).
 //!
 //! Answers for the server and for accounts with what the modules have put into [`Hooks::server`] and [`Hooks::account`]. An
-//! account answers its owner and those who may see its presence, with its available resources as items; everybody else
-//! gets what an account that does not exist answers (§8, T31).
-//!
-//! Left out: §8 wants an empty list of items for an account that does not exist, RFC 6121 §8.5.1 wants `service-unavailable`.
-//! We follow the RFC for both, absent and hidden, so that the two can't be told apart.
+//! account answers its owner and those who may see its presence, with its available resources as items. Everybody else gets
+//! `service-unavailable` for info and an empty list of items, whether or not the account exists (§8, T31).
 
 use std::sync::Arc;
 
