@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use smallvec::SmallVec;
 use vesta_engine::SessionKey;
 use vesta_engine::recent::Recent;
+use vesta_wire::attach::Target;
 use vesta_wire::heard::{Entries, Heard};
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
@@ -327,8 +328,11 @@ impl Delivery {
 
 /// A stanza that was sent need not have come: whoever waits for that does so until its sessions' managers tell.
 fn hold_again(sessions: &mut HashMap<u64, Held>, sent: &OnItsWay) {
+    // A resumption replicates which stored messages are still to be delivered, and sends them again. The new manager may have
+    // confirmed them already, so no receipt would release their senders.
+    let is_settled = |held: &Held, target: &Target| held.epoch > target.epoch && sent.stanza.logged_by_account() > 0;
     for target in &sent.targets {
-        if let Some(held) = sessions.get_mut(&target.session) {
+        if let Some(held) = sessions.get_mut(&target.session).filter(|held| !is_settled(held, target)) {
             held.outbox.hold_sent(target.sequence, &sent.stanza, &sent.token);
         }
     }

@@ -143,6 +143,26 @@ fn what_is_on_its_way_to_a_session_that_ends_is_still_waited_for() {
 
 /// P1: its manager says that its stream is over, and takes nothing more for it.
 #[test]
+fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again() {
+    for (logged, is_held) in [(7, false), (0, true)] {
+        let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+        let ((old, _old_frames), (new, _new_frames)) = (link(8), link(8));
+        delivery.bound(KEY, old.clone());
+        let stanza = Arc::new(Envelope { logged, ..Envelope::clone(&message("a")) });
+        let mut token = Token::none();
+        token.join(&Token::none());
+        delivery.deliver(&[KEY], &stanza, &token);
+        let resumed = SessionKey { epoch: 2, ..KEY };
+        delivery.resumed(resumed, new.clone(), 1, Sequence(0));
+        while next(&delivery, &new).is_some() {}
+
+        assert!(delivery.link_lost(&old, &old.set_gone()));
+        let is_awaited = delivery.with(KEY.number, Epoch(2), |held| held.outbox.last_token().is_some());
+        assert_eq!(is_awaited, Some(is_held));
+    }
+}
+
+#[test]
 fn what_comes_for_a_session_that_has_left_its_manager_waits_here() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
