@@ -4,6 +4,7 @@
 //! | module | subject |
 //! |---|---|
 //! | [`deployment`] | servers to test against: one process on SQLite, or a cluster on PostgreSQL with mutual TLS |
+//! | [`kubernetes`] | a release of the Helm chart on the test cluster |
 //! | [`process`] | one process: started, watched, signalled, and gone when its value is |
 //! | [`postgres`] | databases for clusters |
 //! | [`redis`] | a Redis that can be lost |
@@ -20,6 +21,7 @@
 
 pub mod deployment;
 pub mod http;
+pub mod kubernetes;
 pub mod ledger;
 pub mod network;
 pub mod player;

@@ -54,6 +54,11 @@ pub fn binary() -> PathBuf {
     path
 }
 
+/// A program that Debian installs in `/usr/sbin`, which is not in every user's `PATH`.
+pub fn system_program(name: &str) -> PathBuf {
+    Some(Path::new("/usr/sbin").join(name)).filter(|path| path.exists()).unwrap_or_else(|| name.into())
+}
+
 /// A command that inherits no setting of the server's from the environment.
 fn command(program: &Path, arguments: &[&str], place: &Place) -> Command {
     let mut command = match &place.host {
@@ -144,6 +149,19 @@ impl Process {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
 
+    /// Waits until its log contains `text`.
+    ///
+    /// # Panics
+    /// It ends first.
+    pub async fn logs(&mut self, text: &str) {
+        crate::until(&format!("{} to log {text:?}", self.name), async || {
+            let (runs, has_logged) = (self.runs(), self.log().contains(text));
+            assert!(runs || has_logged, "{} has ended:\n{}", self.name, self.log());
+            has_logged.then_some(())
+        })
+        .await;
+    }
+
     /// Resident memory in bytes.
     ///
     /// # Panics
@@ -214,7 +232,16 @@ impl Output {
 /// # Panics
 /// It can't be started or does not end.
 pub async fn vesta(arguments: &[&str], input: &str) -> Output {
+    vesta_with(&[], arguments, input).await
+}
+
+/// As [`vesta`], with environment variables.
+///
+/// # Panics
+/// It can't be started or does not end.
+pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &str) -> Output {
     let mut command = command(&binary(), arguments, &Place::default());
+    command.envs(variables.iter().copied());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("vesta starts");
     let mut stdin = child.stdin.take().expect("it is piped");

@@ -1,36 +1,42 @@
-//! What a node says of itself: whether it lives, and whether it is ready for work.
+//! Readiness: a list of named checks that must all pass.
 //!
-//! Liveness means that this process still answers: it never depends on a quorum or a database, since restarting would not mend
-//! those. Readiness is the conjunction of named checks.
+//! Liveness needs no checks. It means only that the process responds, because a restart fixes neither a lost quorum nor a database.
 
 use std::fmt::Write;
 use std::sync::Arc;
 
 use parking_lot::RwLock;
 
-/// One condition of readiness. Called for each request, so it must be quick.
-pub type Check = Arc<dyn Fn() -> bool + Send + Sync>;
+/// A readiness check. Returns the reason if it fails. It runs on every request, so it must be fast.
+pub type Check = Arc<dyn Fn() -> Option<String> + Send + Sync>;
 
-/// The checks of a node. A clone is the same.
+/// A node's checks. Clones share them.
 #[derive(Clone, Default)]
 pub struct Health {
     checks: Arc<RwLock<Vec<(&'static str, Check)>>>,
 }
 
 impl Health {
-    /// Adds a condition. `name` is what operators read: `links to routers`.
-    pub fn add(&self, name: &'static str, check: impl Fn() -> bool + Send + Sync + 'static) {
-        self.checks.write().push((name, Arc::new(check)));
+    /// Adds a check, or replaces the one with this name.
+    pub fn set(&self, name: &'static str, check: impl Fn() -> Option<String> + Send + Sync + 'static) {
+        let mut checks = self.checks.write();
+        checks.retain(|(other, _)| *other != name);
+        checks.push((name, Arc::new(check)));
     }
 
-    /// Whether every check holds, and each with its outcome, a line each.
-    pub fn report(&self) -> (bool, String) {
+    /// Whether all checks but the `excluded` ones pass, and a report with one line per check.
+    pub fn report(&self, excluded: &[&str]) -> (bool, String) {
         let mut text = String::new();
         let mut ready = true;
         for (name, check) in self.checks.read().iter() {
-            let holds = check();
-            ready &= holds;
-            let _ = writeln!(text, "[{}] {name}", if holds { "ok" } else { "not yet" });
+            let _ = match check() {
+                _ if excluded.contains(name) => writeln!(text, "[excluded] {name}"),
+                None => writeln!(text, "[ok] {name}"),
+                Some(reason) => {
+                    ready = false;
+                    writeln!(text, "[not yet] {name}: {reason}")
+                }
+            };
         }
         let _ = writeln!(text, "{}", if ready { "ready" } else { "not ready" });
         (ready, text)
@@ -42,11 +48,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_ready_when_every_check_holds() {
+    fn node_is_ready_when_every_check_passes_or_is_excluded() {
         let health = Health::default();
-        assert_eq!(health.report(), (true, "ready\n".into()));
-        health.add("listeners", || true);
-        health.add("database", || false);
-        assert_eq!(health.report(), (false, "[ok] listeners\n[not yet] database\nnot ready\n".into()));
+        assert_eq!(health.report(&[]), (true, "ready\n".into()));
+        health.set("listeners", || None);
+        health.set("database", || Some("timed out".into()));
+        assert_eq!(health.report(&[]), (false, "[ok] listeners\n[not yet] database: timed out\nnot ready\n".into()));
+        assert_eq!(health.report(&["database"]), (true, "[ok] listeners\n[excluded] database\nready\n".into()));
+        health.set("database", || None);
+        assert!(health.report(&[]).0);
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -33,14 +33,17 @@ pub async fn serve(
 ) -> std::io::Result<()> {
     let routes = Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
+        .route("/livez", get(|| async { "ok\n" }))
         .route("/readyz", get(ready))
         .route("/metrics", get(metrics))
         .with_state(Shared { health, registry });
     axum::serve(listener, routes).with_graceful_shutdown(shutdown.cancelled_owned()).await
 }
 
-async fn ready(State(shared): State<Shared>) -> (StatusCode, String) {
-    let (ready, text) = shared.health.report();
+async fn ready(State(shared): State<Shared>, Query(query): Query<Vec<(String, String)>>) -> (StatusCode, String) {
+    let excluded: Vec<_> =
+        query.iter().filter(|(name, _)| name == "exclude").map(|(_, check)| check.as_str()).collect();
+    let (ready, text) = shared.health.report(&excluded);
     (if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, text)
 }
 
@@ -73,7 +76,7 @@ mod tests {
         let mut registry = Registry::default();
         registry.register("stanzas", "Stanzas routed", Counter::<u64>::default());
         let health = Health::default();
-        health.add("listeners", move || ready);
+        health.set("listeners", move || (!ready).then(|| "closed".into()));
         let stop = CancellationToken::new();
         let asked = async {
             let mut stream = TcpStream::connect(address).await.expect("connected");
@@ -94,11 +97,13 @@ mod tests {
         assert!(get("/readyz", true).await.starts_with("HTTP/1.1 200"));
         let answer = get("/readyz", false).await;
         assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("[not yet] listeners"), "{answer}");
+        assert!(get("/readyz?verbose&exclude=listeners", false).await.starts_with("HTTP/1.1 200"));
     }
 
     #[tokio::test]
     async fn a_process_that_answers_is_alive_whatever_it_waits_for() {
         assert!(get("/healthz", false).await.starts_with("HTTP/1.1 200"));
+        assert!(get("/livez", false).await.starts_with("HTTP/1.1 200"));
     }
 
     #[tokio::test]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ipnet::IpNet;
 
 /// Everything a connection manager needs to know.
 #[derive(Clone, Debug)]
@@ -18,6 +19,8 @@ pub struct Config {
     pub starttls: Vec<SocketAddr>,
     /// Where clients connect by TLS at once (XEP-0368).
     pub direct_tls: Vec<SocketAddr>,
+    /// Peers that may begin a connection with a PROXY protocol header.
+    pub trusted_proxies: Vec<IpNet>,
     /// Connections that the kernel holds for us until they are accepted, per listener; no more than `net.core.somaxconn`. Beyond that
     /// clients believe to be connected and are reset when they speak.
     pub backlog: u32,
@@ -57,6 +60,7 @@ impl Config {
             hosts,
             starttls: any(5222),
             direct_tls: any(5223),
+            trusted_proxies: Vec::new(),
             backlog: 4096,
             routers: vec!["".into()],
             tls: TlsConfig { certificates: Vec::new(), data, reload_every: Duration::from_secs(5) },
@@ -136,6 +140,8 @@ pub struct LimitsConfig {
     pub connections_per_address: u32,
     /// New connections of one address: more are closed at once.
     pub connection_rate: Rate,
+    /// Addresses to which no per-address limit or ban applies.
+    pub exempt: Vec<IpNet>,
     /// Stanzas of one session: more slows.
     pub stanza_rate: Rate,
     /// Bytes of one session: more slows.
@@ -174,6 +180,7 @@ impl Default for LimitsConfig {
             connections_max: 1_000_000,
             connections_per_address: 1_000,
             connection_rate: Rate { per_second: 50.0, burst: 500.0 },
+            exempt: Vec::new(),
             stanza_rate: Rate { per_second: 1_000.0, burst: 2_000.0 },
             byte_rate: Rate { per_second: 1_048_576.0, burst: 2_097_152.0 },
             attempts_max: 5,

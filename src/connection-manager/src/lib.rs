@@ -8,7 +8,7 @@
 //! |---|---|
 //! | [`config`] | what it is told at its start |
 //! | [`metrics`] | what it counts |
-//! | `listener`, `tls`, `connection` | from the accepted socket to the bound session, and on to its end |
+//! | `listener`, `proxy_protocol`, `tls`, `connection` | from the accepted socket to the bound session, and on to its end |
 //! | [`reputation`] | what is remembered of addresses, by one connection manager or by all |
 //! | `uplink` | links to routers, and the sessions on them |
 //! | `sweeper`, `drain`, `stranded` | silent peers, how to leave, and what becomes of clients whose routers are out of reach |
@@ -20,6 +20,7 @@ mod drain;
 mod listener;
 mod manager;
 pub mod metrics;
+mod proxy_protocol;
 mod random;
 pub mod reputation;
 mod stranded;

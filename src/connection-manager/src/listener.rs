@@ -1,17 +1,18 @@
 //! Listening sockets: what they accept is let in by [`Admission`](crate::connection::limits::Admission), or closed at once.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::connection::{Shared, Transport};
-use crate::metrics::TransportLabel;
+use crate::metrics::{LimitLabel, TransportLabel};
+use crate::proxy_protocol;
 
 /// The pause after an error that more attempts would only repeat: no descriptors, no memory.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -69,9 +70,33 @@ impl Listener {
     }
 
     fn admit(&self, shared: &Arc<Shared>, stream: TcpStream, peer: SocketAddr) {
-        let Some(admitted) = shared.admission.admit(peer.ip(), self.transport, Instant::now()) else { return };
-        shared.serve(Transport::Tcp(stream), admitted, self.transport == TransportLabel::DirectTls);
+        let peer = peer.ip().to_canonical();
+        if !shared.trusted_proxies.iter().any(|range| range.contains(&peer)) {
+            return serve(shared, stream, peer, self.transport);
+        }
+        let Some(reservation) = shared.admission.reserve() else { return };
+        let (task, transport) = (shared.clone(), self.transport);
+        shared.connections.spawn(shared.stop.clone().run_until_cancelled_owned(async move {
+            let mut stream = stream;
+            let header = timeout(task.limits.handshake_timeout, proxy_protocol::client_address(&mut stream)).await;
+            drop(reservation);
+            match header {
+                Ok(Ok(client)) => serve(&task, stream, client.unwrap_or(peer), transport),
+                Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
+                    tracing::warn!(proxy = %peer, %error, "invalid PROXY protocol header");
+                }
+                Ok(Err(error)) => {
+                    tracing::debug!(proxy = %peer, %error, "connection closed before its PROXY protocol header")
+                }
+                Err(_) => task.metrics.limit(LimitLabel::Handshake),
+            }
+        }));
     }
+}
+
+fn serve(shared: &Arc<Shared>, stream: TcpStream, client: IpAddr, transport: TransportLabel) {
+    let Some(admitted) = shared.admission.admit(client, transport, Instant::now()) else { return };
+    shared.serve(Transport::Tcp(stream), admitted, transport == TransportLabel::DirectTls);
 }
 
 /// Errors of the connection that was to be accepted, not of the listener.

@@ -199,6 +199,24 @@ impl Handle {
         self.shared.certificates.reload_changed();
     }
 
+    /// A function that lists each virtual host with its certificate's expiry, in seconds since 1970.
+    pub fn certificate_expiries(&self) -> impl Fn() -> Vec<(String, i64)> + Send + Sync + 'static {
+        let certificates = self.shared.certificates.clone();
+        move || certificates.expiries()
+    }
+
+    /// A function that does [`Handle::reload_certificates`].
+    pub fn certificate_reloader(&self) -> impl Fn() + Send + Sync + 'static {
+        let certificates = self.shared.certificates.clone();
+        move || certificates.reload_changed()
+    }
+
+    /// A function that counts the open connections.
+    pub fn connection_counter(&self) -> impl Fn() -> usize + Send + Sync + 'static {
+        let connections = self.shared.connections.clone();
+        move || connections.len()
+    }
+
     /// Leaves a cluster: clients are asked in waves to go on elsewhere, then all ends.
     pub async fn leave(self, leaving: Leaving) {
         self.leaving.cancel();

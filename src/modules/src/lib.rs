@@ -61,7 +61,7 @@ pub use switch::Switch;
 pub struct Config {
     /// XEP-0030: service discovery.
     pub disco: xep0030_disco::Config,
-    /// XEP-0157: whom to write to about the service.
+    /// XEP-0157: contact addresses of the service.
     pub contact_addresses: xep0157_contact_addresses::Config,
     /// XEP-0199: ping.
     pub ping: xep0199_ping::Config,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Switch {
-    /// Whether the module is there. Default: true. Where it is not, its requests are answered with `service-unavailable`.
+    /// Enables the module. While it is disabled, its requests get `service-unavailable`.
     pub enabled: bool,
 }
 

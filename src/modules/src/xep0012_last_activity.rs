@@ -39,9 +39,9 @@ const KEY: &str = "last_activity";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether the module is there. Default: true.
+    /// Enables the module.
     pub enabled: bool,
-    /// Bytes kept of the status text with which a user leaves. Default: 1024. What is longer is cut.
+    /// Longest status text kept from a user's last presence, in bytes. Longer texts are truncated.
     pub status_bytes_max: usize,
 }
 

@@ -35,12 +35,11 @@ const KEY: &str = "private";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether the module is there. Default: true.
+    /// Enables the module.
     pub enabled: bool,
-    /// Bytes of all elements of an account together. Default: 65536. What would be more is refused with `policy-violation`
-    /// and changes nothing.
+    /// Most bytes stored per account. A write beyond that is refused with `policy-violation`.
     pub bytes_max: usize,
-    /// Elements of an account. Default: 100. One more is refused with `policy-violation` and changes nothing.
+    /// Most elements stored per account. A write beyond that is refused with `policy-violation`.
     pub elements_max: usize,
 }
 

@@ -26,10 +26,9 @@ const KEY: &str = "vcard";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether the module is there. Default: true.
+    /// Enables the module.
     pub enabled: bool,
-    /// Bytes of a vCard, its photo included. Default: 131072. A larger one is refused with `policy-violation`, and the one
-    /// that is there stays.
+    /// Largest vCard in bytes, including its photo. A larger one is refused with `policy-violation`.
     pub bytes_max: usize,
 }
 

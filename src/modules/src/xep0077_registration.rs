@@ -29,12 +29,11 @@ pub const SPEC: Spec = Spec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether the module is there. Default: false.
+    /// Enables the module.
     pub enabled: bool,
-    /// Whether everybody may make an account, before authentication. Default: true. Switched off, users can still change
-    /// their password and remove their account.
+    /// Lets anyone create an account. If false, users can only change their password and remove their account.
     pub new_accounts: bool,
-    /// What people are told to do. Default: "Choose a username and a password."
+    /// Text shown in the registration form.
     pub instructions: String,
 }
 

@@ -21,9 +21,9 @@ pub const SPEC: Spec =
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether the module is there. Default: true.
+    /// Enables the module.
     pub enabled: bool,
-    /// Whether the name of the operating system is told. Default: false.
+    /// Includes the name of the operating system in the response.
     pub show_os: bool,
 }
 

@@ -27,21 +27,21 @@ pub const SPEC: Spec = Spec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether the module is there. Default: true.
+    /// Enables the module.
     pub enabled: bool,
-    /// Who takes reports of abuse.
+    /// URIs for abuse reports, such as `mailto:abuse@example.com`.
     pub abuse: Vec<String>,
-    /// Who runs the service.
+    /// URIs of the service's administrators.
     pub admin: Vec<String>,
-    /// Who wants to hear opinions.
+    /// URIs for feedback.
     pub feedback: Vec<String>,
-    /// Who sells it.
+    /// URIs for sales enquiries.
     pub sales: Vec<String>,
-    /// Who takes reports of security problems.
+    /// URIs for security reports.
     pub security: Vec<String>,
-    /// Where to see whether it runs.
+    /// URIs of status pages.
     pub status: Vec<String>,
-    /// Who helps.
+    /// URIs for user support.
     pub support: Vec<String>,
 }
 

@@ -13,7 +13,7 @@ use vesta_wire::administration::{
     AccountAction, AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, DatabaseStatus,
     GroupStatus, ManagerStatus, Outcome, RouterStatus, SessionRecord, UserRecord,
 };
-use vesta_wire::attach::Leader;
+use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor, Identity, ShardChange};
 use vesta_wire::ids::shard_of;
 use vesta_wire::{ShardId, Term};
@@ -136,6 +136,16 @@ impl Router {
         let term = Term(term.0 - term_of(placement.generation, 0).0.min(term.0));
         let voters = placement.voters.clone();
         GroupStatus { shard: Some(shard), leader: node, term, voters, sessions: None, next }
+    }
+
+    /// Whether another router is reachable from this one, and why it is not ready.
+    async fn check_peer(&self, peer: &RouterInfo) -> (bool, Option<String>) {
+        match self.dialers.cluster.identify(&peer.address).await {
+            Ok(identity) if identity.member.is_some_and(|(_, node)| node == peer.node) => (true, identity.problem),
+            Ok(identity) if identity.name == *peer.name => (false, Some("running without its Raft data".into())),
+            Ok(identity) => (false, Some(format!("{} now belongs to {}", peer.address, identity.name))),
+            Err(error) => (false, Some(error.to_string())),
+        }
     }
 
     fn manager_status(&self) -> Vec<ManagerStatus> {
@@ -266,8 +276,11 @@ impl Administration for RouterAdministration {
         };
         let state = meta.read(|machine| machine.0.clone());
         let routers = join_all(state.entries().map(async |RouterEntry { info, zone, standing, .. }| {
-            let can_be = *standing != Standing::Replaced;
-            let reachable = info.node == own || can_be && router.dialers.cluster.identify(&info.address).await.is_ok();
+            let (reachable, problem) = match standing {
+                Standing::Replaced => (false, Some("replaced by a router with the same name and a new disk".into())),
+                _ if info.node == own => (true, router.problem()),
+                _ => router.check_peer(info).await,
+            };
             RouterStatus {
                 node: info.node,
                 name: info.name.to_string(),
@@ -275,6 +288,7 @@ impl Administration for RouterAdministration {
                 reachable,
                 leaves: !state.stays(info.node),
                 zone: zone.to_string(),
+                problem,
             }
         }));
         let routers = routers.await;
@@ -324,6 +338,7 @@ impl Administration for RouterAdministration {
 #[async_trait]
 impl ClusterAcceptor for Acceptor {
     async fn identify(&self) -> Identity {
+        self.0.readiness.record_probe();
         self.0.identity().await
     }
 

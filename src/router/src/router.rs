@@ -24,6 +24,8 @@ use crate::links::forward::Lanes;
 use crate::links::managers::{ManagerHandle, Managers};
 use crate::links::{attach, forward, owner};
 use crate::meta::MetaMachine;
+use crate::meta::addresses::Announcements;
+use crate::meta::readiness::Readiness;
 use crate::metrics::RouterMetrics;
 use crate::raft::Group;
 use crate::shard::leading::{Leading, ShardMachine};
@@ -86,6 +88,10 @@ pub struct Router {
     stops: AtomicBool,
     /// Whether the cluster has let this node go.
     left: AtomicBool,
+    /// New addresses of other routers that `meta` has not committed yet.
+    pub announcements: Announcements,
+    /// The state behind [`Router::problem`].
+    pub readiness: Readiness,
     /// The ways to the leaders of all shards.
     pub lanes: Arc<Lanes>,
     asked: Arc<Semaphore>,
@@ -144,6 +150,8 @@ impl Router {
             lost: RwLock::default(),
             stops: AtomicBool::new(false),
             left: AtomicBool::new(false),
+            announcements: Announcements::default(),
+            readiness: Readiness::default(),
             lanes: Arc::default(),
             asked: Arc::new(Semaphore::new(ASKED_MAX)),
             asking: Arc::new(Semaphore::new(ASKED_AT_ONCE)),
@@ -188,6 +196,7 @@ impl Router {
             name: self.config.name.clone(),
             member: known.ok().flatten(),
             stops: self.stops.load(Ordering::Relaxed),
+            problem: self.problem(),
         }
     }
 
@@ -215,6 +224,12 @@ impl Router {
     /// Whether a router has not answered the leader of `meta`, this node, for long.
     pub fn is_lost(&self, node: NodeId) -> bool {
         self.lost.read().contains(&node)
+    }
+
+    /// Whether this router is being decommissioned and still belongs to the cluster.
+    pub fn is_leaving(&self) -> bool {
+        let own = self.node();
+        self.meta().is_some_and(|meta| meta.read(|machine| machine.0.router(own).is_some() && !machine.0.stays(own)))
     }
 
     /// This node's Raft id; 0 before it is in a cluster.

@@ -5,11 +5,13 @@
 //! | [`command`] | `vesta …`: what each command does |
 //! | [`config`] | the configuration file, its documentation, its checks |
 //! | [`compose`] | the roles, put together from the configuration |
+//! | `kubernetes` | the calls to the Kubernetes API |
 //! | [`telemetry`] | logs, and the export of traces, metrics and logs |
 
 mod clock;
 pub mod command;
 pub mod compose;
 pub mod config;
+mod kubernetes;
 mod signals;
 pub mod telemetry;

@@ -1,17 +1,21 @@
-//! The signals that end the process in order: SIGTERM (Kubernetes, systemd) and SIGINT (Ctrl-C).
+//! Signals: SIGTERM and SIGINT stop the process, and SIGHUP reloads its configuration.
 
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Returns at the first of them.
+/// Returns at the next SIGTERM or SIGINT.
 pub async fn stop() {
     let (Ok(mut terminate), Ok(mut interrupt)) = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()))
     else {
-        // Without handlers the signals end the process the hard way, as they do by default.
-        tracing::error!("signals can't be handled: the process will not end in order");
+        tracing::error!("cannot install signal handlers; a signal will end the process without a graceful shutdown");
         return std::future::pending().await;
     };
     tokio::select! {
-        _ = terminate.recv() => tracing::info!("SIGTERM: ending"),
-        _ = interrupt.recv() => tracing::info!("SIGINT: ending"),
+        _ = terminate.recv() => tracing::info!("received SIGTERM; shutting down"),
+        _ = interrupt.recv() => tracing::info!("received SIGINT; shutting down"),
     }
+}
+
+/// The stream of SIGHUP signals. From this call on, SIGHUP no longer ends the process.
+pub fn hangups() -> std::io::Result<Signal> {
+    signal(SignalKind::hangup())
 }

@@ -45,7 +45,8 @@ fn config_check_takes_the_config_flag_and_reports_missing_certificate_files() {
     assert_eq!(good.status.code(), Some(0), "{}", text(&good.stderr));
     for (content, key) in [
         ("[[hosts]]\ncertificate = '/missing/a.pem'\nkey = '/missing/a.key'", "hosts.certificate"),
-        ("cluster.authority = '/missing/a.pem'", "cluster.authority"),
+        ("cluster.authority = '/missing/a.pem'", "cluster.ca"),
+        ("storage.password_file = '/missing/a.pem'", "storage.password_file"),
     ] {
         let refused = vesta(&["config", "check", "--config", &write(&file, content)]);
         let errors = text(&refused.stderr);
@@ -107,6 +108,10 @@ fn certificates_are_issued_by_an_authority_and_never_overwritten() {
     let issue =
         ["certificates", "issue", "--role", "session-router", "--name", "r1", "--authority", place, "--out", place];
     assert_eq!(vesta(&issue).status.code(), Some(0));
+    let certificate = || std::fs::read(directory.path().join("r1.pem")).expect("a certificate");
+    let first = certificate();
+    assert_eq!(vesta(&[&issue[..], &["--if-missing"]].concat()).status.code(), Some(0));
+    assert_eq!(certificate(), first);
     let key = std::fs::metadata(directory.path().join("r1.key")).expect("a key");
     assert_eq!(key.permissions().mode() & 0o777, 0o600);
 }

@@ -12,6 +12,7 @@ use vesta_connection_manager::metrics::{
 };
 use vesta_server::command::Command;
 use vesta_server::config::document;
+use vesta_server::config::renamed::RENAMED;
 
 fn assert_current(page: &str, content: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference").join(page);
@@ -27,7 +28,15 @@ fn assert_current(page: &str, content: &str) {
 fn configuration_reference_is_current() {
     let introduction = "Every key with its default value, as `vesta config print-default` prints it.";
     let file = document::default_file();
-    assert_current("configuration.md", &format!("# Configuration reference\n\n{introduction}\n\n```toml\n{file}```\n"));
+    let renamed: String =
+        RENAMED.iter().map(|(table, old, new)| format!("| `{table}.{old}` | `{table}.{new}` |\n")).collect();
+    let renamed = format!(
+        "## Former names\n\nThese names from release 0.1.0 still work.\n\n| Former name | Key |\n|---|---|\n{renamed}"
+    );
+    assert_current(
+        "configuration.md",
+        &format!("# Configuration reference\n\n{introduction}\n\n```toml\n{file}```\n\n{renamed}"),
+    );
 }
 
 /// The `--help` text of a command and of all its subcommands.
@@ -92,7 +101,10 @@ fn metrics_page() -> String {
     let introduction =
         "Each node serves its roles' metrics at `/metrics`. A metric with labels appears there with its first series.";
     let tables = [
-        metrics_table("Every process", vesta_server::telemetry::register_process_metrics),
+        metrics_table("Every process", |registry| {
+            vesta_server::telemetry::register_process_metrics(registry);
+            registry.register_collector(Box::new(vesta_server::compose::CertificateExpiry::default()));
+        }),
         metrics_table("Connection managers", manager_metrics),
         metrics_table("Session routers", router_metrics),
     ];

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use vesta_connection_manager::reputation::{Failures, OwnReputation, Reputation};
 use vesta_server::compose::RedisReputation;
+use vesta_server::config::secrets::Credentials;
 use vesta_xmpp::BareJid;
 
 const HOME: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 7));
@@ -21,29 +22,73 @@ fn account(localpart: &str) -> BareJid {
 /// A Redis of a test's own, gone with its value.
 struct Redis {
     process: Child,
+    port: String,
     url: String,
+    _directory: tempfile::TempDir,
+}
+
+fn free_port() -> String {
+    TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+        .and_then(|socket| socket.local_addr())
+        .expect("a port")
+        .port()
+        .to_string()
+}
+
+async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    let wait = async {
+        while !holds().await {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), wait)
+        .await
+        .unwrap_or_else(|_| panic!("timed out waiting for {what}"));
+}
+
+async fn connect(url: &str, manager: &str, forgotten_after: Duration) -> RedisReputation {
+    let memory = RedisReputation::new(&Credentials { url: url.into(), password: None }, manager, forgotten_after)
+        .expect("a URL");
+    eventually("Redis to answer", async || memory.exchange(&[]).await.is_ok()).await;
+    memory
 }
 
 impl Redis {
     fn start() -> Self {
-        let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
-        let port = socket.local_addr().expect("an address").port().to_string();
-        drop(socket);
-        let process = Command::new("redis-server")
-            .args(["--bind", "127.0.0.1", "--port", &port, "--save", "", "--appendonly", "no"])
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("redis-server is installed (Debian: redis-server)");
-        Self { process, url: format!("redis://127.0.0.1:{port}") }
+        Self::start_with("", &[])
+    }
+
+    fn start_with(config: &str, arguments: &[&str]) -> Self {
+        let (port, directory) = (free_port(), tempfile::tempdir().expect("a directory"));
+        let file = directory.path().join("redis.conf");
+        std::fs::write(&file, format!("bind 127.0.0.1\nport {port}\n{config}")).expect("a writable directory");
+        let mut command = Command::new("redis-server");
+        command.arg(file).args(arguments).current_dir(directory.path()).stdout(Stdio::null());
+        let process = command.spawn().expect("redis-server is installed (Debian: redis-server)");
+        Self { process, url: format!("redis://127.0.0.1:{port}"), port, _directory: directory }
+    }
+
+    fn cli(&self, command: &str) -> String {
+        let output = Command::new("redis-cli").args(["-p", &self.port]).args(command.split(' ')).output();
+        String::from_utf8_lossy(&output.expect("redis-cli runs").stdout).into_owned()
+    }
+
+    /// Repeats a command until its answer contains `wanted`.
+    async fn until(&self, command: &str, wanted: &str) {
+        eventually(command, async || self.cli(command).contains(wanted)).await;
+    }
+
+    /// A primary and a replica that is in sync.
+    async fn pair() -> (Self, Self) {
+        let primary = Self::start_with("repl-diskless-sync no", &[]);
+        let replica = Self::start_with(&format!("replicaof 127.0.0.1 {}", primary.port), &[]);
+        replica.until("INFO replication", "master_link_status:up").await;
+        (primary, replica)
     }
 
     /// The memory as a connection manager has it, once Redis answers.
     async fn memory(&self, manager: &str, forgotten_after: Duration) -> RedisReputation {
-        let memory = RedisReputation::new(&self.url, manager, forgotten_after).expect("a URL");
-        while memory.exchange(&[]).await.is_err() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-        memory
+        connect(&self.url, manager, forgotten_after).await
     }
 }
 
@@ -120,4 +165,73 @@ async fn connection_managers_learn_from_each_other_through_redis() {
     one.exchange(&[]).await.expect("it answers");
     let news = three.exchange(&[(HOME, 500)]).await.expect("it answers");
     assert_eq!(news.connections, [(HOME, 2)].into());
+}
+
+/// A name that leads to the current primary, as managed services have it. Open connections stay at the old primary.
+#[tokio::test]
+async fn demoted_primary_is_left_for_the_new_one() {
+    let (old, new) = Redis::pair().await;
+    let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let url = format!("redis://{}", listener.local_addr().unwrap());
+    let (primary, current) = tokio::sync::watch::channel(old.port.clone());
+    let mut name = tokio::task::JoinSet::new();
+    name.spawn(async move {
+        let mut connections = tokio::task::JoinSet::new();
+        while let Ok((mut near, _)) = listener.accept().await {
+            let address = format!("127.0.0.1:{}", *current.borrow());
+            let mut far = tokio::net::TcpStream::connect(address).await.unwrap();
+            connections.spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
+        }
+    });
+    let memory = connect(&url, "cm-1", HOUR).await;
+    new.cli("REPLICAOF NO ONE");
+    old.cli(&format!("REPLICAOF 127.0.0.1 {}", new.port));
+    primary.send_replace(new.port.clone());
+    eventually("a ban to be stored", async || memory.ban(HOME, HOUR).await.is_ok()).await;
+    assert_eq!(new.cli("ZCARD vesta:bans"), "1\n");
+}
+
+#[tokio::test]
+async fn sentinel_leads_to_the_primary_also_after_a_failover() {
+    let (old, new) = Redis::pair().await;
+    let config = format!("sentinel monitor main 127.0.0.1 {} 1\nsentinel down-after-milliseconds main 500", old.port);
+    let sentinel = Redis::start_with(&config, &["--sentinel"]);
+    sentinel.until("SENTINEL REPLICAS main", "master-link-status\nok").await;
+    let memory =
+        connect(&format!("redis+sentinel://127.0.0.1:{},127.0.0.1:{}/main", free_port(), sentinel.port), "cm-1", HOUR)
+            .await;
+    counts_failures(&memory).await;
+    drop(old);
+    eventually("a ban to be stored", async || memory.ban(HOME, HOUR).await.is_ok()).await;
+    assert_eq!(new.cli("ZCARD vesta:bans"), "1\n");
+
+    let mistaken =
+        RedisReputation::new(&Credentials { url: sentinel.url.clone(), password: None }, "cm-1", HOUR).unwrap();
+    assert!(mistaken.ban(HOME, HOUR).await.unwrap_err().0.contains("redis+sentinel://"));
+}
+
+#[tokio::test]
+async fn redis_cluster_is_detected_and_survives_the_loss_of_the_listed_node() {
+    let config = || {
+        format!("cluster-enabled yes\ncluster-port {}\ncluster-node-timeout 1000\nrepl-diskless-sync no", free_port())
+    };
+    let mut nodes: Vec<_> = (0..6).map(|_| Redis::start_with(&config(), &[])).collect();
+    for node in &nodes {
+        node.until("PING", "PONG").await;
+    }
+    let addresses: Vec<_> = nodes.iter().map(|node| format!("127.0.0.1:{}", node.port)).collect();
+    nodes[0].cli(&format!("--cluster create {} --cluster-replicas 1 --cluster-yes", addresses.join(" ")));
+    for node in &nodes {
+        node.until("CLUSTER INFO", "cluster_state:ok").await;
+    }
+    for replica in &nodes[3..] {
+        replica.until("INFO replication", "master_link_status:up").await;
+    }
+    let owner = nodes.iter().position(|node| node.cli("ZCARD {vesta}:bans") == "0\n").expect("one node has the slot");
+    let memory = nodes[owner].memory("cm-1", HOUR).await;
+    counts_failures(&memory).await;
+    keeps_bans(&memory).await;
+    drop(nodes.remove(owner));
+    eventually("a ban to be stored", async || memory.ban(HOME, HOUR).await.is_ok()).await;
+    assert!(memory.exchange(&[]).await.unwrap().bans.contains_key(&HOME));
 }

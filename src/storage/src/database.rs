@@ -1,22 +1,23 @@
-//! The two databases behind one face: the same SQL with the same parameters runs on both, and this file is all that knows
+//! The two databases behind one face: the same SQL with the same parameters runs on both, and only this module knows
 //! the difference.
 //!
 //! Reads take a connection from a pool. Each writer keeps a [`Connection`] of its own, which it keeps after a refused
 //! statement and drops after any other error: the database then rolls back.
 
 mod bulk;
+pub(crate) mod postgres;
+mod postgres_url;
 
 use std::fs::File;
 use std::future::Future;
 use std::io;
 use std::path::Path;
-use std::str::FromStr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use sqlx::migrate::{MigrateError, Migrator};
 use sqlx::pool::PoolConnection;
-use sqlx::postgres::{PgConnectOptions, PgPoolOptions, PgRow, Postgres};
+use sqlx::postgres::{PgRow, Postgres};
 use sqlx::query::Query;
 use sqlx::sqlite::{Sqlite, SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteRow, SqliteSynchronous};
 use sqlx::{Arguments, ConnectOptions, Decode, Encode, Executor, Row as _, Type};
@@ -29,7 +30,6 @@ use crate::fault::{Fault, OpenError};
 use crate::{PostgresOptions, SQLITE_READERS};
 
 static SQLITE_MIGRATIONS: Migrator = sqlx::migrate!("migrations/sqlite");
-static POSTGRES_MIGRATIONS: Migrator = sqlx::migrate!("migrations/postgres");
 
 /// How long one statement, or one transaction of a writer, may take as seen from here.
 pub(crate) const OPERATION_TIMEOUT: Duration = Duration::from_secs(15);
@@ -48,24 +48,6 @@ const SQLITE_WRITER_CACHE: &str = "-16384";
 /// How many pages come to the write-ahead log before the writer begins it anew, for which it has to copy what is left: about a second's under a full
 /// load, 64 MiB. See also [`crate::checkpoint`].
 const SQLITE_CHECKPOINT_PAGES: &str = "16000";
-
-/// What the database itself does about transactions that hang, so that one of a process that was paused or cut off does not
-/// keep its locks: milliseconds, each below [`OPERATION_TIMEOUT`]. Such a transaction ends before those give up who wait for its locks: they
-/// are the next leaders of its shards, and what they can't write they would answer with errors.
-const POSTGRES_SESSION: [(&str, &str); 3] =
-    [("idle_in_transaction_session_timeout", "4000"), ("lock_timeout", "5000"), ("statement_timeout", "10000")];
-
-/// Every statement of ours walks along an index from a key. How uneven accounts are the planner can't know: an archive of a
-/// million rows is read like one of ten only if it never collects rows first to sort them. And what it has once planned is right
-/// for all values.
-pub(crate) const POSTGRES_PLANNER: [(&str, &str); 6] = [
-    ("plan_cache_mode", "force_generic_plan"),
-    ("enable_seqscan", "off"),
-    ("enable_bitmapscan", "off"),
-    ("enable_sort", "off"),
-    ("enable_hashjoin", "off"),
-    ("enable_mergejoin", "off"),
-];
 
 /// A parameter of a statement.
 #[derive(Clone, Copy)]
@@ -128,8 +110,8 @@ impl Row {
 
 /// Where connections come from.
 pub(crate) enum Database {
-    Sqlite { options: SqliteConnectOptions, pool: sqlx::SqlitePool, file: KeptOpen },
-    Postgres { options: PgConnectOptions, pool: sqlx::PgPool, connect_timeout: Duration },
+    Sqlite { options: Box<SqliteConnectOptions>, pool: sqlx::SqlitePool, file: KeptOpen },
+    Postgres(postgres::Server),
 }
 
 impl Database {
@@ -151,26 +133,12 @@ impl Database {
             // otherwise. That was a quarter of the CPU of a busy writer. See also `Bulk::new`.
             .pragma("temp_store", "MEMORY");
         let pool = SqlitePoolOptions::new().max_connections(SQLITE_READERS).connect_lazy_with(readers);
-        Database::Sqlite { options, pool, file: KeptOpen::default() }
+        Database::Sqlite { options: Box::new(options), pool, file: KeptOpen::default() }
     }
 
     /// A server, which need not be there yet.
-    pub(crate) fn postgres(url: &str, limits: &PostgresOptions) -> Result<Self, OpenError> {
-        if !(url.starts_with("postgres://") || url.starts_with("postgresql://")) {
-            return Err(OpenError::Url("it does not begin with postgres://".into()));
-        }
-        let options = PgConnectOptions::from_str(url).map_err(|error| OpenError::Url(error.to_string()))?;
-        if options.get_host().contains(',') {
-            let reason = "it names several servers where one address must lead to the primary, also after a fail-over";
-            return Err(OpenError::Url(reason.into()));
-        }
-        let options = options.application_name("vesta").options(POSTGRES_SESSION).options(POSTGRES_PLANNER);
-        let pool = PgPoolOptions::new()
-            .max_connections(limits.pool_size.max(1))
-            .acquire_timeout(limits.connect_timeout)
-            .after_connect(|connection, _| Box::pin(refuse_standby(connection)))
-            .connect_lazy_with(options.clone());
-        Ok(Database::Postgres { options, pool, connect_timeout: limits.connect_timeout })
+    pub(crate) fn postgres(url: &str, options: &PostgresOptions) -> Result<Self, OpenError> {
+        postgres::Server::new(url, options).map(Database::Postgres)
     }
 
     /// Brings the tables to this version's form. Many nodes may do so at once: on PostgreSQL an advisory lock lets one go first.
@@ -182,13 +150,7 @@ impl Database {
                 let mut connection = options.clone().pragma("temp_store", "FILE").connect().await?;
                 forgiving(&SQLITE_MIGRATIONS).run_direct(None, &mut connection, false).await?;
             }
-            Database::Postgres { options, connect_timeout, .. } => {
-                // A connection of its own, closed afterwards: it takes the lock with it whatever happens. A migration may
-                // take long, and so may the wait for another node's.
-                let options = options.clone().options([("statement_timeout", "0"), ("lock_timeout", "0")]);
-                let mut connection = within(*connect_timeout, "connecting", options.connect()).await?;
-                forgiving(&POSTGRES_MIGRATIONS).run_direct(None, &mut connection, false).await?;
-            }
+            Database::Postgres(server) => server.migrate().await?,
         }
         Ok(())
     }
@@ -197,9 +159,7 @@ impl Database {
     pub(crate) async fn connect(&self) -> Result<Connection, Fault> {
         match self {
             Database::Sqlite { options, .. } => Ok(Connection::Sqlite(Box::new(options.connect().await?))),
-            Database::Postgres { options, connect_timeout, .. } => {
-                Ok(Connection::Postgres(Box::new(within(*connect_timeout, "connecting", options.connect()).await?)))
-            }
+            Database::Postgres(server) => Ok(Connection::Postgres(Box::new(server.connect().await?))),
         }
     }
 
@@ -210,7 +170,7 @@ impl Database {
                 let rows = on_pooled(pool.acquire().await?, bind::<Sqlite>(sql, values)?).await?;
                 rows.into_iter().map(Row::Sqlite).collect()
             }
-            Database::Postgres { pool, .. } => {
+            Database::Postgres(postgres::Server { pool, .. }) => {
                 let rows = on_pooled(pool.acquire().await?, bind::<Postgres>(sql, values)?).await?;
                 rows.into_iter().map(Row::Postgres).collect()
             }
@@ -234,7 +194,7 @@ impl Database {
     pub(crate) async fn close(&self) {
         match self {
             Database::Sqlite { pool, .. } => pool.close().await,
-            Database::Postgres { pool, .. } => pool.close().await,
+            Database::Postgres(postgres::Server { pool, .. }) => pool.close().await,
         }
     }
 }
@@ -321,17 +281,6 @@ impl Connection {
     }
 }
 
-/// Refuses a connection over which nothing can be written: after a fail-over the address may lead to a standby that is not the primary
-/// yet. It answers reads, but has not applied all that it has got, and a leader that learns the end of a log from it would err.
-/// The pool tries again until its time is up. Writers find out by themselves.
-async fn refuse_standby(connection: &mut sqlx::PgConnection) -> Result<(), sqlx::Error> {
-    let read_only: String = sqlx::query_scalar("SHOW transaction_read_only").fetch_one(connection).await?;
-    match read_only.as_str() {
-        "off" => Ok(()),
-        _ => Err(sqlx::Error::Protocol("the server only reads: it is a standby, or set so".into())),
-    }
-}
-
 /// Runs a query on a pooled connection, which is closed instead of going back when it hangs: it would hang there for others.
 async fn on_pooled<DB>(
     mut connection: PoolConnection<DB>,
@@ -406,16 +355,5 @@ impl From<MigrateError> for Fault {
             MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _) => error.into(),
             other => Fault::Broken(other.to_string()),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_transaction_that_hangs_ends_before_those_give_up_who_wait_for_its_locks() {
-        let [idle, lock, statement] = POSTGRES_SESSION.map(|(_, limit)| limit.parse::<u128>().expect("milliseconds"));
-        assert!(idle < lock && lock < statement && statement < OPERATION_TIMEOUT.as_millis());
     }
 }

@@ -10,9 +10,15 @@ pub enum OpenError {
     /// The URL can't be read.
     #[error("the database URL can't be used: {0}. It should look like postgres://user:password@host:5432/database")]
     Url(String),
-    /// PostgreSQL answers, but does not let us in: wrong user, password or database name, no permission, no TLS.
-    #[error("the database does not let us in: {0}. Check user, password, database name and TLS settings in its URL")]
+    /// The connection was refused: a wrong user, password or database name, a missing permission, or a TLS error.
+    #[error("cannot use the database: {0}. Check the user, password, database name and TLS settings in its URL")]
     Refused(String),
+    /// The database is set up in a way that Vesta cannot work with.
+    #[error("cannot use the database: {0}")]
+    Unsuitable(String),
+    /// The database did not respond. Only [`SqlStore::migrate_postgres`](crate::SqlStore::migrate_postgres) does not wait for it.
+    #[error("the database is unavailable: {0}")]
+    Unavailable(String),
     /// The SQLite file can't be opened.
     #[error("the database file {path} can't be opened: {reason}. Check that its directory exists and may be written")]
     File {
@@ -35,6 +41,9 @@ pub(crate) enum Fault {
     /// The database answers but does not let us in. May pass when the operator has put it right.
     #[error("{0}")]
     Refused(String),
+    /// The database's encoding, schema or connection pooler is unusable. Found only at start-up.
+    #[error("{0}")]
+    Unsuitable(String),
     /// This transaction gave way to another one or waited too long for a lock. Others may be well.
     #[error("{0}")]
     Contended(String),
@@ -50,10 +59,23 @@ impl Fault {
     }
 }
 
+impl From<Fault> for OpenError {
+    fn from(fault: Fault) -> Self {
+        match fault {
+            Fault::Away(reason) | Fault::Contended(reason) => OpenError::Unavailable(reason),
+            Fault::Refused(reason) => OpenError::Refused(reason),
+            Fault::Unsuitable(reason) => OpenError::Unsuitable(reason),
+            Fault::Broken(reason) => OpenError::Migration(reason),
+        }
+    }
+}
+
 impl From<Fault> for StoreError {
     fn from(fault: Fault) -> Self {
         match fault {
-            Fault::Away(reason) | Fault::Refused(reason) | Fault::Contended(reason) => StoreError::Unavailable(reason),
+            Fault::Away(reason) | Fault::Refused(reason) | Fault::Unsuitable(reason) | Fault::Contended(reason) => {
+                StoreError::Unavailable(reason)
+            }
             Fault::Broken(reason) => StoreError::Broken(reason),
         }
     }
@@ -63,13 +85,18 @@ impl From<sqlx::Error> for Fault {
     fn from(error: sqlx::Error) -> Self {
         let reason = error.to_string();
         match &error {
+            // rustls reports a rejected certificate as an I/O error.
+            sqlx::Error::Io(io) if io.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) => {
+                Fault::Refused(format!("TLS error: {io}"))
+            }
             sqlx::Error::Io(_)
             | sqlx::Error::Protocol(_)
             | sqlx::Error::PoolTimedOut
             | sqlx::Error::PoolClosed
             | sqlx::Error::WorkerCrashed
             | sqlx::Error::BeginFailed => Fault::Away(reason),
-            sqlx::Error::Tls(_) | sqlx::Error::Configuration(_) => Fault::Refused(reason),
+            sqlx::Error::Tls(tls) => Fault::Refused(format!("TLS error: {tls}")),
+            sqlx::Error::Configuration(_) => Fault::Refused(reason),
             sqlx::Error::Database(database) => match database.code() {
                 Some(code) => from_code(&code, reason),
                 None => Fault::Broken(reason),
@@ -114,7 +141,7 @@ mod tests {
     fn codes_are_sorted_by_what_is_to_be_done() {
         let kind = |code: &str| match from_code(code, String::new()) {
             Fault::Away(_) => "away",
-            Fault::Refused(_) => "refused",
+            Fault::Refused(_) | Fault::Unsuitable(_) => "refused",
             Fault::Contended(_) => "contended",
             Fault::Broken(_) => "broken",
         };

@@ -64,9 +64,11 @@ use writer::Writer;
 #[cfg(doc)]
 use vesta_engine::Store;
 
-/// Limits of a store on PostgreSQL.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Options of a store on PostgreSQL. Not `Debug`, because of the password.
+#[derive(Clone, PartialEq, Eq)]
 pub struct PostgresOptions {
+    /// Takes precedence over a password in the URL.
+    pub password: Option<String>,
     /// Connections for reads, at least one. Two more are kept for writes. Default: 12.
     pub pool_size: u32,
     /// How long one attempt to read waits for a connection, and how long making one may take. Default: 3 s.
@@ -77,7 +79,12 @@ pub struct PostgresOptions {
 
 impl Default for PostgresOptions {
     fn default() -> Self {
-        Self { pool_size: 12, connect_timeout: Duration::from_secs(3), patience: Duration::from_secs(30) }
+        Self {
+            password: None,
+            pool_size: 12,
+            connect_timeout: Duration::from_secs(3),
+            patience: Duration::from_secs(30),
+        }
     }
 }
 
@@ -145,16 +152,34 @@ impl SqlStore {
         let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITERS, options.patience);
         match store.first_readiness().await {
             Readiness::Ready => Ok(store),
-            Readiness::Not(Fault::Refused(reason)) => Err(store.fail(OpenError::Refused(reason)).await),
-            Readiness::Not(Fault::Broken(reason)) => Err(store.fail(OpenError::Migration(reason)).await),
             Readiness::Not(Fault::Away(reason) | Fault::Contended(reason)) => {
-                warn!(reason, "the database is away; the server starts without and waits for it");
+                warn!(reason, "the database is unavailable; waiting for it");
                 Ok(store)
             }
+            Readiness::Not(fault) => Err(store.fail(fault.into()).await),
             Readiness::Starting => {
-                warn!("the database does not answer yet; the server starts without and waits for it");
+                warn!("the database has not responded yet; waiting for it");
                 Ok(store)
             }
+        }
+    }
+
+    /// Applies the missing migrations to a PostgreSQL database, however long they take.
+    ///
+    /// # Errors
+    /// As [`SqlStore::open_postgres`], and [`OpenError::Unavailable`].
+    pub async fn migrate_postgres(url: &str, options: &PostgresOptions) -> Result<(), OpenError> {
+        Ok(Database::postgres(url, options)?.migrate().await?)
+    }
+
+    /// Uses another URL and password for new connections to PostgreSQL. Open connections stay. Does nothing on SQLite.
+    ///
+    /// # Errors
+    /// The URL is invalid. The old credentials stay in use.
+    pub fn set_postgres_url(&self, url: &str, password: Option<&str>) -> Result<(), OpenError> {
+        match &*self.database {
+            Database::Postgres(server) => server.set_credentials(url, password),
+            Database::Sqlite { .. } => Ok(()),
         }
     }
 

@@ -201,6 +201,34 @@ impl SqlStore {
         self.reader.rows(sql, &[Value::Text(name)]).await.map(drop)
     }
 
+    /// Reads a deployment secret without creating it.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn find_deployment_secret(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
+        let row = self.reader.row("SELECT value FROM deployment_secrets WHERE name = $1", &[Value::Text(name)]).await?;
+        Ok(row.map(|row| row.get("value")).transpose()?)
+    }
+
+    /// Creates or overwrites a deployment secret.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn set_deployment_secret(&self, name: &str, value: &[u8]) -> Result<(), StoreError> {
+        let sql =
+            "INSERT INTO deployment_secrets (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = $2";
+        self.reader.rows(sql, &[Value::Text(name), Value::Bytes(value)]).await.map(drop)
+    }
+
+    /// Deletes a deployment secret if it still has this value.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn forget_deployment_secret_if(&self, name: &str, value: &[u8]) -> Result<(), StoreError> {
+        let sql = "DELETE FROM deployment_secrets WHERE name = $1 AND value = $2";
+        self.reader.rows(sql, &[Value::Text(name), Value::Bytes(value)]).await.map(drop)
+    }
+
     async fn carry_out(&self, fence: Fence, account: &BareJid, operation: Operation) -> Result<Answer, StoreError> {
         self.reader.ready()?;
         self.writer(fence.shard).write(fence, account, operation).await

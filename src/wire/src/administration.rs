@@ -152,6 +152,13 @@ pub struct ClusterStatus {
     pub level: u32,
 }
 
+impl ClusterStatus {
+    /// Whether every router is ready and stays, and every shard has its final replicas and leader.
+    pub fn is_settled(&self) -> bool {
+        self.unsettled == 0 && self.routers.iter().all(|router| router.problem.is_none() && !router.leaves)
+    }
+}
+
 /// A router in [`ClusterStatus`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RouterStatus {
@@ -167,6 +174,8 @@ pub struct RouterStatus {
     pub leaves: bool,
     /// Where it stands; empty where it does not say.
     pub zone: String,
+    /// Why the router is unreachable or not ready, if it is.
+    pub problem: Option<String>,
 }
 
 /// A connection manager in [`ClusterStatus`].

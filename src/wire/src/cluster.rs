@@ -23,6 +23,8 @@ pub struct Identity {
     pub member: Option<(ClusterId, NodeId)>,
     /// Whether it is about to stop: it should not be given anything to lead.
     pub stops: bool,
+    /// Why the router is not ready, if it is not.
+    pub problem: Option<String>,
 }
 
 /// A router with an empty disk asks to be admitted, or one that was before says where it is.

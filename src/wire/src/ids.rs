@@ -37,7 +37,7 @@ pub struct Sequence(pub u64);
 pub struct StreamId(pub u64);
 
 /// A connection manager: its configured name and a number drawn at each start. Sessions of an older run of the same name
-/// are dead.
+/// end as soon as its link does.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ManagerName {
     /// The configured name.

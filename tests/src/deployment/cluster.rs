@@ -182,6 +182,15 @@ impl Cluster {
     /// # Panics
     /// They can't be written.
     pub fn restart_elsewhere(&mut self, router: usize) {
+        self.move_router(router);
+        self.routers[router].restart();
+    }
+
+    /// Gives a router another address in all configuration files.
+    ///
+    /// # Panics
+    /// They can't be written.
+    pub fn move_router(&mut self, router: usize) {
         let now = free_address(None);
         let before = self.routers[router].internal.replace(now).expect("routers listen for others");
         for node in self.nodes() {
@@ -189,7 +198,6 @@ impl Cluster {
             let text = std::fs::read_to_string(&file).expect("a configuration");
             std::fs::write(&file, text.replace(&before.to_string(), &now.to_string())).expect("a writable file");
         }
-        self.routers[router].restart();
     }
 
     /// Waits until the cluster has as many routers as run, and every shard is where it should be.

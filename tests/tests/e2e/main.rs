@@ -4,11 +4,15 @@
 mod backpressure;
 mod clients;
 mod contacts;
+mod databases;
 mod disks;
 mod faults;
+mod hosting;
+mod kubernetes;
 mod ledger;
 mod machines;
 mod managers;
+mod membership;
 mod operations;
 mod peers;
 mod recovery;

@@ -86,12 +86,6 @@ fn routers_and_connection_managers_come_and_go_and_no_client_notices() {
         assert_eq!(check(&history), []);
         assert!(seen.resumptions > 0, "the run is invalid: nobody had to move");
         assert_eq!((seen.refused, seen.new_sessions), (0, 0));
-
-        // An old disk is of no use any more.
-        cluster.routers[3].restart();
-        let status = cluster.routers[3].process.ended().await;
-        let log = cluster.routers[3].process.log();
-        assert!(!status.success() && log.contains("has let this router go"), "{log}");
     });
 }
 
@@ -243,9 +237,7 @@ fn a_cluster_that_has_lost_its_majority_is_founded_anew_with_all_that_was_stored
 
         cluster.routers[LOST[0]].restart();
         cluster.routers[LOST[0]].ready().await;
-        // The first start finds that the old disk is of no use, and empties it.
-        cluster.routers[LEFT].restart();
-        assert!(!cluster.routers[LEFT].process.ended().await.success());
+        // It finds that its Raft data is obsolete, and joins as a new member.
         cluster.routers[LEFT].restart();
         cluster.routers[LOST[1]].restart();
         cluster.ready().await;

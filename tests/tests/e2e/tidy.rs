@@ -18,7 +18,7 @@ const EDGES: &[(&str, &str)] = &[
     ),
     (
         "vesta-server",
-        "vesta-admin vesta-connection-manager vesta-engine vesta-modules vesta-router vesta-storage vesta-wire vesta-xmpp",
+        "vesta-admin vesta-client vesta-connection-manager vesta-engine vesta-modules vesta-router vesta-storage vesta-wire vesta-xmpp",
     ),
     ("vesta-storage", "vesta-engine vesta-xmpp"),
     // The harness meets the server as a process: it shares nothing with it but xmpp.
@@ -74,9 +74,9 @@ fn crates_use_only_those_that_they_may() {
 }
 
 #[test]
-fn only_tests_and_the_load_generator_use_the_client_library() {
+fn only_binaries_and_tests_use_the_client_library() {
     for (name, [used, _]) in edges() {
-        let may = ["vesta-tests", "vesta-loadtest"].contains(&name.as_str());
+        let may = ["vesta-server", "vesta-tests", "vesta-loadtest"].contains(&name.as_str());
         assert!(may || !used.contains("vesta-client"), "{name} uses vesta-client");
     }
 }

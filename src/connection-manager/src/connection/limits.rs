@@ -123,10 +123,14 @@ impl Admission {
 
     /// Lets a connection in, or `None` where a limit stands against it: it is to be closed without a word.
     pub(crate) fn admit(self: &Arc<Self>, ip: IpAddr, transport: TransportLabel, now: Instant) -> Option<Admitted> {
-        let network = network_of(ip);
-        let admitted = match self.watch.is_banned(network, now) {
-            true => Err(LimitLabel::Banned),
-            false => self.table.lock().admit(&self.limits, network, self.watch.elsewhere(network), now),
+        let (ip, network) = (ip.to_canonical(), network_of(ip));
+        let is_exempt = self.limits.exempt.iter().any(|range| range.contains(&ip));
+        let admitted = if is_exempt {
+            self.table.lock().take_slot(&self.limits)
+        } else if self.watch.is_banned(network, now) {
+            Err(LimitLabel::Banned)
+        } else {
+            self.table.lock().admit(&self.limits, network, self.watch.elsewhere(network), now)
         };
         if let Err(limit) = admitted {
             self.metrics.limit(limit);
@@ -135,11 +139,35 @@ impl Admission {
         let by = ByTransport { transport };
         self.metrics.accepted.get_or_create(&by).inc();
         self.metrics.connections.get_or_create(&by).inc();
-        Some(Admitted { admission: self.clone(), network, is_loopback: ip.to_canonical().is_loopback(), transport })
+        Some(Admitted { admission: self.clone(), network, is_loopback: ip.is_loopback(), is_exempt, transport })
+    }
+
+    /// Counts a connection whose client address is not known yet. `None` if the process is at its connection limit.
+    pub(crate) fn reserve(self: &Arc<Self>) -> Option<Reservation> {
+        let taken = self.table.lock().take_slot(&self.limits);
+        taken.inspect_err(|limit| self.metrics.limit(*limit)).ok().map(|()| Reservation(self.clone()))
+    }
+}
+
+/// One connection's share of the process's connection limit, released on drop.
+pub(crate) struct Reservation(Arc<Admission>);
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.0.table.lock().connections -= 1;
     }
 }
 
 impl Table {
+    /// Counts a connection against the process's limit only.
+    fn take_slot(&mut self, limits: &LimitsConfig) -> Result<(), LimitLabel> {
+        if self.connections >= limits.connections_max {
+            return Err(LimitLabel::Connections);
+        }
+        self.connections += 1;
+        Ok(())
+    }
+
     fn admit(
         &mut self,
         limits: &LimitsConfig,
@@ -179,20 +207,24 @@ pub(crate) struct Admitted {
     admission: Arc<Admission>,
     network: IpAddr,
     is_loopback: bool,
+    /// Whether the address is in [`LimitsConfig::exempt`].
+    is_exempt: bool,
     transport: TransportLabel,
 }
 
 impl Admitted {
     /// How long an attempt at an account has to wait for its outcome (T11).
     pub(crate) async fn delay(&self, account: &BareJid) -> Duration {
-        self.admission.watch.failures(self.network, account).await.delay()
+        let failures = self.admission.watch.failures(self.network, account).await;
+        // Password guessing at one account is slowed even from an exempt address.
+        if self.is_exempt { Failures { of_address: 0, ..failures } } else { failures }.delay()
     }
 
     /// An attempt at an account has failed. An address that never stops is banned for a while.
     pub(crate) async fn failed(&self, account: &BareJid) {
         let Admission { limits, watch, .. } = &*self.admission;
         let Failures { of_address, .. } = watch.failed(self.network, account).await;
-        if of_address >= limits.failures_max && !watch.is_banned(self.network, Instant::now()) {
+        if !self.is_exempt && of_address >= limits.failures_max && !watch.is_banned(self.network, Instant::now()) {
             tracing::warn!(address = %self.network, failures = of_address, lasts = ?limits.ban, "an address is banned");
             watch.ban(self.network, limits.ban).await;
         }
@@ -217,7 +249,9 @@ impl Admitted {
 
     fn has_registration_limit(&self) -> bool {
         let limits = &self.admission.limits;
-        limits.registrations_per_hour > 0 && (!self.is_loopback || limits.limit_loopback_registrations)
+        limits.registrations_per_hour > 0
+            && !self.is_exempt
+            && (!self.is_loopback || limits.limit_loopback_registrations)
     }
 
     /// An attempt at an account was right.
@@ -230,7 +264,7 @@ impl Drop for Admitted {
     fn drop(&mut self) {
         let mut table = self.admission.table.lock();
         table.connections -= 1;
-        if let Some(address) = table.addresses.get_mut(&self.network) {
+        if let Some(address) = table.addresses.get_mut(&self.network).filter(|_| !self.is_exempt) {
             address.connections -= 1;
         }
         drop(table);
@@ -346,5 +380,21 @@ mod tests {
         assert_eq!(["192.0.2.7", "2001:db8::1", "2001:db8::2"].map(|it| allowed(&default, it)), [5, 5, 0]);
         assert_eq!(["127.0.0.1", "::1", "::ffff:127.0.0.1"].map(|it| allowed(&default, it)), [20; 3]);
         assert_eq!(allowed(&admission(|limits| limits.registrations_per_hour = 0), "192.0.2.7"), 20);
+    }
+
+    #[tokio::test]
+    async fn exempt_address_is_bound_only_by_the_process_limit() {
+        let admission = admission(|limits| {
+            limits.exempt = vec!["192.0.2.0/24".parse().unwrap()];
+            (limits.connections_per_address, limits.connections_max, limits.failures_max) = (1, 3, 1);
+        });
+        let admit = || admission.admit(BALCONY, TransportLabel::Starttls, Instant::now());
+        let first = admit().unwrap();
+        first.failed(&BareJid::parse("juliet@capulet.example").unwrap()).await;
+        let (second, pending) = (admit(), admission.reserve());
+        assert!(second.is_some() && pending.is_some());
+        assert!(admit().is_none() && admission.reserve().is_none());
+        drop(pending);
+        assert!(admit().is_some());
     }
 }

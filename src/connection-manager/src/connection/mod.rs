@@ -27,6 +27,7 @@ mod whitespace;
 
 use std::sync::Arc;
 
+use ipnet::IpNet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_xmpp::negotiation::receiving::Offer;
@@ -48,6 +49,7 @@ use turns::Turns;
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) limits: LimitsConfig,
+    pub(crate) trusted_proxies: Vec<IpNet>,
     pub(crate) offer: Arc<Offer>,
     pub(crate) certificates: Arc<Certificates>,
     pub(crate) uplink: Arc<Uplink>,
@@ -84,6 +86,7 @@ impl Shared {
                 attempts_max: limits.attempts_max,
                 features: config.features.clone(),
             }),
+            trusted_proxies: config.trusted_proxies.clone(),
             certificates,
             uplink,
             admission: Admission::new(limits.clone(), metrics.clone(), watch),

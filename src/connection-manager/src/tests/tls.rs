@@ -215,3 +215,13 @@ fn from_base64(text: &str) -> String {
 }
 
 const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+#[test]
+fn self_signed_certificate_stays_in_memory_if_the_data_directory_is_not_writable() {
+    let data = "/proc/no-such-directory".into();
+    let config = crate::TlsConfig { certificates: Vec::new(), data, reload_every: std::time::Duration::from_secs(5) };
+    let certificates =
+        crate::tls::Certificates::load(&config, &[HOSTS[0].to_owned()]).expect("a temporary certificate");
+    certificates.reload_changed();
+    assert_eq!(certificates.expiries().len(), 1);
+}

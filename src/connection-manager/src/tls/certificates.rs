@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -30,6 +30,8 @@ pub(crate) struct HostTls {
     pub(crate) config: Arc<ServerConfig>,
     /// The channel binding `tls-server-end-point` (RFC 5929 §4.1), where it is defined for the certificate.
     pub(crate) end_point: Option<Vec<u8>>,
+    /// When the certificate expires, in seconds since 1970.
+    expires_at: Option<i64>,
 }
 
 /// All virtual hosts' certificates. Changes take effect for the next handshake.
@@ -52,18 +54,26 @@ impl Certificates {
     /// A file is missing or bad: at the start that is for the operator to put right.
     pub(crate) fn load(config: &TlsConfig, hosts: &[String]) -> Result<Self, TlsError> {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let files = hosts
-            .iter()
-            .map(|host| match config.certificates.iter().find(|given| given.host == *host) {
-                Some(given) => Ok(given.clone()),
-                None => self_signed::ensure(&config.data, host),
-            })
-            .collect::<Result<Vec<_>, _>>()?;
-        let seen = files.iter().map(fingerprint).collect();
-        let loaded = files
-            .iter()
-            .map(|files| Ok(ArcSwap::from_pointee(read(&provider, files)?)))
-            .collect::<Result<Vec<_>, TlsError>>()?;
+        let (mut files, mut seen, mut loaded) = (Vec::new(), Vec::new(), Vec::new());
+        for host in hosts {
+            let given = config.certificates.iter().find(|given| given.host == *host).cloned();
+            let (host_files, in_memory) = match given.map_or_else(|| self_signed::ensure(&config.data, host), Ok) {
+                Ok(files) => (files, None),
+                Err(error @ TlsError::File { .. }) => {
+                    tracing::warn!(host, %error, "no certificate is configured and none can be stored; using a temporary self-signed one");
+                    let files =
+                        HostCertificate { host: host.clone(), certificate: PathBuf::new(), key: PathBuf::new() };
+                    (files, Some(self_signed::generate(host)?))
+                }
+                Err(error) => return Err(error),
+            };
+            seen.push(fingerprint(&host_files));
+            loaded.push(ArcSwap::from_pointee(match in_memory {
+                Some((certificate, key)) => parse(&provider, &host_files, certificate.as_bytes(), key.as_bytes())?,
+                None => read(&provider, &host_files)?,
+            }));
+            files.push(host_files);
+        }
         let names = hosts.iter().enumerate().map(|(at, host)| (server_name(host), at)).collect();
         Ok(Self { provider, files, hosts: names, loaded, seen: Mutex::new(seen) })
     }
@@ -72,6 +82,12 @@ impl Certificates {
     pub(crate) fn for_server_name(&self, name: Option<&str>) -> Arc<HostTls> {
         let at = name.and_then(|name| self.hosts.get(&name.to_ascii_lowercase())).copied().unwrap_or(0);
         self.loaded[at].load_full()
+    }
+
+    /// Each virtual host with the time at which its certificate expires, in seconds since 1970.
+    pub(crate) fn expiries(&self) -> Vec<(String, i64)> {
+        let hosts = self.files.iter().zip(&self.loaded);
+        hosts.filter_map(|(files, loaded)| Some((files.host.clone(), loaded.load().expires_at?))).collect()
     }
 
     /// Looks at all files and reads those again that have changed. A bad file leaves the old certificate in force.
@@ -84,7 +100,7 @@ impl Certificates {
             match read(&self.provider, files) {
                 Ok(host) => {
                     self.loaded[at].store(Arc::new(host));
-                    tracing::info!(host = files.host, "read the changed certificate");
+                    tracing::info!(host = files.host, "certificate reloaded");
                 }
                 Err(error) => tracing::error!(host = files.host, %error, "kept the old certificate"),
             }
@@ -120,8 +136,19 @@ pub fn check_certificate(files: &HostCertificate) -> Result<(), TlsError> {
 }
 
 fn read(provider: &Arc<CryptoProvider>, files: &HostCertificate) -> Result<HostTls, TlsError> {
-    let chain = read_chain(&files.certificate)?;
-    let key = read_key(&files.key)?;
+    parse(provider, files, &read_file(&files.certificate)?, &read_file(&files.key)?)
+}
+
+/// `files` only names the host, and the files in error messages.
+fn parse(
+    provider: &Arc<CryptoProvider>,
+    files: &HostCertificate,
+    chain: &[u8],
+    key: &[u8],
+) -> Result<HostTls, TlsError> {
+    let chain = parse_chain(&files.certificate, chain)?;
+    let key = parse_key(&files.key, key)?;
+    let expires_at = vesta_wire::tls::expires_at(&chain[0]);
     let end_point = inspect(&chain[0], files)?;
     let pair = |error: rustls::Error| TlsError::Pair {
         certificate: files.certificate.clone(),
@@ -140,12 +167,11 @@ fn read(provider: &Arc<CryptoProvider>, files: &HostCertificate) -> Result<HostT
     config.ticketer = Ticketer::new().map_err(pair)?;
     // One is enough: a client comes back over one connection, and is given the next ticket there.
     config.send_tls13_tickets = 1;
-    Ok(HostTls { config: Arc::new(config), end_point })
+    Ok(HostTls { config: Arc::new(config), end_point, expires_at })
 }
 
-fn read_chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let bytes = read_file(path)?;
-    let chain = CertificateDer::pem_slice_iter(&bytes).collect::<Result<Vec<_>, _>>();
+fn parse_chain(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
     match chain {
         Ok(chain) if !chain.is_empty() => Ok(chain),
         Ok(_) => Err(TlsError::Content { path: path.to_owned(), reason: "holds no PEM certificate".to_owned() }),
@@ -153,8 +179,8 @@ fn read_chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     }
 }
 
-fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
-    PrivateKeyDer::from_pem_slice(&read_file(path)?).map_err(|error| TlsError::Content {
+fn parse_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
+    PrivateKeyDer::from_pem_slice(pem).map_err(|error| TlsError::Content {
         path: path.to_owned(),
         reason: format!("holds no PEM private key: {error}"),
     })

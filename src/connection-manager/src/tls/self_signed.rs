@@ -34,7 +34,7 @@ pub(crate) fn ensure(data: &Path, host: &str) -> Result<HostCertificate, TlsErro
 }
 
 /// Certificate and key as PEM: ECDSA P-256, the host as its only name.
-fn generate(host: &str) -> Result<(String, String), TlsError> {
+pub(super) fn generate(host: &str) -> Result<(String, String), TlsError> {
     let failed =
         |error: &dyn std::fmt::Display| TlsError::SelfSigned { host: host.to_owned(), reason: error.to_string() };
     let name = idna::domain_to_ascii(host).map_err(|error| failed(&error))?;

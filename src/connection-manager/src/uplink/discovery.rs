@@ -53,11 +53,12 @@ impl Uplink {
         }
     }
 
-    /// Waits until there is a router at an address that is not linked. `false`: there is none any more.
-    pub(super) async fn is_wanted(&self, address: &str) -> bool {
-        let node = || self.routers.lock().iter().find(|router| *router.address == *address).map(|router| router.node);
-        let is_linked = || node().is_some_and(|node| self.routes.read().is_linked(node));
-        let mut changes = self.changes.subscribe();
-        changes.wait_for(|_| !is_linked()).await.is_ok() && node().is_some()
+    /// Waits until no router at `address` is linked, and returns the one to dial there. `None`: no router has that address any more.
+    /// Two routers are listed at one address while one of them is down and the other has inherited its IP address.
+    pub(super) async fn wanted_at(&self, address: &str) -> Option<RouterInfo> {
+        let there = || self.routers.lock().iter().filter(|it| *it.address == *address).cloned().collect::<Vec<_>>();
+        let is_linked = || there().iter().any(|router| self.routes.read().is_linked(router.node));
+        self.changes.subscribe().wait_for(|_| !is_linked()).await.ok()?;
+        there().pop()
     }
 }

@@ -38,7 +38,7 @@ impl Uplink {
 
     async fn keep_linked(self: Arc<Self>, info: RouterInfo) {
         let mut backoff = Backoff::new(REDIAL_FIRST, REDIAL_MAX);
-        while self.is_wanted(&info.address).await {
+        while let Some(info) = self.wanted_at(&info.address).await {
             match self.link_once(&info).await {
                 Ok(()) => {
                     backoff.reset();
@@ -48,7 +48,7 @@ impl Uplink {
             }
             tokio::time::sleep(backoff.next()).await;
         }
-        tracing::info!(router = %info.address, "a router has left the cluster");
+        tracing::info!(router = %info.address, "no router has this address any more");
         self.addresses.lock().remove(&info.address);
     }
 

@@ -9,17 +9,17 @@ use crate::Account;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether there are rooms. Default: true.
+    /// Enables the room service.
     pub enabled: bool,
-    /// What stands before the virtual host's domain in the addresses of its rooms. Default: `rooms`, for `coven@rooms.example.com`. Clients
-    /// find it by service discovery; it needs no DNS entry as long as no other server is to reach it.
+    /// The room service runs at this subdomain of each virtual host, as in `coven@rooms.example.com`. Clients find it by service
+    /// discovery, so it needs no DNS record.
     pub subdomain: String,
-    /// Who may make rooms. Default: `local`.
+    /// Who may create rooms: `anyone`, `local` (users of the virtual host) or `nobody`.
     pub creation: Creation,
-    /// Accounts that own every room, also hidden ones: `["nurse@example.com"]`. They see all rooms, and may make and end them by commands of the
-    /// service (XEP-0050) also where `creation` lets nobody. Default: none; `vesta ctl room` needs none.
+    /// Accounts with owner rights in every room, such as `["nurse@example.com"]`. They see hidden rooms, and can create and destroy
+    /// rooms with ad-hoc commands (XEP-0050) whatever `creation` says.
     pub administrators: Vec<Account>,
-    /// How much may be done in a room, at once or one by one, and how much is told of it. What is beyond is refused.
+    /// Limits in rooms. Requests beyond a limit are refused. 0 disables a limit, except `occupant_list_max`.
     pub limits: Limits,
 }
 
@@ -27,20 +27,20 @@ pub struct Config {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// How many rooms there may be at a time that one account has made. Default: 200. 0: no limit.
+    /// Most existing rooms that one account has created.
     pub rooms_per_account: u32,
-    /// How many messages an account may say in a room within a minute, to all or to one. Default: 600. 0: no limit.
+    /// Group and private messages per account, room and minute.
     pub messages_per_minute: u32,
-    /// How often an account may enter a room, or change its nick or presence there, within a minute. Default: 120. 0: no limit.
+    /// Joins, nickname changes and presence changes per account, room and minute.
     pub presences_per_minute: u32,
-    /// How often an account may invite others, ask for voice, or register with a room within a minute. Default: 30. 0: no limit.
+    /// Invitations, voice requests and registrations per account, room and minute.
     pub requests_per_minute: u32,
-    /// How many others somebody who enters is told of. Where there are as many, others hear of somebody who enters only when that one speaks or
-    /// moderates: a list of thousands would be too much for a client, and for its session. Default: 1000; more than 8000 do not fit.
-    pub occupants_told: u32,
-    /// How many messages all occupants of a room together may say within a minute. Default: 30000. 0: no limit.
+    /// Most occupants that a joining user is told about, at most 8000. In a larger room, a new occupant is announced only on
+    /// speaking or moderating.
+    pub occupant_list_max: u32,
+    /// Messages per room and minute, from all occupants together.
     pub room_messages_per_minute: u32,
-    /// How often all together may enter a room, or change nick or presence there, within a minute. Default: 60000. 0: no limit.
+    /// Joins, nickname changes and presence changes per room and minute, from all occupants together.
     pub room_presences_per_minute: u32,
 }
 
@@ -53,7 +53,7 @@ impl Default for Limits {
             requests_per_minute: 30,
             room_messages_per_minute: 30_000,
             room_presences_per_minute: 60_000,
-            occupants_told: 1_000,
+            occupant_list_max: 1_000,
         }
     }
 }

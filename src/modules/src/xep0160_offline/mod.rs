@@ -62,11 +62,11 @@ const PROCESSING_HINTS: Spec = Spec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether the module is there. Default: true. Where it is not, messages that nobody takes are sent back.
+    /// Enables the module. While it is disabled, messages to offline users bounce.
     pub enabled: bool,
-    /// Messages that wait for an account. Default: 1500. The next one is sent back with `service-unavailable`, and is in no archive of
-    /// the account either. Each may be as large as a stanza may be. What a client has been sent and has not acknowledged when its session
-    /// ends waits again as far as there is room; the rest is in the archive alone or, without one, goes back to its senders.
+    /// Most offline messages per account. Further messages bounce with `service-unavailable` and are not archived for the recipient.
+    /// Messages that a session leaves unacknowledged become offline messages up to this limit. The rest stay in the archive, or
+    /// bounce if there is none.
     pub messages_max: u64,
 }
 

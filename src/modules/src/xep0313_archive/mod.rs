@@ -79,19 +79,18 @@ const PREFERENCES: Spec = Spec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether the module is there. Default: true. Where it is not, nothing is archived, and what is in the archives stays hidden.
+    /// Enables the module. While it is disabled, nothing is archived and existing archives cannot be queried.
     pub enabled: bool,
-    /// What is archived for users who have not said what they want: `always`, everything; `roster`, what comes from and goes to
-    /// contacts in their roster; `never`, nothing. Default: `always`. An archived message costs about 500 bytes of the database for
-    /// its sender and as much for its recipient.
+    /// What is archived for users who have set no preference: `always` (everything), `roster` (conversations with contacts) or
+    /// `never`. An archived message takes about 500 bytes for the sender and the same for the recipient.
     pub default: DefaultPolicy,
-    /// For how many days messages are kept, those of rooms too. Default: 0, for ever. What is older is taken away in small steps.
+    /// Days after which archived messages are deleted, also in rooms. 0 keeps them forever.
     pub retention_days: u32,
-    /// Messages of a page where the client does not say how many it wants. Default: 50.
+    /// Messages per page if the client requests no page size.
     pub page_default: u32,
-    /// Messages of a page at most; who asks for more gets so many. Default: 100. At most 500.
+    /// Largest page size, at most 500. Larger requests get this many messages.
     pub page_max: u32,
-    /// Addresses in a user's preferences. Default: 1000. More are refused with `policy-violation`.
+    /// Most addresses in a user's archiving preferences. More are refused with `policy-violation`.
     pub preferences_max: usize,
 }
 

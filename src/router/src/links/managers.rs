@@ -342,12 +342,13 @@ impl ManagerHandle {
 /// The connection managers that are there, and those that have gone not long ago.
 #[derive(Debug, Default)]
 pub struct Managers {
-    known: Mutex<HashMap<Arc<str>, Known>>,
+    known: Mutex<HashMap<ManagerName, Known>>,
 }
 
 #[derive(Debug)]
 struct Known {
-    incarnation: u64,
+    /// Whether a process with the same name has attached since this one.
+    is_superseded: bool,
     /// One, the newest at the end: a manager that finds this router under two names drops one of the two.
     links: SmallVec<[Arc<ManagerHandle>; 1]>,
     /// When the newest link came; without link: when it went.
@@ -355,25 +356,24 @@ struct Known {
 }
 
 impl Managers {
-    /// A manager has said hello. The links of an older run, if there are any, are to be dropped by their readers.
+    /// Registers a manager's link. An earlier process with the same name keeps its sessions for as long as it stays linked.
     pub fn attach(&self, link: Arc<ManagerHandle>, now: Instant) {
-        let incarnation = link.name.incarnation;
         let mut known = self.known.lock();
-        let none = || Known { incarnation, links: SmallVec::new(), since: now };
-        let known = known.entry(link.name.name.clone()).or_insert_with(none);
-        if known.incarnation != incarnation {
-            if !known.links.is_empty() {
-                tracing::warn!(manager = %link.name, "a newer run of a connection manager takes over while the older one is linked");
+        for (name, other) in known.iter_mut().filter(|(name, _)| name.name == link.name.name) {
+            other.is_superseded = *name != link.name;
+            if other.is_superseded && !other.links.is_empty() {
+                tracing::warn!(manager = %link.name, "two linked connection managers have the same name; give each its own");
             }
-            *known = none();
         }
+        let new = || Known { is_superseded: false, links: SmallVec::new(), since: now };
+        let known = known.entry(link.name.clone()).or_insert_with(new);
         known.links.push(link);
         known.since = now;
     }
 
     /// A link has gone.
     pub fn detach(&self, link: &Arc<ManagerHandle>, now: Instant) {
-        if let Some(known) = self.known.lock().get_mut(&link.name.name)
+        if let Some(known) = self.known.lock().get_mut(&link.name)
             && let Some(at) = known.links.iter().position(|it| Arc::ptr_eq(it, link))
         {
             known.links.remove(at);
@@ -390,8 +390,7 @@ impl Managers {
 
     /// The link to this run of the manager, if it is up.
     pub fn link(&self, name: &ManagerName) -> Option<Arc<ManagerHandle>> {
-        let known = self.known.lock();
-        known.get(&name.name).filter(|it| it.incarnation == name.incarnation)?.links.last().cloned()
+        self.known.lock().get(name)?.links.last().cloned()
     }
 
     /// Whether a link is up, and the manager has made no other since.
@@ -407,19 +406,18 @@ impl Managers {
     /// For how long the link to this run of a manager has been up; `None`: it is not.
     pub fn attached_for(&self, name: &ManagerName, now: Instant) -> Option<Duration> {
         let known = self.known.lock();
-        let known = known.get(&name.name).filter(|it| it.incarnation == name.incarnation && !it.links.is_empty())?;
+        let known = known.get(name).filter(|it| !it.links.is_empty())?;
         Some(now.saturating_duration_since(known.since))
     }
 
-    /// Whether the sessions of this run of a manager are to end: a newer run has come, or it has been away for longer than
-    /// `grace`. One that was never seen counts as away since `since`.
+    /// Whether a manager process is gone: it has no link, and either `grace` has passed or a process with the same name has attached.
+    /// For one that never attached, `grace` counts from `since`.
     pub fn is_lost(&self, name: &ManagerName, since: Instant, now: Instant, grace: Duration) -> bool {
         let away = |from: Instant| now.saturating_duration_since(from) > grace;
-        match self.known.lock().get(&name.name) {
-            Some(known) if known.incarnation != name.incarnation => true,
-            Some(known) if !known.links.is_empty() => false,
-            Some(known) => away(known.since.max(since)),
-            None => away(since),
+        let all = self.known.lock();
+        match all.get(name) {
+            Some(known) => known.links.is_empty() && (known.is_superseded || away(known.since.max(since))),
+            None => away(since) || all.keys().any(|other| other.name == name.name),
         }
     }
 }
@@ -552,5 +550,16 @@ mod tests {
             link.send(ToManager::Pong);
         }
         assert!(link.next().await.is_none());
+    }
+
+    #[test]
+    fn two_live_managers_with_one_name_both_keep_their_sessions() {
+        let (managers, now, grace) = (Managers::default(), crate::clock::instant(), Duration::from_secs(5));
+        let links =
+            [1, 2].map(|incarnation| Arc::new(ManagerHandle::new(name(incarnation), mpsc::channel(1).0, false)));
+        links.iter().for_each(|link| managers.attach(link.clone(), now));
+        assert!(links.iter().all(|link| managers.is_newest(link) && !managers.is_lost(&link.name, now, now, grace)));
+        managers.detach(&links[0], now);
+        assert!(managers.is_lost(&name(1), now, now, grace), "the earlier process gets no grace");
     }
 }

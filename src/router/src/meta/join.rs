@@ -10,7 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::StreamExt;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use vesta_engine::{Store, StoreError};
 use vesta_wire::NodeId;
 use vesta_wire::attach::{RouterInfo, VERSION};
@@ -20,7 +22,7 @@ use vesta_xmpp::Secret;
 
 use super::located::Located;
 use super::state::{FOUNDER, MetaCommand, MetaOutcome, RouterEntry, Standing};
-use super::{MetaMachine, leaders, placer, propose, shards};
+use super::{MetaMachine, leaders, placer, propose, readiness, shards};
 use crate::clock;
 use crate::raft::{OpenError, ProposeError, RaftHost};
 use crate::router::Router;
@@ -29,8 +31,10 @@ use crate::router::Router;
 const ASK_AGAIN: Duration = Duration::from_millis(500);
 /// After how long it is time to think of what could be wrong.
 const LATE: Duration = Duration::from_secs(60);
-/// How long to wait before others are told again where this router is.
-const TELL_AGAIN: Duration = Duration::from_secs(5);
+/// How often a router announces its address until `meta` has committed it.
+const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(500);
+/// How often a router checks that it still hears from `meta`.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// A router that has heard nothing from `meta` for so long asks whether it still belongs to the cluster.
 const UNHEARD: Duration = Duration::from_secs(15);
 
@@ -60,7 +64,7 @@ pub enum JoinError {
     #[error("the cluster does not admit this router: {0}")]
     Refused(String),
     /// The disk is that of a router that has left.
-    #[error("the cluster has let this router (id {0}) go: what its disk knows is of no use any more")]
+    #[error("this router (id {0}) has been removed from the cluster, so its Raft data is obsolete")]
     LetGo(NodeId),
 }
 
@@ -101,6 +105,7 @@ pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> 
     router.enter(meta);
     if !router.config.is_alone() {
         router.spawn(stay(router.clone(), host.clone(), disk, is_noted));
+        router.spawn(readiness::probe_leader(router.clone()));
     }
     router.spawn(placer::keep(router.clone(), cluster, disk));
     router.spawn(shards::keep(router.clone(), host));
@@ -120,6 +125,14 @@ fn recall(router: &Router, host: &RaftHost) -> Result<Option<Member>, JoinError>
         return Err(JoinError::WrongDisk { found, configured: router.config.name.clone() });
     }
     Ok(Some((ClusterId(cluster), NodeId(node))))
+}
+
+/// The router name that the Raft data belongs to, if the router has joined a cluster.
+///
+/// # Errors
+/// The disk cannot be read.
+pub fn stored_name(host: &RaftHost) -> Result<Option<String>, OpenError> {
+    Ok(host.recall("member")?.and_then(|bytes| Some(String::from_utf8_lossy(bytes.get(16..)?).into_owned())))
 }
 
 async fn remember(router: &Router, host: &RaftHost, (cluster, node): Member) -> Result<(), JoinError> {
@@ -214,12 +227,19 @@ async fn try_to_enter(router: &Router, disk: u64, is_late: bool) -> Result<Asked
     }
     match ask_all(router, &addresses, disk, &mark.token, None).await {
         Ok(Asked::Later(_)) if !is_founded && is_late => {
-            let reason = "no router of the cluster that the database knows answers. If all their disks are lost, stop all routers, and \
-                          found it anew with `vesta ctl cluster recover`";
+            let reason = "the database belongs to a cluster whose routers do not answer. If all their disks are lost, set \
+                          cluster.auto_recover = true (in the Helm chart: routers.autoRecover)";
             Ok(Asked::Later(reason.into()))
         }
         answer => answer,
     }
+}
+
+/// Whether `cluster.join` leads to a router that belongs to a cluster.
+pub async fn finds_member(router: &Router) -> bool {
+    let addresses = find(router).await;
+    let identities = join_all(addresses.iter().map(|address| router.dialers.cluster.identify(address))).await;
+    identities.into_iter().flatten().any(|identity| identity.member.is_some())
 }
 
 /// Everybody that the configured names lead to.
@@ -253,12 +273,18 @@ async fn come_back(router: &Arc<Router>, disk: u64, member: Member) -> Result<bo
 /// let go while it could not be reached would never hear of it.
 async fn stay(router: Arc<Router>, host: RaftHost, disk: u64, mut is_noted: bool) {
     loop {
-        tokio::time::sleep(TELL_AGAIN).await;
+        tokio::time::sleep(if is_noted { CHECK_INTERVAL } else { ANNOUNCE_INTERVAL }).await;
         let (Some(member), Some(meta)) = (router.member(), router.meta()) else { continue };
         if is_noted && (meta.leads_now() || meta.has_heard_leader_within(UNHEARD)) {
             continue;
         }
-        match ask_all(&router, &find(&router).await, disk, &Secret::new([]), Some(member)).await {
+        // DNS may be cached, and `meta` may be out of date. Either can have a peer's current address.
+        let mut addresses = find(&router).await;
+        let known = router.others().into_iter().chain(meta.membership().members);
+        addresses.extend(known.map(|peer| router.announcements.apply(peer).address.to_string()));
+        addresses.sort();
+        addresses.dedup();
+        match ask_all(&router, &addresses, disk, &Secret::new([]), Some(member)).await {
             Ok(Asked::Later(reason)) => tracing::debug!(%reason, "nobody has taken note of this router yet"),
             Ok(Asked::Admitted(_)) => is_noted = true,
             Err(JoinError::LetGo(_)) => return shards::leave(&router, &host).await,
@@ -293,7 +319,9 @@ async fn ask_all(
         version: VERSION,
     };
     let mut answer = Asked::Later("none of the routers that cluster.join names is in the cluster".into());
-    for asked in join_all(addresses.iter().map(|address| ask(router, &request, address))).await {
+    // Takes the answers as they come: a stale address answers only with a timeout.
+    let mut answers: FuturesUnordered<_> = addresses.iter().map(|address| ask(router, &request, address)).collect();
+    while let Some(asked) = answers.next().await {
         match asked? {
             Some(Asked::Admitted(member)) => return Ok(Asked::Admitted(member)),
             Some(later) => answer = later,
@@ -328,7 +356,13 @@ async fn ask(router: &Router, request: &AdmitRequest, first: &str) -> Result<Opt
 impl Router {
     /// Admits a router to the cluster, if this node leads `meta`; takes note of where one is that was admitted before.
     pub(crate) async fn admit(&self, request: AdmitRequest) -> Admission {
-        let (Some((cluster, _)), Some(meta)) = (self.member(), self.meta()) else { return Admission::Elsewhere(None) };
+        let Some((cluster, _)) = self.member() else { return Admission::Elsewhere(None) };
+        if let Some((_, node)) = request.member.filter(|(theirs, _)| *theirs == cluster)
+            && self.router(node).is_none_or(|known| *known.name == request.name)
+        {
+            self.announcements.record(node, &request.address);
+        }
+        let Some(meta) = self.meta() else { return Admission::Elsewhere(None) };
         if let Some((theirs, node)) = request.member {
             if theirs != cluster {
                 let reason = format!("its disk is of the cluster {:016x}, this one is {:016x}", theirs.0, cluster.0);
@@ -380,9 +414,9 @@ impl Router {
                 "a router named {:?} (id {node}) with another disk answers, or did so a moment ago",
                 request.name
             )),
-            Ok(MetaOutcome::Full) => Admission::Later(
-                "the cluster has as many routers as it is to have: `vesta ctl cluster size` changes that".into(),
-            ),
+            Ok(MetaOutcome::Full) => {
+                Admission::Later("the cluster has reached its size limit; `vesta ctl cluster size` changes it".into())
+            }
             Ok(MetaOutcome::TooOld(level)) => Admission::Refused(format!(
                 "every router has been upgraded to feature level {level}, and this release knows {} only: run a newer one",
                 request.version
@@ -393,8 +427,8 @@ impl Router {
     }
 
     /// Its address, where another router leads it.
-    fn leader_of_meta(&self) -> Option<String> {
+    pub(super) fn leader_of_meta(&self) -> Option<String> {
         let leader = self.meta()?.leadership().borrow().leader.filter(|leader| *leader != self.node())?;
-        self.router(leader).map(|leader| leader.address.to_string())
+        self.router(leader).map(|leader| self.announcements.apply(leader).address.to_string())
     }
 }

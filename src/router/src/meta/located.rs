@@ -25,8 +25,8 @@ impl Located {
     }
 
     fn now(&self, member: &RouterInfo) -> RouterInfo {
-        let known = self.router.upgrade().and_then(|router| router.router(member.node));
-        known.unwrap_or_else(|| member.clone())
+        let Some(router) = self.router.upgrade() else { return member.clone() };
+        router.announcements.apply(router.router(member.node).unwrap_or_else(|| member.clone()))
     }
 }
 

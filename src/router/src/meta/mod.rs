@@ -8,17 +8,20 @@
 //! | [`placer`] | what the leader of `meta` does: carries the plan out, lets routers go |
 //! | [`shards`] | what each router does with the placement: replicas, leaderships |
 //! | [`leaders`] | how routers tell each other who leads |
-//! | `located` | where the members of Raft groups are reached |
+//! | `located`, [`addresses`] | where the members of Raft groups are reached |
+//! | [`readiness`] | whether this router is reachable and has caught up |
 //!
 //! Nothing is remembered by whoever carries a step out. What is under way stands in the replicated state, where it is brought to its end by
 //! whoever leads `meta` then; the truth about a shard's voters is in the shard's own log.
 
+pub mod addresses;
 pub mod codec;
 pub mod join;
 pub mod leaders;
 mod located;
 pub mod placer;
 pub mod plan;
+pub mod readiness;
 pub mod shards;
 pub mod state;
 

@@ -71,6 +71,7 @@ pub async fn keep(router: Arc<Router>, host: RaftHost) {
             }
             place.insert(placement);
         }
+        router.announcements.forget_committed(&present);
         if std::mem::replace(&mut routers, present) != routers {
             attach::tell_routers(&router);
         }
@@ -82,7 +83,7 @@ pub async fn keep(router: Arc<Router>, host: RaftHost) {
 
 /// The cluster has let this router go.
 pub(super) async fn leave(router: &Router, host: &RaftHost) {
-    tracing::info!("the cluster has let this router go: it ends");
+    tracing::info!("this router has been removed from the cluster; exiting");
     // The next start finds it here, also where nobody can be asked.
     if let Err(error) = host.remember(LET_GO, Bytes::from_static(&[1])).await {
         tracing::error!(%error, "the disk was not told");

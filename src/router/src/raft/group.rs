@@ -1,6 +1,6 @@
 //! One replica of one group: the handle through which the rest of the router uses it.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -46,6 +46,8 @@ pub(super) struct Inner<M: Machine> {
     observer: Observer,
     pub(super) handing_over: HandingOver,
     heard: Heard,
+    /// The first commit index that a leader has sent to this process: the replica has caught up once it has applied that entry.
+    catch_up_to: OnceLock<u64>,
     dialer: Arc<dyn RaftDialer>,
     tasks: TaskTracker,
     stop: CancellationToken,
@@ -145,6 +147,7 @@ impl<M: Machine> Group<M> {
             observer,
             handing_over,
             heard,
+            catch_up_to: OnceLock::new(),
             dialer,
             tasks,
             stop,
@@ -207,6 +210,12 @@ impl<M: Machine> Group<M> {
     /// Whether a leader has been heard since so long ago.
     pub fn has_heard_leader_within(&self, time: Duration) -> bool {
         self.inner.heard.is_within(time)
+    }
+
+    /// Whether this replica leads, or has applied everything that was committed when a leader first reached it.
+    pub fn has_caught_up(&self) -> bool {
+        let applied = *self.applied().borrow();
+        self.leads_now() || self.inner.catch_up_to.get().is_some_and(|target| applied >= Some(*target))
     }
 
     /// How the replica is.
@@ -291,11 +300,15 @@ impl<M: Machine> AnyReplica for Group<M> {
 #[async_trait]
 impl<M: Machine> RaftAcceptor for Group<M> {
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal> {
+        let committed = request.committed;
         let request = convert::append_from_wire(request).map_err(stopped)?;
         let reply =
             self.inner.raft.append_entries(request).await.map(convert::append_reply_to_wire).map_err(stopped)?;
         if !matches!(reply, AppendReply::HigherVote(_)) {
             self.inner.heard.now();
+            if let Some(committed) = committed {
+                self.inner.catch_up_to.get_or_init(|| committed.index);
+            }
         }
         Ok(reply)
     }

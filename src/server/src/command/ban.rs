@@ -8,15 +8,15 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use vesta_connection_manager::reputation::{FORGOTTEN_AFTER, Reputation, Unavailable, network_of};
 
-use super::{Failure, output};
+use super::{Failure, output, period};
 use crate::compose::RedisReputation;
 use crate::config::quantity::Period;
-use crate::config::{environment, load};
+use crate::config::{environment, load, secrets};
 
 /// `vesta ctl ban`.
 #[derive(Debug, Args)]
 pub struct Ban {
-    /// A configuration that says where the Redis is (`redis.url`); without one, VESTA_REDIS_URL does.
+    /// Configuration file with `redis.url`. Without one, VESTA_REDIS_URL applies.
     #[arg(long, value_name = "FILE", global = true)]
     config: Option<PathBuf>,
     #[command(subcommand)]
@@ -25,39 +25,35 @@ pub struct Ban {
 
 #[derive(Debug, Subcommand)]
 enum BanAction {
-    /// Accepts no new connection of an address (of a /64 network with IPv6) for a while. Those that it has stay.
+    /// Refuse new connections from an IPv4 address or IPv6 /64 network. Open connections stay.
     Add {
-        /// The address.
+        /// IP address.
         #[arg(value_name = "ADDRESS")]
         network: IpAddr,
-        /// How long.
+        /// Duration of the ban.
         #[arg(long = "for", value_name = "TIME", default_value = "1 h", value_parser = period)]
         lasts: Period,
     },
-    /// Lists the banned addresses, and for how long yet.
+    /// List the banned addresses and their remaining time.
     List,
-    /// Ends a ban.
+    /// Lift a ban.
     Lift {
-        /// The address.
+        /// IP address.
         #[arg(value_name = "ADDRESS")]
         network: IpAddr,
     },
-}
-
-fn period(text: &str) -> Result<Period, String> {
-    Period::try_from(text.to_owned())
 }
 
 impl Ban {
     /// Does what was asked.
     pub async fn run(&self) -> Result<(), Failure> {
         let settings = load(self.config.as_deref(), environment())?;
-        let url = settings.redis.url.ok_or_else(|| {
+        let credentials = secrets::redis(&settings)?.ok_or_else(|| {
             Failure::Usage(
-                "connection managers share bans in a Redis: name it by --config FILE or VESTA_REDIS_URL".into(),
+                "bans are kept in Redis: set redis.url in the file given with --config, or set VESTA_REDIS_URL".into(),
             )
         })?;
-        let redis = RedisReputation::new(&url, "vesta ctl", FORGOTTEN_AFTER);
+        let redis = RedisReputation::new(&credentials, "vesta ctl", FORGOTTEN_AFTER);
         let redis = redis.map_err(|error| Failure::Usage(format!("redis.url: {error}")))?;
         match &self.action {
             BanAction::Add { network, lasts } => {

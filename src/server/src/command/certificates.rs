@@ -1,48 +1,65 @@
-//! `vesta certificates …`: an authority of the cluster's own, and certificates for its nodes.
+//! `vesta certificates …`: a CA for the cluster, and certificates for its nodes.
 
 use std::io::Write;
+use std::ops::Range;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
 
-use clap::{Subcommand, ValueEnum};
+use clap::{Subcommand, ValueEnum, value_parser};
 use vesta_wire::tls::{NodeIdentity, Pem, Role, authority, issue};
 
 use super::{Failure, output};
+use crate::clock;
 
-/// What can be made.
+/// The subcommands of `vesta certificates`.
 #[derive(Debug, Subcommand)]
 pub enum CertificatesAction {
-    /// Makes an authority: authority.pem, to be given to every node, and authority.key, to be kept apart.
-    Authority {
-        /// The directory for both files.
+    /// Create a CA: authority.pem for every node, and authority.key, which must stay off the nodes.
+    #[command(visible_alias = "authority")]
+    Ca {
+        /// Output directory.
         #[arg(long, default_value = ".", value_name = "DIR")]
         out: PathBuf,
+        /// Lifetime in days.
+        #[arg(long, default_value_t = 3650, value_parser = value_parser!(u32).range(1..=36_500))]
+        days: u32,
+        /// Succeed without a change if the files exist.
+        #[arg(long)]
+        if_missing: bool,
     },
-    /// Makes a node's certificate and key: NAME.pem and NAME.key.
+    /// Create a certificate and key for one node (NAME.pem, NAME.key) or for all nodes of a role (ROLE.pem, ROLE.key). Also copies
+    /// authority.pem to the output directory.
     Issue {
-        /// What the node may do.
+        /// The holder's role.
         #[arg(long)]
         role: RoleArgument,
-        /// Its name, as in its configuration.
+        /// The node's name. Without it, any number of nodes with the role can share the certificate.
         #[arg(long)]
-        name: String,
-        /// The directory with authority.pem and authority.key.
-        #[arg(long, default_value = ".", value_name = "DIR")]
-        authority: PathBuf,
-        /// The directory for both files.
+        name: Option<String>,
+        /// Directory with authority.pem and authority.key.
+        #[arg(long, visible_alias = "authority", default_value = ".", value_name = "DIR")]
+        ca: PathBuf,
+        /// Output directory.
         #[arg(long, default_value = ".", value_name = "DIR")]
         out: PathBuf,
+        /// Lifetime in days.
+        #[arg(long, default_value_t = 730, value_parser = value_parser!(u32).range(1..=36_500))]
+        days: u32,
+        /// Succeed without a change if the files exist.
+        #[arg(long)]
+        if_missing: bool,
     },
 }
 
-/// A role, as typed.
+/// A role on the command line.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub enum RoleArgument {
-    /// Holds clients' connections.
+    /// May attach to routers.
     ConnectionManager,
-    /// Leads shards.
+    /// May join the cluster.
     SessionRouter,
-    /// Asks and tells with `vesta ctl`.
+    /// May use `vesta ctl --address`.
     Administrator,
 }
 
@@ -57,25 +74,40 @@ impl From<RoleArgument> for Role {
 }
 
 impl CertificatesAction {
-    /// Makes it.
+    /// Creates the files.
     pub fn run(self) -> Result<(), Failure> {
         let refused = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
         match self {
-            CertificatesAction::Authority { out } => {
-                write(&out, "authority", &authority().map_err(|error| refused(&error))?)
+            CertificatesAction::Ca { out, if_missing: true, .. } if out.join("authority.pem").exists() => Ok(()),
+            CertificatesAction::Ca { out, days, .. } => {
+                write(&out, "authority", &authority(validity(days)).map_err(|error| refused(&error))?)
             }
-            CertificatesAction::Issue { role, name, authority, out } => {
-                let identity: NodeIdentity = format!("vesta://{}/{name}", Role::from(role).name())
-                    .parse()
-                    .map_err(|error: vesta_wire::tls::IdentityError| refused(&error))?;
-                let authority = Pem {
-                    certificate: read(&authority.join("authority.pem"))?,
-                    key: read(&authority.join("authority.key"))?,
+            CertificatesAction::Issue { role, name, ca, out, days, if_missing } => {
+                let role = Role::from(role);
+                let file_name = name.as_deref().unwrap_or(role.name());
+                if if_missing && out.join(format!("{file_name}.pem")).exists() {
+                    return Ok(());
+                }
+                let identity = match &name {
+                    Some(name) => format!("vesta://{role}/{name}").parse().map_err(|error| refused(&error))?,
+                    None => NodeIdentity { role, name: None },
                 };
-                write(&out, &name, &issue(&authority, &identity).map_err(|error| refused(&error))?)
+                let ca = Pem { certificate: read(&ca.join("authority.pem"))?, key: read(&ca.join("authority.key"))? };
+                let issued = issue(&ca, &identity, validity(days)).map_err(|error| refused(&error))?;
+                if !out.join("authority.pem").exists() {
+                    create(&out.join("authority.pem"), &ca.certificate, 0o644)?;
+                }
+                write(&out, file_name, &issued)
             }
         }
     }
+}
+
+/// Begins a day ago, to allow for nodes whose clocks are behind.
+fn validity(days: u32) -> Range<SystemTime> {
+    const DAY: Duration = Duration::from_secs(24 * 3600);
+    let now = SystemTime::UNIX_EPOCH + Duration::from_millis(clock::now().0);
+    now - DAY..now + DAY * days
 }
 
 fn read(path: &Path) -> Result<String, Failure> {
@@ -83,18 +115,19 @@ fn read(path: &Path) -> Result<String, Failure> {
         .map_err(|reason| Failure::Io { what: format!("{} can't be read", path.display()), reason })
 }
 
-/// Writes both files, the key for this user alone. Existing ones stay: a key that is in use must not be lost by a slip.
+/// Writes a key and its certificate, and prints their paths.
 fn write(directory: &Path, name: &str, pem: &Pem) -> Result<(), Failure> {
     for (extension, content, mode) in [("key", &pem.key, 0o600), ("pem", &pem.certificate, 0o644)] {
         let path = directory.join(format!("{name}.{extension}"));
-        let written = std::fs::OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(mode)
-            .open(&path)
-            .and_then(|mut file| file.write_all(content.as_bytes()));
-        written.map_err(|reason| Failure::Io { what: format!("{} can't be written", path.display()), reason })?;
-        output::line(format_args!("{}", path.display()));
+        create(&path, content, mode)?;
+        output::line(path.display());
     }
     Ok(())
+}
+
+/// Never overwrites, so that a mistyped command cannot destroy a key that is in use.
+fn create(path: &Path, content: &str, mode: u32) -> Result<(), Failure> {
+    let file = std::fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(path);
+    let written = file.and_then(|mut file| file.write_all(content.as_bytes()));
+    written.map_err(|reason| Failure::Io { what: format!("cannot create {}", path.display()), reason })
 }

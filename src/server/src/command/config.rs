@@ -4,18 +4,18 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 use vesta_connection_manager::check_certificate;
-use vesta_wire::tls::{NodeTls, NodeTlsFiles};
+use vesta_wire::tls::NodeTls;
 
 use super::{Failure, output};
-use crate::compose::host_certificates;
-use crate::config::{ConfigError, Settings, document, environment, load};
+use crate::compose::{host_certificates, node_tls_files};
+use crate::config::{ConfigError, Settings, document, environment, load, secrets};
 
 /// The subcommands of `vesta config`.
 #[derive(Debug, Subcommand)]
 pub enum ConfigAction {
     /// Print every key with its documentation and default.
     PrintDefault,
-    /// Check a configuration file, the VESTA_… variables and the certificate files that they name.
+    /// Check a configuration file, the VESTA_… variables and the certificate and secret files that they name.
     Check {
         /// The configuration file. Without one, the defaults and VESTA_… variables are checked.
         file: Option<PathBuf>,
@@ -32,7 +32,11 @@ impl ConfigAction {
             ConfigAction::PrintDefault => output::text(document::default_file()),
             ConfigAction::Check { file, config } => {
                 let file = file.or(config);
-                check_certificates(&load(file.as_deref(), environment())?)?;
+                let settings = load(file.as_deref(), environment())?;
+                check_certificates(&settings)?;
+                secrets::storage(&settings)?;
+                secrets::redis(&settings)?;
+                secrets::otlp_headers(&settings)?;
                 match file {
                     Some(file) => output::line(format_args!("{} is good.", file.display())),
                     None => output::line("No file was given. The defaults and VESTA_… variables are good."),
@@ -50,17 +54,14 @@ fn check_certificates(settings: &Settings) -> Result<(), ConfigError> {
         check_certificate(&files).map_err(|error| invalid("hosts.certificate", format!("{}: {error}", files.host)))?;
     }
     let cluster = &settings.cluster;
-    for (key, path) in [
-        ("cluster.authority", &cluster.authority),
-        ("cluster.certificate", &cluster.certificate),
-        ("cluster.key", &cluster.key),
-    ] {
+    for (key, path) in
+        [("cluster.ca", &cluster.ca), ("cluster.certificate", &cluster.certificate), ("cluster.key", &cluster.key)]
+    {
         if let Some(path) = path {
             std::fs::File::open(path).map_err(|error| invalid(key, format!("{}: {error}", path.display())))?;
         }
     }
-    if let (Some(ca), Some(certificate), Some(key)) = (&cluster.authority, &cluster.certificate, &cluster.key) {
-        let files = NodeTlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
+    if let Some(files) = node_tls_files(settings) {
         NodeTls::load(files).map_err(|error| invalid("cluster.certificate", error.to_string()))?;
     }
     Ok(())

@@ -1,79 +1,82 @@
-//! `vesta ctl …`: asks and tells a running server, over its Unix socket on the same machine, or over mutual TLS from elsewhere.
+//! `vesta ctl …`: administers a running server, over its Unix socket or over mutual TLS.
 
 use std::io::{BufRead, IsTerminal};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use vesta_wire::administration::{
-    AccountAction, AccountCommand, Administration, AdministrationAddress, ClusterCommand, ClusterStatus, GroupStatus,
-    RouterStatus,
-};
+use vesta_wire::administration::{AccountAction, AccountCommand, Administration, AdministrationAddress};
 use vesta_wire::grpc::AdministrationClient;
 use vesta_wire::tls::{NodeTls, NodeTlsFiles, Security};
 use vesta_xmpp::{BareJid, Jid, Secret};
 
 use super::ban::Ban;
-use super::{DEFAULT_DATA, Failure, output, recover, room, runtime};
+use super::smoke_test::SmokeTest;
+use super::{DEFAULT_DATA, Failure, cluster, output, recover, room, runtime};
 
 /// `vesta ctl`.
 #[derive(Debug, Args)]
 pub struct Ctl {
-    /// The data directory of a server on this machine: its socket is there.
+    /// Data directory of a server on this machine, which holds its socket.
     #[arg(long, default_value = DEFAULT_DATA, value_name = "DIR", global = true)]
     data: PathBuf,
-    /// A router elsewhere: `host:port` of its `cluster.listen`. Needs --authority, --certificate and --key.
-    #[arg(long, value_name = "HOST:PORT", global = true, requires_all = ["authority", "certificate", "key"])]
+    /// Address of a remote router (its `cluster.listen`). Needs --ca, --certificate and --key.
+    #[arg(long, value_name = "HOST:PORT", global = true)]
     address: Option<String>,
-    /// PEM file with the cluster's authority.
-    #[arg(long, value_name = "FILE", global = true)]
-    authority: Option<PathBuf>,
-    /// PEM file with an administrator's certificate.
+    /// PEM file with the cluster's CA certificate.
+    #[arg(long, visible_alias = "authority", value_name = "FILE", global = true)]
+    ca: Option<PathBuf>,
+    /// PEM file with an administrator certificate.
     #[arg(long, value_name = "FILE", global = true)]
     certificate: Option<PathBuf>,
-    /// PEM file with its key.
+    /// PEM file with the certificate's private key.
     #[arg(long, value_name = "FILE", global = true)]
     key: Option<PathBuf>,
+    /// Connect to --address without TLS, for a cluster with `cluster.insecure_plain_text`.
+    #[arg(long, global = true)]
+    insecure_plain_text: bool,
     #[command(subcommand)]
     subject: Subject,
 }
 
 #[derive(Debug, Subcommand)]
 enum Subject {
-    /// Accounts.
+    /// Manage accounts.
     #[command(subcommand)]
     User(UserAction),
-    /// Sessions of clients.
+    /// List and close client sessions.
     #[command(subcommand)]
     Session(SessionAction),
-    /// Rooms.
+    /// Manage rooms.
     #[command(subcommand)]
     Room(room::Action),
-    /// The cluster.
+    /// Inspect and resize the cluster.
     #[command(subcommand)]
-    Cluster(ClusterAction),
-    /// Banned addresses.
+    Cluster(cluster::Action),
+    /// Manage banned addresses.
     Ban(Ban),
+    /// Check the service as a client: log in with two temporary accounts, chat, and resume a session.
+    SmokeTest(SmokeTest),
 }
 
 #[derive(Debug, Subcommand)]
 enum UserAction {
-    /// Makes an account. The password is asked for, or read as a line from standard input.
+    /// Create an account. Prompts for the password, or reads it from standard input.
     Add {
         /// user@domain
         account: String,
     },
-    /// Sets a new password; the account's sessions end.
+    /// Set a new password and close the account's sessions.
     Passwd {
         /// user@domain
         account: String,
     },
-    /// Removes an account, all its data and its sessions.
+    /// Delete an account with all its data, and close its sessions.
     Remove {
         /// user@domain
         account: String,
     },
-    /// Lists the accounts of a domain.
+    /// List the accounts of a domain.
     List {
         /// The domain.
         domain: String,
@@ -82,39 +85,16 @@ enum UserAction {
 
 #[derive(Debug, Subcommand)]
 enum SessionAction {
-    /// Lists sessions.
+    /// List sessions.
     List {
-        /// Only of this domain.
+        /// List only this domain's sessions.
         domain: Option<String>,
     },
-    /// Ends a session (user@domain/resource), or all of an account (user@domain).
+    /// Close one session, or all sessions of an account.
     Close {
-        /// Whose.
-        address: String,
-    },
-}
-
-#[derive(Debug, Subcommand)]
-enum ClusterAction {
-    /// Shows routers, connection managers, shards with their leaders, and the database.
-    Status,
-    /// Relieves a router of its shards and lets it go: it ends by itself. Also for one that is lost for good.
-    Decommission {
-        /// Its name.
-        router: String,
-    },
-    /// Says how many routers the cluster is to have at most. Those that are too many, the last by the numbers in their names, are
-    /// decommissioned.
-    Size {
-        /// A number, or `any` for as many as come.
-        routers: String,
-    },
-    /// Founds the cluster anew when a majority of the routers that decide for it is lost for good. Says what that costs, and asks for a
-    /// word. To be run on the machine of a router, while all of them are stopped.
-    Recover {
-        /// The configuration file of the router.
-        #[arg(long, value_name = "FILE")]
-        config: Option<PathBuf>,
+        /// user@domain/resource, or user@domain.
+        #[arg(value_name = "ADDRESS")]
+        jid: String,
     },
 }
 
@@ -126,22 +106,27 @@ impl Ctl {
                 Subject::User(action) => user(&self, action).await,
                 Subject::Session(action) => session(&self.connect().await?, action).await,
                 Subject::Room(action) => room::run(&self.connect().await?, action).await,
-                Subject::Cluster(ClusterAction::Recover { config }) => {
+                Subject::Cluster(cluster::Action::Recover { config }) => {
                     recover::run(config.as_deref(), &self.data).await
                 }
-                Subject::Cluster(action) => cluster(&self.connect().await?, action).await,
+                Subject::Cluster(action) => cluster::run(&self.connect().await?, action).await,
+                Subject::SmokeTest(test) => Box::pin(test.run(&self.connect().await?)).await,
                 Subject::Ban(ban) => ban.run().await,
             }
         })
     }
 
     async fn connect(&self) -> Result<AdministrationClient, Failure> {
-        let (address, security) = match (&self.address, &self.authority, &self.certificate, &self.key) {
+        let (address, security) = match (&self.address, &self.ca, &self.certificate, &self.key) {
             (Some(address), Some(ca), Some(certificate), Some(key)) => {
                 let files = NodeTlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
                 let tls = NodeTls::load(files).map_err(|error| Failure::Usage(error.to_string()))?;
                 (AdministrationAddress::Network(address.clone()), Security::MutualTls(tls))
             }
+            (Some(address), ..) if self.insecure_plain_text => {
+                (AdministrationAddress::Network(address.clone()), Security::PlainText)
+            }
+            (Some(_), ..) => return Err(Failure::Usage("--address needs --ca, --certificate and --key".into())),
             _ => {
                 let socket = self.data.join(crate::compose::SOCKET);
                 if !socket.exists() {
@@ -170,7 +155,11 @@ pub(super) fn account_of(text: &str) -> Result<BareJid, Failure> {
     }
 }
 
-async fn carry_out(server: &AdministrationClient, account: BareJid, action: AccountAction) -> Result<(), Failure> {
+pub(super) async fn carry_out(
+    server: &AdministrationClient,
+    account: BareJid,
+    action: AccountAction,
+) -> Result<(), Failure> {
     patiently(server.administer(AccountCommand { account, action })).await?;
     Ok(())
 }
@@ -245,41 +234,13 @@ async fn session(server: &AdministrationClient, action: &SessionAction) -> Resul
                 eprintln!("(only the first {ROWS} are shown)");
             }
         }
-        SessionAction::Close { address } => {
+        SessionAction::Close { jid: address } => {
             let address =
                 Jid::parse(address).map_err(|error| Failure::Usage(format!("{address:?} is no address: {error}")))?;
             let resource = address.resource().map(str::to_owned);
             carry_out(server, account_of(address.bare_str())?, AccountAction::CloseSessions { resource }).await?;
             output::line(format_args!("{address} was closed."));
         }
-    }
-    Ok(())
-}
-
-async fn cluster(server: &AdministrationClient, action: &ClusterAction) -> Result<(), Failure> {
-    match action {
-        ClusterAction::Status => print_status(&patiently(server.cluster_status()).await?),
-        ClusterAction::Decommission { router } => {
-            patiently(server.order(ClusterCommand::Decommission { router: router.clone() })).await?;
-            output::line(format_args!(
-                "{router} is being relieved of its shards and ends then; `vesta ctl cluster status` shows how far it is."
-            ));
-        }
-        ClusterAction::Size { routers } => {
-            let size = match routers.as_str() {
-                "any" => None,
-                number => Some(
-                    number.parse().map_err(|_| Failure::Usage(format!("{number:?} is no number, and not `any`")))?,
-                ),
-            };
-            patiently(server.order(ClusterCommand::Resize { size })).await?;
-            match size {
-                Some(size) => output::line(format_args!("The cluster is to have {size} routers at most.")),
-                None => output::line("The cluster takes as many routers as come."),
-            }
-        }
-        // Needs no server: see `Ctl::run`.
-        ClusterAction::Recover { .. } => {}
     }
     Ok(())
 }
@@ -302,51 +263,4 @@ fn ask_password() -> Result<Secret, Failure> {
         return Err(Failure::Usage("a password is wanted as a line on standard input".into()));
     }
     Ok(Secret::from(password))
-}
-
-fn print_status(status: &ClusterStatus) {
-    let ClusterStatus { cluster, version, level, .. } = status;
-    output::line(format_args!("cluster {cluster} (Vesta {version}, feature level {level})"));
-    output::line(format_args!("\nrouters"));
-    status.routers.iter().for_each(|router| output::line(format_args!("  {}", router_line(router, &status.groups))));
-    let size = status.size.map_or_else(String::new, |size| format!(" of at most {size}"));
-    let placement = match status.unsettled {
-        0 => "every shard is in its place".to_owned(),
-        count => format!("{count} shards are on their way"),
-    };
-    output::line(format_args!("  {} routers{size}, {placement}", status.routers.len()));
-    output::line(format_args!("\nconnection managers"));
-    for manager in &status.managers {
-        output::line(format_args!("  {:<20} {} sessions", manager.name, manager.sessions));
-    }
-    output::line(format_args!("\ngroups"));
-    for group in &status.groups {
-        output::line(format_args!("  {}", group_line(group)));
-    }
-    let state = if status.database.reachable { "answers" } else { "DOES NOT ANSWER" };
-    output::line(format_args!("\ndatabase {state}: {}", status.database.note));
-}
-
-fn router_line(router: &RouterStatus, groups: &[GroupStatus]) -> String {
-    let shards = || groups.iter().filter(|group| group.shard.is_some());
-    let holds = shards().filter(|group| group.voters.contains(&router.node)).count();
-    let leads = shards().filter(|group| group.leader == Some(router.node)).count();
-    let state = match (router.reachable, router.leaves) {
-        (true, false) => "up",
-        (false, false) => "unreachable",
-        (true, true) => "leaves",
-        (false, true) => "unreachable, leaves",
-    };
-    let zone = if router.zone.is_empty() { String::new() } else { format!(" in {}", router.zone) };
-    let RouterStatus { name, node, address, .. } = router;
-    format!("{name:<20} id {node:<4} {address:<24} {state}{zone}, holds {holds} shards, leads {leads}")
-}
-
-fn group_line(group: &GroupStatus) -> String {
-    let name = group.shard.map_or_else(|| "meta".to_owned(), |shard| format!("shard {shard}"));
-    let leader = group.leader.map_or_else(|| "NO LEADER".to_owned(), |node| format!("leader {node}"));
-    let list = |nodes: &[vesta_wire::NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
-    let next = if group.next.is_empty() { String::new() } else { format!(" to become {}", list(&group.next)) };
-    let sessions = group.sessions.map_or_else(String::new, |count| format!(", {count} sessions"));
-    format!("{name:<10} {leader} in term {}, voters {}{next}{sessions}", group.term.0, list(&group.voters))
 }

@@ -2,12 +2,14 @@
 
 mod ban;
 mod certificates;
+mod cluster;
 mod config;
 mod ctl;
 mod output;
 mod recover;
 mod room;
 mod serve;
+mod smoke_test;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -15,7 +17,8 @@ use std::process::ExitCode;
 use clap::{Args, Parser, Subcommand};
 
 use crate::compose::{ComposeError, Roles};
-use crate::config::ConfigError;
+use crate::config::quantity::Period;
+use crate::config::{ConfigError, environment, load};
 
 /// Vesta, an XMPP server for one laptop or many machines.
 #[derive(Debug, Parser)]
@@ -27,29 +30,31 @@ pub struct Command {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Runs the whole server in one process, with SQLite unless the configuration says otherwise.
+    /// Run the whole server in one process, on SQLite unless PostgreSQL is configured.
     Serve(RunArguments),
-    /// Runs a connection manager of a cluster.
+    /// Run a cluster's connection manager, which accepts clients.
     ConnectionManager(RunArguments),
-    /// Runs a session router of a cluster.
+    /// Run a cluster's session router, which routes stanzas and uses the database.
     SessionRouter(RunArguments),
-    /// Asks and tells a running server: accounts, sessions, the cluster.
+    /// Administer a running server: accounts, sessions, rooms, the cluster and bans.
     Ctl(ctl::Ctl),
-    /// Prints or checks the configuration.
+    /// Print or check the configuration.
     #[command(subcommand)]
     Config(config::ConfigAction),
-    /// Makes the certificates that the nodes of a cluster know each other by.
+    /// Create the certificates for mutual TLS between nodes.
     #[command(subcommand)]
     Certificates(certificates::CertificatesAction),
+    /// Create or update the database schema, and exit. Servers also do this at start-up if their database role may.
+    Migrate(RunArguments),
 }
 
-/// What every role is started with.
+/// The options of the commands that run a server.
 #[derive(Debug, Args)]
 pub struct RunArguments {
-    /// The directory for data: database, certificates, logs of the cluster.
+    /// Data directory, for the SQLite database, self-signed certificates and Raft logs.
     #[arg(long, default_value = DEFAULT_DATA, value_name = "DIR")]
     pub data: PathBuf,
-    /// The configuration file. Without one, the defaults and VESTA_… variables count.
+    /// Configuration file. Without one, the defaults and VESTA_… variables apply.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 }
@@ -87,10 +92,10 @@ pub enum Failure {
     #[error("{0}")]
     Usage(String),
     /// Something that the process can't do without has failed; the log says what.
-    #[error("the server had to end: the log says why")]
+    #[error("the server stopped because of a fatal error; see the log")]
     Ended,
     /// A second signal came while the process was ending in order.
-    #[error("asked twice to end: what was under way was given up")]
+    #[error("a second signal cut the shutdown short")]
     Interrupted,
 }
 
@@ -120,8 +125,21 @@ impl Command {
             Action::Ctl(ctl) => ctl.run(),
             Action::Config(action) => action.run(),
             Action::Certificates(action) => action.run(),
+            Action::Migrate(arguments) => migrate(&arguments),
         }
     }
+}
+
+fn migrate(arguments: &RunArguments) -> Result<(), Failure> {
+    let settings = load(arguments.config.as_deref(), environment())?;
+    runtime(1)?.block_on(crate::compose::migrate(&settings, &arguments.data))?;
+    output::line("The database schema is up to date.");
+    Ok(())
+}
+
+/// Parses a duration on the command line.
+fn period(text: &str) -> Result<Period, String> {
+    Period::try_from(text.to_owned())
 }
 
 /// A runtime with so many threads; with none, one for each core.

@@ -16,13 +16,13 @@ const WORD: &str = "recover";
 const PATIENCE: Duration = Duration::from_secs(3);
 
 const EXPLANATION: &str = "\
-A majority of the routers that vote in `meta` decides for the cluster. While it is only stopped or can't be reached, bring it back:
-nothing is lost then. If it is lost for good, this router can found the cluster anew when it is started next.
+The cluster needs a majority of the routers that vote in `meta`. If those routers are only stopped or unreachable, bring them back
+instead, and nothing is lost. If they are permanently lost, this router can bootstrap a new cluster at its next start.
 
-Kept is what is in the database: accounts, contacts, archives, offline messages.
-Lost is who is connected: all clients log in again. What they had not acknowledged, and what is in no archive, is gone.
+The database is kept: accounts, contacts, archives and offline messages.
+Sessions are lost: all clients log in again. Messages that were neither acknowledged by their recipient nor stored are lost.
 
-Every other router must be stopped, and joins as a new one when it is started after this one (see cluster.rejoin).";
+All other routers must be stopped. Started after this one, they join as new members (see cluster.rejoin).";
 
 /// Explains, asks, and prepares the router's next start.
 pub async fn run(config: Option<&Path>, data: &Path) -> Result<(), Failure> {
@@ -46,6 +46,6 @@ pub async fn run(config: Option<&Path>, data: &Path) -> Result<(), Failure> {
         return Err(Failure::Usage("nothing was changed".into()));
     }
     forget_cluster(&settings, data).await?;
-    output::line("Start this router now: it founds the cluster anew. Then start the others.");
+    output::line("Start this router now: it bootstraps a new cluster. Then start the others.");
     Ok(())
 }

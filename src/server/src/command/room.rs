@@ -18,65 +18,65 @@ use super::{Failure, output};
 /// What may be done with rooms.
 #[derive(Debug, Subcommand)]
 pub enum Action {
-    /// Lists the rooms of a service, hidden ones too.
+    /// List the rooms of a service, including hidden ones.
     List {
-        /// The domain of the rooms, rooms.example.com for instance.
+        /// The room service's domain, such as rooms.example.com.
         domain: String,
     },
-    /// Shows a room's configuration, who is in it, and what people are to it.
+    /// Show a room's configuration, occupants and affiliations.
     Show {
         /// room@domain
         room: String,
     },
-    /// Makes a room that stays when nobody is in it.
+    /// Create a persistent room.
     Create {
         /// room@domain
         room: String,
-        /// Who is to own it: user@domain. May be given several times.
+        /// An owner, as user@domain. Can be repeated.
         #[arg(long, required = true, value_name = "ACCOUNT")]
         owner: Vec<String>,
-        /// What to configure, as `show` names it: membersonly=1.
+        /// Settings, named as in `show`, such as membersonly=1.
         #[arg(value_name = "NAME=VALUE")]
         settings: Vec<String>,
     },
-    /// Changes a room's configuration.
+    /// Change a room's configuration.
     Configure {
         /// room@domain
         room: String,
-        /// What to change, as `show` names it: membersonly=1.
+        /// Settings, named as in `show`, such as membersonly=1.
         #[arg(required = true, value_name = "NAME=VALUE")]
         settings: Vec<String>,
     },
-    /// Says what somebody is to a room.
+    /// Set a user's affiliation in a room.
     Affiliation {
         /// room@domain
         room: String,
         /// user@domain
         account: String,
-        /// owner, admin, member, none, or outcast, who is banned.
+        /// owner, admin, member, none or outcast (banned).
         affiliation: String,
-        /// Why, for people.
+        /// Reason shown to the affected users.
         #[arg(long)]
         reason: Option<String>,
     },
-    /// Removes somebody from a room, who may come back.
+    /// Kick an occupant, who can join again.
     Kick {
         /// room@domain
         room: String,
-        /// The nick.
+        /// The occupant's nickname.
         nick: String,
-        /// Why, for people.
+        /// Reason shown to the affected users.
         #[arg(long)]
         reason: Option<String>,
     },
-    /// Ends a room, and removes what was said there.
+    /// Destroy a room and its archive.
     Close {
         /// room@domain
         room: String,
-        /// Why, for people.
+        /// Reason shown to the affected users.
         #[arg(long)]
         reason: Option<String>,
-        /// Where people may meet from now on: room@domain.
+        /// Replacement room to point the occupants to, as room@domain.
         #[arg(long, value_name = "ROOM")]
         alternate: Option<String>,
     },

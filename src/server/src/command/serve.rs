@@ -2,9 +2,13 @@
 
 use std::io::Write;
 
+use tokio::signal::unix::Signal;
+use tokio::task::JoinSet;
+
 use super::{DEFAULT_DATA, Failure, RunArguments, runtime};
 use crate::compose::{Node, Roles};
-use crate::config::{Settings, environment, load};
+use crate::config::live::keys_that_need_a_restart;
+use crate::config::{LiveSettings, Settings, environment, load};
 use crate::{signals, telemetry};
 
 /// Runs a role until a signal ends it.
@@ -18,12 +22,17 @@ pub fn run(arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
 }
 
 async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
+    let hangups = signals::hangups().map_err(|reason| Failure::Io { what: "cannot handle SIGHUP".into(), reason })?;
     let mut telemetry = telemetry::start(&settings, roles)?;
+    let live = LiveSettings::new(settings.clone());
+    let mut reloading = JoinSet::new();
+    reloading.spawn(telemetry.follow(&live));
+    reloading.spawn(reload_on(hangups, arguments.config.clone(), live.clone()));
     let fresh = !arguments.data.exists();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %arguments.data.display(), "Vesta starts");
     // Routers may have to wait for each other: whoever stops the process meanwhile is not kept waiting.
     let started = tokio::select! {
-        started = Node::start(settings.clone(), &arguments.data, roles) => started.map(Some),
+        started = Box::pin(Node::start(live, &arguments.data, roles)) => started.map(Some),
         () = signals::stop() => Ok(None),
     };
     let outcome = match started {
@@ -41,6 +50,26 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
     outcome
 }
 
+/// Reads the configuration again at each SIGHUP. An invalid one changes nothing.
+async fn reload_on(mut hangups: Signal, file: Option<std::path::PathBuf>, live: LiveSettings) {
+    let running = live.get();
+    while hangups.recv().await.is_some() {
+        match load(file.as_deref(), environment()) {
+            Ok(settings) => {
+                tracing::info!("received SIGHUP; reloading the configuration");
+                let keys = keys_that_need_a_restart(&running, &settings);
+                if !keys.is_empty() {
+                    tracing::warn!(keys = keys.join(", "), "these changed keys take effect only after a restart");
+                }
+                live.replace(settings);
+            }
+            Err(error) => {
+                tracing::error!(%error, "received SIGHUP, but the configuration is invalid; keeping the old one")
+            }
+        }
+    }
+}
+
 async fn until_stopped(node: Node) -> Result<(), Failure> {
     let failed = node.failed();
     let outcome = tokio::select! {
@@ -50,7 +79,7 @@ async fn until_stopped(node: Node) -> Result<(), Failure> {
     tokio::select! {
         () = node.stop() => tracing::info!("Vesta has ended"),
         () = signals::stop() => {
-            tracing::warn!("asked again: ends at once");
+            tracing::warn!("second signal; exiting immediately");
             return Err(Failure::Interrupted);
         }
     }

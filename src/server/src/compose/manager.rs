@@ -4,21 +4,23 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vesta_connection_manager::reputation::{FORGOTTEN_AFTER, Reputation};
+use vesta_connection_manager::reputation::FORGOTTEN_AFTER;
 use vesta_connection_manager::{
     Config, HostCertificate, Leaving, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig,
 };
 use vesta_engine::Engine;
 
-use super::{ComposeError, RedisReputation};
+use super::{ComposeError, RedisReputation, node_name, open_files};
 use crate::config::Settings;
+use crate::config::secrets::Credentials;
 
 /// Everything but where the routers are.
 pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Config {
     let hosts: Vec<String> = settings.hosts.iter().map(|host| host.domain.clone()).collect();
     let clients = &settings.clients;
     let mut config = Config::new(hosts, data.join("certificates"));
-    config.name = settings.name.as_str().into();
+    config.name = node_name(settings).into();
+    config.trusted_proxies = clients.trusted_proxies.iter().map(|range| range.0).collect();
     config.starttls = clients.starttls.clone();
     config.direct_tls = clients.direct_tls.clone();
     config.require_tls = clients.require_tls;
@@ -26,16 +28,16 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Config {
     config.registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
     config.features = engine.stream_features(&settings.hosts[0].domain);
     config.tls = TlsConfig { certificates: host_certificates(settings), ..config.tls };
-    config.tls.reload_every = clients.certificate_check.0.max(Duration::from_secs(1));
+    config.tls.reload_every = clients.certificate_reload_interval.0.max(Duration::from_secs(1));
     config.limits = limits(settings);
     config.liveness = LivenessConfig {
-        ping_after: clients.ping_after.0,
-        unacknowledged_max: clients.unacknowledged_max.0,
-        close_after: clients.idle_max.map(|period| period.0),
+        ping_after: clients.keepalive_interval.0,
+        unacknowledged_max: clients.tcp_user_timeout.0,
+        close_after: clients.idle_timeout.map(|period| period.0),
         ..LivenessConfig::default()
     };
-    config.leader_patience = clients.leader_patience.0;
-    config.resumption = Resumption { within: clients.resume_within.0, location: clients.resume_at.clone() };
+    config.leader_patience = clients.leader_timeout.0;
+    config.resumption = Resumption { within: clients.resume_timeout.0, location: clients.resume_location.clone() };
     config
 }
 
@@ -44,17 +46,15 @@ pub fn routers(settings: &Settings) -> Vec<Arc<str>> {
     settings.cluster.join.iter().map(|name| name.as_str().into()).collect()
 }
 
-/// What all connection managers remember of addresses together, if the configuration names a Redis.
-pub fn shared_reputation(settings: &Settings) -> Result<Option<Arc<dyn Reputation>>, ComposeError> {
-    let Some(url) = &settings.redis.url else { return Ok(None) };
-    let redis = RedisReputation::new(url, &settings.name, FORGOTTEN_AFTER);
-    let redis = redis.map_err(|error| ComposeError::Setting { key: "redis.url", reason: error.to_string() })?;
-    Ok(Some(Arc::new(redis)))
+/// The Redis through which the connection manager `name` shares limits.
+pub fn redis(credentials: &Credentials, name: &str) -> Result<Arc<RedisReputation>, ComposeError> {
+    let redis = RedisReputation::new(credentials, name, FORGOTTEN_AFTER);
+    redis.map(Arc::new).map_err(|reason| ComposeError::Setting { key: "redis.url", reason })
 }
 
 /// How it leaves the cluster.
 pub fn leaving(settings: &Settings) -> Leaving {
-    Leaving { within: settings.clients.drain.0, settle: settings.clients.settle.0 }
+    Leaving { within: settings.clients.drain_timeout.0, settle: settings.clients.drain_delay.0 }
 }
 
 /// The certificate files that the configuration names.
@@ -69,16 +69,21 @@ pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
 fn limits(settings: &Settings) -> LimitsConfig {
     let limits = &settings.limits;
     let twice = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
+    let connections_max = limits.connections.min(open_files::connections_max());
+    if connections_max < limits.connections {
+        tracing::info!(connections_max, "the limit on open files caps the number of client connections");
+    }
     LimitsConfig {
         stanza_bytes_before: limits.stanza_before_login.0 as usize,
         stanza_bytes_after: limits.stanza.0 as usize,
-        authentication_timeout: limits.login_time.0,
-        handshake_timeout: limits.handshake_time.0,
-        logins_at_once: limits.logins_at_once,
-        login_wait: limits.login_wait.0,
+        authentication_timeout: limits.login_timeout.0,
+        handshake_timeout: limits.handshake_timeout.0,
+        logins_at_once: limits.concurrent_logins,
+        login_wait: limits.login_queue_timeout.0,
         login_rate: Rate { per_second: limits.logins_per_second, burst: 10.0 * limits.logins_per_second },
         memory: Some(limits.memory.0).filter(|bytes| *bytes > 0),
-        connections_max: limits.connections,
+        connections_max,
+        exempt: limits.exempt.iter().map(|range| range.0).collect(),
         connections_per_address: limits.connections_per_address,
         connection_rate: Rate {
             per_second: limits.connections_per_second,
@@ -88,10 +93,10 @@ fn limits(settings: &Settings) -> LimitsConfig {
         byte_rate: twice(limits.bytes_per_second.0 as f64),
         attempts_max: limits.login_attempts,
         failures_max: limits.failed_logins,
-        ban: limits.ban.0,
+        ban: limits.ban_duration.0,
         registrations_per_hour: limits.registrations_per_hour,
         limit_loopback_registrations: limits.limit_loopback_registrations,
-        outgoing_bytes: limits.outgoing.0 as usize,
+        outgoing_bytes: limits.send_buffer.0 as usize,
         ..LimitsConfig::default()
     }
 }

@@ -1,17 +1,25 @@
 //! Composition: the one place that names concrete stores and transports, and puts the roles together from the configuration.
 
+mod expiry;
+mod identity;
 mod in_process;
 mod manager;
 mod node;
+mod open_files;
+mod readiness;
+mod recovery;
 mod redis;
 mod router;
+mod scaling;
 
 use std::path::PathBuf;
 
 pub use self::redis::RedisReputation;
+pub use expiry::CertificateExpiry;
+pub use identity::{node_name, node_tls_files};
 pub use manager::host_certificates;
 pub use node::{Node, SOCKET};
-pub use router::forget_cluster;
+pub use router::{forget_cluster, migrate};
 
 /// Why a role can't be started. All of them are for the operator to put right.
 #[derive(Debug, thiserror::Error)]
@@ -24,11 +32,11 @@ pub enum ComposeError {
         /// What to do.
         reason: String,
     },
-    /// The cluster has let this router go.
-    #[error("the cluster has let this router go: {0}")]
-    LetGo(String),
+    /// The Kubernetes API is configured but unusable.
+    #[error(transparent)]
+    Kubernetes(#[from] crate::kubernetes::ApiError),
     /// A directory can't be made or removed.
-    #[error("the directory {path} can't be made or removed: {reason}")]
+    #[error("cannot create or remove the directory {path}: {reason}")]
     Directory {
         /// Which.
         path: PathBuf,
@@ -36,7 +44,7 @@ pub enum ComposeError {
         reason: std::io::Error,
     },
     /// An address can't be listened at.
-    #[error("{key}: {address} can't be listened at: {reason}")]
+    #[error("{key}: cannot listen on {address}: {reason}")]
     Listen {
         /// The key.
         key: &'static str,

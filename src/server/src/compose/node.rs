@@ -1,9 +1,8 @@
-//! A running process: its roles, what listens for operators, and how all of it ends.
+//! A running process: its roles, its listeners for operators and other nodes, and its shutdown.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
@@ -11,71 +10,90 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_admin::Health;
 use vesta_connection_manager::{ConnectionManager, Handle, Metrics};
-use vesta_engine::Store;
-use vesta_router::meta::join::JoinError;
+use vesta_engine::Engine;
+use vesta_router::meta::join::{JoinError, join};
 use vesta_router::{Acceptor, Dialers, RouterMetrics};
 use vesta_wire::grpc::{GrpcDialer, Services, bind_socket, serve, serve_socket};
-use vesta_wire::tls::{NodeTls, NodeTlsFiles, Security};
+use vesta_wire::link::AttachDialer;
+use vesta_wire::tls::Security;
 
 use super::in_process::{Alone, LocalDialer};
 use super::router::{self, RouterParts, make_directory};
-use super::{ComposeError, Roles, manager};
-use crate::config::Settings;
+use super::scaling::{self, StatefulSet};
+use super::{CertificateExpiry, ComposeError, Roles, identity, manager, open_files, readiness, recovery};
+use crate::config::{LiveSettings, Settings, secrets};
+use crate::kubernetes::Api;
 
-/// The name of the administration's socket in the data directory.
+/// The name of the administration socket in the data directory.
 pub const SOCKET: &str = "administration.sock";
 
-/// See the module's documentation.
+/// The roles of this process.
 pub struct Node {
-    settings: Settings,
+    /// The configuration at start-up.
+    settings: Arc<Settings>,
+    live: LiveSettings,
     data: PathBuf,
     manager: Option<Handle>,
     router: Option<RouterParts>,
+    statefulset: Option<StatefulSet>,
     health: Health,
     registry: Arc<Registry>,
-    /// Ends what listens for operators and other nodes.
+    expiry: CertificateExpiry,
+    /// Stops the listeners and background tasks.
     stop: CancellationToken,
     tasks: TaskTracker,
 }
 
 impl Node {
-    /// Starts the roles. Returns when clients can connect, or the router has found its way into the cluster.
+    /// Starts the roles. Returns when clients can connect, or when the router has joined its cluster.
     ///
     /// # Errors
     /// See [`ComposeError`].
-    pub async fn start(settings: Settings, data: &Path, roles: Roles) -> Result<Self, ComposeError> {
-        make_directory(data)?;
-        let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
-        let mut registry = Registry::default();
+    pub async fn start(live: LiveSettings, data: &Path, roles: Roles) -> Result<Self, ComposeError> {
+        open_files::raise_limit();
+        loop {
+            match Self::try_start(live.clone(), data, roles).await {
+                Err(ComposeError::Join(removed @ JoinError::LetGo(_))) => {
+                    tracing::warn!("{removed}; deleting it and joining as a new member");
+                    router::delete_raft_data(data)?;
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
+    async fn try_start(live: LiveSettings, data: &Path, roles: Roles) -> Result<Self, ComposeError> {
+        let (mut registry, expiry) = (Registry::default(), CertificateExpiry::default());
         crate::telemetry::register_process_metrics(&mut registry);
-        let manager_metrics = Metrics::default();
-        let router_metrics = Arc::new(RouterMetrics::default());
+        registry.register_collector(Box::new(expiry.clone()));
+        let (manager_metrics, router_metrics) = (Metrics::default(), Arc::new(RouterMetrics::default()));
         if roles != Roles::SessionRouter {
             vesta_connection_manager::register(&manager_metrics, &mut registry);
         }
         if roles != Roles::ConnectionManager {
             router_metrics.register(&mut registry);
+            make_directory(data)?;
         }
         let mut node = Self {
+            settings: live.get(),
+            live,
             data: data.into(),
             manager: None,
             router: None,
+            statefulset: None,
             health: Health::default(),
             registry: Arc::new(registry),
-            stop,
-            tasks,
-            settings,
+            expiry,
+            stop: CancellationToken::new(),
+            tasks: TaskTracker::new(),
         };
-        // Nothing else is asked yet: without this, a node would call itself ready before it has begun.
-        let started = Arc::new(std::sync::atomic::AtomicBool::new(false));
-        let seen = started.clone();
-        node.health.add("the node has started", move || seen.load(std::sync::atomic::Ordering::Relaxed));
+        node.health.set("started", || Some("starting".into()));
         if let Err(error) = node.start_roles(roles, manager_metrics, router_metrics).await {
-            // What has been started ends in order, so that the log's last words are the cause.
+            // Stopped first, so that the error is the last line of the log.
             node.stop().await;
             return Err(error);
         }
-        started.store(true, std::sync::atomic::Ordering::Relaxed);
+        node.health.set("started", || None);
         Ok(node)
     }
 
@@ -99,36 +117,31 @@ impl Node {
         let dialers = Dialers { raft: Arc::new(Alone), forward: Arc::new(Alone), cluster: Arc::new(Alone) };
         let config = router::alone(&self.settings);
         let parts = router::build(&self.settings, config, dialers, store, engine.clone(), router_metrics).await?;
-        self.router = Some(parts.clone());
-        vesta_router::meta::join::join(parts.router.clone(), parts.raft.clone()).await?;
-        self.watch_router(&parts);
+        self.adopt_router(&parts)?;
+        join(parts.router.clone(), parts.raft.clone()).await?;
         self.serve_socket(&parts)?;
+        if let Some(address) = self.settings.administration.grpc {
+            let services = Services { administration: Some(parts.administration.clone()), ..Services::default() };
+            self.serve_grpc(bind("administration.grpc", address).await?, self.security()?, services, &parts);
+        }
         let dialer = Arc::new(LocalDialer(Arc::new(Acceptor(parts.router.clone()))));
-        let config = manager::config(&self.settings, &self.data, &engine);
-        let shared = manager::shared_reputation(&self.settings)?;
-        let handle = ConnectionManager::start(config, dialer, shared, metrics)?;
-        handle.ready().await;
-        self.watch_manager(&handle);
-        self.manager = Some(handle);
+        self.open_to_clients(&engine, None, dialer, metrics)?.ready().await;
         Ok(())
     }
 
     async fn start_router(&mut self, metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
         let security = self.security()?;
-        let config = router::of_cluster(&self.settings, &self.data)?;
-        let address = self.settings.cluster.listen;
-        let listener = TcpListener::bind(address).await.map_err(|reason| ComposeError::Listen {
-            key: "cluster.listen",
-            address: address.to_string(),
-            reason,
-        })?;
+        let config = router::of_cluster(&self.settings, &self.data).await?;
+        if let Some(name) = self.settings.kubernetes.statefulset.clone() {
+            self.statefulset = Some(StatefulSet { api: Api::of_pod()?, name });
+        }
+        let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
         let engine = router::engine(&self.settings)?;
         let store = router::open_store(&self.settings, &self.data, false).await?;
         let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
         let parts = router::build(&self.settings, config, dialers, store, engine, metrics).await?;
-        self.router = Some(parts.clone());
-        self.watch_router(&parts);
+        self.adopt_router(&parts)?;
         let acceptor = Arc::new(Acceptor(parts.router.clone()));
         let services = Services {
             attach: Some(acceptor.clone()),
@@ -137,71 +150,115 @@ impl Node {
             cluster: Some(acceptor),
             administration: Some(parts.administration.clone()),
         };
-        let (stop, failed) = (self.stop.clone(), parts.router.cancel.clone());
-        self.tasks.spawn(async move {
-            if let Err(error) = serve(listener, security, services, stop).await {
-                tracing::error!(%error, "other nodes can't be served any more: the process ends");
-                failed.cancel();
-            }
-        });
+        self.serve_grpc(listener, security, services, &parts);
         self.serve_socket(&parts)?;
-        match vesta_router::meta::join::join(parts.router.clone(), parts.raft.clone()).await {
-            Err(JoinError::LetGo(_)) => Err(router::give_up(&self.settings, &self.data, &parts).await),
-            joined => Ok(joined?),
+        self.join_cluster(&parts).await
+    }
+
+    async fn join_cluster(&self, parts: &RouterParts) -> Result<(), ComposeError> {
+        if self.settings.cluster.auto_recover {
+            parts.router.spawn(recovery::release_abandoned_database(parts.clone()));
         }
+        match join(parts.router.clone(), parts.raft.clone()).await {
+            // Exiting would only make a supervisor restart the process in a loop.
+            Err(removed @ JoinError::LetGo(_)) if !self.settings.cluster.rejoin => {
+                let directory = self.data.join(router::RAFT);
+                let reason =
+                    format!("{removed}. To add it again, delete {} or set cluster.rejoin = true", directory.display());
+                tracing::error!("{reason}");
+                parts.router.set_membership(None);
+                self.health.set("started", move || Some(reason.clone()));
+                std::future::pending().await
+            }
+            joined => joined?,
+        }
+        parts.router.spawn(recovery::write_heartbeats(parts.clone()));
+        if let Some(statefulset) = self.statefulset.clone() {
+            parts.router.spawn(statefulset.follow(parts.clone()));
+        }
+        Ok(())
+    }
+
+    fn adopt_router(&mut self, parts: &RouterParts) -> Result<(), ComposeError> {
+        self.router = Some(parts.clone());
+        readiness::watch_router(&self.health, parts);
+        let (store, current) = (parts.store.clone(), secrets::storage(&self.settings)?);
+        self.spawn(self.live.clone().follow("database credentials", current, secrets::storage, move |new| {
+            store.set_postgres_url(&new.url, new.password.as_deref())
+        }));
+        Ok(())
     }
 
     fn start_manager(&mut self, metrics: Metrics) -> Result<(), ComposeError> {
         if self.settings.cluster.join.is_empty() {
-            let reason = "say where routers are found: `host:port` of one, or a DNS name that stands for all".into();
+            let reason = "set it to a router's `host:port`, or to a DNS name that resolves to all routers".into();
             return Err(ComposeError::Setting { key: "cluster.join", reason });
         }
-        let security = self.security()?;
-        let engine = router::engine(&self.settings)?;
-        let mut config = manager::config(&self.settings, &self.data, &engine);
-        config.routers = manager::routers(&self.settings);
-        let dialer = Arc::new(GrpcDialer::new(security, self.tasks.clone(), self.stop.clone()));
-        let shared = manager::shared_reputation(&self.settings)?;
-        let handle = ConnectionManager::start(config, dialer, shared, metrics)?;
-        self.watch_manager(&handle);
-        self.manager = Some(handle);
+        let dialer = Arc::new(GrpcDialer::new(self.security()?, self.tasks.clone(), self.stop.clone()));
+        let (engine, routers) = (router::engine(&self.settings)?, manager::routers(&self.settings));
+        let connections = self.open_to_clients(&engine, Some(routers), dialer, metrics)?.connection_counter();
+        if self.settings.kubernetes.pod_deletion_cost {
+            self.spawn(scaling::publish_deletion_cost(Api::of_pod()?, identity::host_name(), connections));
+        }
         Ok(())
     }
 
-    /// How this node speaks to others.
-    fn security(&self) -> Result<Security, ComposeError> {
-        let cluster = &self.settings.cluster;
-        match (&cluster.authority, &cluster.certificate, &cluster.key) {
-            (Some(ca), Some(certificate), Some(key)) => {
-                let files = NodeTlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
-                Ok(Security::MutualTls(NodeTls::load(files)?))
-            }
-            _ if cluster.insecure_plain_text => {
-                tracing::warn!("nodes speak in clear and trust everybody: for development on one machine only");
-                Ok(Security::PlainText)
-            }
-            _ => {
-                let reason = "set cluster.authority, cluster.certificate and cluster.key (`vesta certificates` makes them), \
-                              or cluster.insecure_plain_text = true for development on one machine";
-                Err(ComposeError::Setting { key: "cluster.certificate", reason: reason.into() })
-            }
+    /// Starts the connection manager. Without `routers`, it attaches to the router in this process.
+    fn open_to_clients(
+        &mut self,
+        engine: &Engine,
+        routers: Option<Vec<Arc<str>>>,
+        dialer: Arc<dyn AttachDialer>,
+        metrics: Metrics,
+    ) -> Result<&Handle, ComposeError> {
+        let mut config = manager::config(&self.settings, &self.data, engine);
+        config.routers = routers.unwrap_or(config.routers);
+        let credentials = secrets::redis(&self.settings)?;
+        let redis = credentials.as_ref().map(|credentials| manager::redis(credentials, &config.name)).transpose()?;
+        if let Some(redis) = redis.clone() {
+            self.spawn(self.live.clone().follow("Redis credentials", credentials, secrets::redis, move |new| {
+                new.as_ref().map_or(Ok(()), |new| redis.set_credentials(new))
+            }));
         }
+        let handle = ConnectionManager::start(config, dialer, redis.map(|redis| redis as _), metrics)?;
+        readiness::watch_manager(&self.health, &handle);
+        self.expiry.watch_hosts(handle.certificate_expiries());
+        self.spawn(self.live.clone().on_reload(handle.certificate_reloader()));
+        Ok(self.manager.insert(handle))
+    }
+
+    fn security(&self) -> Result<Security, ComposeError> {
+        let security = identity::security(&self.settings)?;
+        if let Security::MutualTls(tls) = &security {
+            self.expiry.watch_node(tls);
+        }
+        Ok(security)
+    }
+
+    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(task));
     }
 
     async fn serve_http(&self) -> Result<(), ComposeError> {
         let Some(address) = self.settings.administration.http else { return Ok(()) };
-        let listener = TcpListener::bind(address).await.map_err(|reason| ComposeError::Listen {
-            key: "administration.http",
-            address: address.to_string(),
-            reason,
-        })?;
+        let listener = bind("administration.http", address).await?;
         let (health, registry, stop) = (self.health.clone(), self.registry.clone(), self.stop.clone());
         self.tasks.spawn(async move {
             if let Err(error) = vesta_admin::serve(listener, health, registry, stop).await {
-                tracing::error!(%error, "health and metrics can't be served any more");
+                tracing::error!(%error, "the health and metrics listener failed");
             }
         });
         Ok(())
+    }
+
+    fn serve_grpc(&self, listener: TcpListener, security: Security, services: Services, parts: &RouterParts) {
+        let (stop, failed) = (self.stop.clone(), parts.router.cancel.clone());
+        self.tasks.spawn(async move {
+            if let Err(error) = serve(listener, security, services, stop).await {
+                tracing::error!(%error, "the gRPC listener failed; exiting");
+                failed.cancel();
+            }
+        });
     }
 
     fn serve_socket(&self, parts: &RouterParts) -> Result<(), ComposeError> {
@@ -214,38 +271,12 @@ impl Node {
         let (administration, stop) = (parts.administration.clone(), self.stop.clone());
         self.tasks.spawn(async move {
             if let Err(error) = serve_socket(listener, administration, stop).await {
-                tracing::error!(%error, "administration can't be served any more");
+                tracing::error!(%error, "the administration socket failed");
             }
+            // The next start replaces a file that is left behind.
+            let _ = std::fs::remove_file(path);
         });
         Ok(())
-    }
-
-    fn watch_router(&self, parts: &RouterParts) {
-        let router = parts.router.clone();
-        // All of them at first. Later a shard without a majority is no reason to send nobody here.
-        let were_known = AtomicBool::new(false);
-        self.health.add("the leaders of the shards are known", move || {
-            let leaders = router.leaders();
-            let known = leaders.iter().filter(|leader| leader.node.is_some()).count();
-            if !leaders.is_empty() && known == leaders.len() {
-                were_known.store(true, Ordering::Relaxed);
-            }
-            were_known.load(Ordering::Relaxed) && 2 * known > leaders.len()
-        });
-        let answers = Arc::new(AtomicBool::new(false));
-        let (store, seen) = (parts.store.clone(), answers.clone());
-        parts.router.spawn(async move {
-            loop {
-                seen.store(store.ping().await.is_ok(), Ordering::Relaxed);
-                tokio::time::sleep(DATABASE_EVERY).await;
-            }
-        });
-        self.health.add("the database answers", move || answers.load(Ordering::Relaxed));
-    }
-
-    fn watch_manager(&self, handle: &Handle) {
-        let ready = handle.readiness();
-        self.health.add("clients are accepted and the leaders of the shards are linked", ready);
     }
 
     /// The connection manager, if this process has that role.
@@ -258,26 +289,30 @@ impl Node {
         self.registry.clone()
     }
 
-    /// Ended by itself: something that the process can't do without has failed.
+    /// Cancelled when the node ends by itself, because of a fatal error or its removal from the cluster.
     pub fn failed(&self) -> CancellationToken {
         self.router.as_ref().map_or_else(|| self.stop.clone(), |parts| parts.router.cancel.clone())
     }
 
-    /// Whether it has ended because the cluster has let it go.
+    /// Whether the router has been removed from its cluster.
     pub fn has_left(&self) -> bool {
         self.router.as_ref().is_some_and(|parts| parts.router.has_left())
     }
 
-    /// Ends in order: clients leave, leaderships go to others, links close, the store is left whole.
+    /// Shuts down gracefully: drains clients, hands over shards, closes links and the database.
     pub async fn stop(mut self) {
         if let Some(handle) = self.manager.take() {
             match self.router {
-                // Nobody else could take the clients: they come back when the process does.
+                // No other node could take the clients.
                 Some(_) => handle.shutdown().await,
                 None => handle.leave(manager::leaving(&self.settings)).await,
             }
         }
         if let Some(parts) = self.router.take() {
+            if parts.router.meta().is_some() {
+                let timeout = self.settings.cluster.decommission_timeout.0;
+                scaling::finish_leaving(&parts, self.statefulset.as_ref(), timeout).await;
+            }
             vesta_router::meta::shards::hand_over(&parts.router).await;
             parts.router.stop().await;
             self.stop.cancel();
@@ -287,10 +322,13 @@ impl Node {
         self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;
-        // The socket's file is no use without the process.
-        let _ = std::fs::remove_file(self.data.join(SOCKET));
     }
 }
 
-/// How often the database is asked whether it answers.
-const DATABASE_EVERY: Duration = Duration::from_secs(2);
+async fn bind(key: &'static str, address: SocketAddr) -> Result<TcpListener, ComposeError> {
+    TcpListener::bind(address).await.map_err(|reason| ComposeError::Listen {
+        key,
+        address: address.to_string(),
+        reason,
+    })
+}

@@ -7,16 +7,17 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use vesta_engine::{Engine, Host, Hosts};
 use vesta_router::administration::RouterAdministration;
+use vesta_router::meta::join::stored_name;
 use vesta_router::raft::{RaftHost, RaftSettings, abort};
 use vesta_router::{Dialers, LogPlace, Parts, Router, RouterConfig, RouterMetrics};
 use vesta_storage::{Durability, PostgresOptions, SqlStore};
 
-use super::ComposeError;
+use super::{ComposeError, identity};
 use crate::clock;
-use crate::config::{Settings, load};
+use crate::config::{Settings, load, secrets};
 
 /// Where the data directory keeps what a router knows of the cluster.
-const RAFT: &str = "raft";
+pub const RAFT: &str = "raft";
 /// How often it is asked what the database promises.
 const DURABILITY_EVERY: Duration = Duration::from_secs(60);
 
@@ -48,16 +49,35 @@ pub fn engine(settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
     Ok(Arc::new(Engine::new(engine, hosts)))
 }
 
+/// The URL and options of the PostgreSQL database, or `None` for SQLite.
+fn postgres(settings: &Settings) -> Result<Option<(String, PostgresOptions)>, ComposeError> {
+    let secrets::Credentials { url, password } = secrets::storage(settings)?;
+    let options = PostgresOptions {
+        password,
+        pool_size: settings.storage.pool_size,
+        connect_timeout: settings.storage.connect_timeout.0,
+        patience: settings.storage.retry_timeout.0,
+    };
+    Ok((url != "sqlite").then_some((url, options)))
+}
+
+/// Applies the missing migrations to the configured database.
+///
+/// # Errors
+/// The database is unavailable or refuses.
+pub async fn migrate(settings: &Settings, data: &Path) -> Result<(), ComposeError> {
+    if let Some((url, options)) = postgres(settings)? {
+        return Ok(SqlStore::migrate_postgres(&url, &options).await?);
+    }
+    make_directory(data)?;
+    open_store(settings, data, true).await?.close().await;
+    Ok(())
+}
+
 /// Opens the store that the configuration names.
 pub async fn open_store(settings: &Settings, data: &Path, alone: bool) -> Result<Arc<SqlStore>, ComposeError> {
-    let url = &settings.storage.url;
-    if url != "sqlite" {
-        let options = PostgresOptions {
-            pool_size: settings.storage.pool_size,
-            connect_timeout: settings.storage.connect_timeout.0,
-            patience: settings.storage.patience.0,
-        };
-        return Ok(Arc::new(SqlStore::open_postgres(url, options).await?));
+    if let Some((url, options)) = postgres(settings)? {
+        return Ok(Arc::new(SqlStore::open_postgres(&url, options).await?));
     }
     if !alone {
         let reason = "a cluster's routers share their data: set a PostgreSQL URL \
@@ -70,7 +90,7 @@ pub async fn open_store(settings: &Settings, data: &Path, alone: bool) -> Result
 /// Builds a router; it is in no cluster yet.
 pub async fn build(
     settings: &Settings,
-    config: RouterConfig,
+    mut config: RouterConfig,
     dialers: Dialers,
     store: Arc<SqlStore>,
     engine: Arc<Engine>,
@@ -83,6 +103,10 @@ pub async fn build(
             RaftHost::on_disk(path, RaftSettings::default(), abort())?
         }
     };
+    if settings.name.is_none() && stored_name(&raft)?.as_deref() == Some(identity::FORMER_DEFAULT_NAME) {
+        config.name = identity::FORMER_DEFAULT_NAME.into();
+        config.address = identity::router_address(settings, &config.name).await;
+    }
     let hosts = settings.hosts.iter().map(|host| Host { domain: host.domain.clone() });
     let hosts = Arc::new(Hosts::new(hosts).with_services(engine.services()));
     let watched = metrics.clone();
@@ -98,14 +122,14 @@ pub async fn build(
 /// What `vesta serve` is: a cluster of one.
 pub fn alone(settings: &Settings) -> RouterConfig {
     RouterConfig {
-        name: settings.name.clone(),
+        name: identity::node_name(settings),
         address: String::new(),
         join: Vec::new(),
         zone: String::new(),
         shards: shards_alone(),
         log: LogPlace::Memory,
-        manager_grace: settings.cluster.manager_grace.0,
-        reopen_after: settings.cluster.reopen_after.0,
+        manager_grace: settings.cluster.manager_timeout.0,
+        reopen_after: settings.cluster.shard_recovery_timeout.0,
     }
 }
 
@@ -116,41 +140,33 @@ fn shards_alone() -> u32 {
 }
 
 /// A router of a cluster.
-pub fn of_cluster(settings: &Settings, data: &Path) -> Result<RouterConfig, ComposeError> {
+pub async fn of_cluster(settings: &Settings, data: &Path) -> Result<RouterConfig, ComposeError> {
     let cluster = &settings.cluster;
     if cluster.join.is_empty() {
-        let reason =
-            "name a router as `host:port`, this one itself if it is to be the first, or a DNS name that stands for all";
+        let reason = "set it to a router's `host:port` (the first router names itself), or to a DNS name that resolves to all routers";
         return Err(ComposeError::Setting { key: "cluster.join", reason: reason.into() });
     }
-    let address = cluster.address.clone();
+    let name = identity::node_name(settings);
     Ok(RouterConfig {
-        name: settings.name.clone(),
-        address: address.unwrap_or_else(|| format!("{}:{}", settings.name, cluster.listen.port())),
+        address: identity::router_address(settings, &name).await,
+        name,
         join: cluster.join.clone(),
-        zone: cluster.zone.clone(),
+        zone: identity::zone(settings).await?,
         shards: cluster.shards,
         log: LogPlace::Disk(data.join(RAFT)),
-        manager_grace: cluster.manager_grace.0,
-        reopen_after: cluster.reopen_after.0,
+        manager_grace: cluster.manager_timeout.0,
+        reopen_after: cluster.shard_recovery_timeout.0,
     })
 }
 
-/// The cluster has let this router go, and its disk is of no use any more: it is emptied, if that is wanted, for the next start.
-pub async fn give_up(settings: &Settings, data: &Path, parts: &RouterParts) -> ComposeError {
+/// Deletes the router's Raft data, so that it next joins a cluster as a new member.
+pub fn delete_raft_data(data: &Path) -> Result<(), ComposeError> {
     let directory = data.join(RAFT);
-    if !settings.cluster.rejoin {
-        return ComposeError::LetGo(format!(
-            "remove {} to have it join as a new one, or set cluster.rejoin = true",
-            directory.display()
-        ));
-    }
-    parts.raft.stop().await;
     match std::fs::remove_dir_all(&directory) {
-        Ok(()) => {
-            ComposeError::LetGo("what its disk knew is removed: start it again, and it joins as a new one".into())
+        Err(reason) if reason.kind() != std::io::ErrorKind::NotFound => {
+            Err(ComposeError::Directory { path: directory, reason })
         }
-        Err(reason) => ComposeError::Directory { path: directory, reason },
+        _ => Ok(()),
     }
 }
 
@@ -160,13 +176,7 @@ pub async fn give_up(settings: &Settings, data: &Path, parts: &RouterParts) -> C
 /// The database does not answer, or the disk can't be emptied.
 pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), ComposeError> {
     let store = open_store(settings, data, false).await?;
-    let directory = data.join(RAFT);
-    match std::fs::remove_dir_all(&directory) {
-        Err(reason) if reason.kind() != std::io::ErrorKind::NotFound => {
-            return Err(ComposeError::Directory { path: directory, reason });
-        }
-        _ => {}
-    }
+    delete_raft_data(data)?;
     store.forget_deployment_secret(vesta_router::meta::join::MARK).await?;
     store.close().await;
     Ok(())

@@ -11,8 +11,8 @@ pub fn default_file() -> String {
     let mut out = String::from(
         "# Vesta's configuration: every key, with its default.\n\
          #\n\
-         # Any key may be left out. Each can be overridden by an environment variable: VESTA_ and the key's path in capitals,\n\
-         # dots as underscores (VESTA_STORAGE_URL for storage.url). Durations need a unit: \"30s\", \"5 min\", \"1h30m\".\n\
+         # All keys are optional. An environment variable overrides a key: VESTA_ and the key's path in upper case, with\n\
+         # underscores for dots (VESTA_STORAGE_URL for storage.url). Durations need a unit: \"30s\", \"5 min\", \"1h30m\".\n\
          # Sizes are bytes, or have a unit: \"512 MiB\", \"512Mi\", \"1 MB\". `vesta config check FILE` reports errors in a file.\n",
     );
     let schema = schema();

@@ -12,12 +12,30 @@ use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue, MetadataMap};
 pub struct Headers(Vec<(AsciiMetadataKey, AsciiMetadataValue)>);
 
 impl Headers {
-    /// For a request.
-    pub fn to_metadata(&self) -> MetadataMap {
-        let mut metadata = MetadataMap::new();
+    /// These headers and those in `text`, which has one `name=value` or `name: value` per line.
+    pub(super) fn with_lines(&self, text: &str) -> Result<Self, String> {
+        let mut given = BTreeMap::new();
+        for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
+            let invalid = || format!("line {number} is not a header in the form name=value");
+            let (name, value) = line.split_once(['=', ':']).ok_or_else(invalid)?;
+            // The error of `try_from` would quote the name, which is part of a secret if the line lacks a real one.
+            name.trim().parse::<AsciiMetadataKey>().map_err(|_| invalid())?;
+            given.insert(name.trim().to_owned(), toml::Value::from(value.trim()));
+        }
+        Ok(Self([self.0.clone(), Self::try_from(given)?.0].concat()))
+    }
+
+    /// Adds the headers to a request's.
+    pub fn add_to(&self, metadata: &mut MetadataMap) {
         for (name, value) in &self.0 {
             metadata.insert(name.clone(), value.clone());
         }
+    }
+
+    #[cfg(test)]
+    pub(super) fn to_metadata(&self) -> MetadataMap {
+        let mut metadata = MetadataMap::new();
+        self.add_to(&mut metadata);
         metadata
     }
 }
@@ -73,5 +91,19 @@ mod tests {
             let error = read(wrong).expect_err(wrong);
             assert!(error.contains(told) && !error.contains("s3c") && !error.contains("53"), "{error}");
         }
+    }
+
+    #[test]
+    fn file_adds_headers_and_its_errors_show_only_the_line_number() {
+        let headers =
+            read("a = '1'").unwrap().with_lines("a=2\r\n\nAuthorization: Basic czM=\n").unwrap().to_metadata();
+        assert_eq!(
+            ["a", "authorization"].map(|name| headers.get(name).unwrap().to_str().unwrap()),
+            ["2", "Basic czM="]
+        );
+        assert_eq!(
+            Headers::default().with_lines("a=1\nBearer s3cret=="),
+            Err("line 2 is not a header in the form name=value".into())
+        );
     }
 }

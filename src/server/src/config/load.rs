@@ -1,4 +1,4 @@
-//! Reading the configuration: the file, then the environment; what is wrong is said with key, value and remedy.
+//! Reads the configuration file, applies the environment, and validates the result. Errors name the key and the remedy.
 
 use std::path::{Path, PathBuf};
 
@@ -9,6 +9,7 @@ use vesta_router::router::SHARDS_MAX;
 use super::Settings;
 use super::document::{Node, schema};
 use super::normalize::normalize;
+use super::{renamed, variables};
 
 /// What is wrong with a configuration.
 #[derive(Debug, thiserror::Error)]
@@ -63,19 +64,10 @@ fn hint(nearest: &Option<String>) -> String {
     nearest.as_ref().map_or_else(String::new, |nearest| format!(": did you mean {nearest:?}?"))
 }
 
-/// The prefix of environment variables.
-const PREFIX: &str = "VESTA_";
-
 /// A stanza goes from node to node with others, in messages of 16 MiB.
 const STANZA_MAX: u64 = 4 * 1024 * 1024;
 /// What waits for one client is counted in 32 bit.
 const OUTGOING_MAX: u64 = 1024 * 1024 * 1024;
-
-/// The environment's variables that may be about the configuration.
-pub fn environment() -> impl Iterator<Item = (String, String)> {
-    let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
-    std::env::vars_os().map(move |(name, value)| (text(name), text(value)))
-}
 
 /// Reads the file, if one is given, and applies `environment`.
 ///
@@ -96,15 +88,11 @@ pub fn load(
         None => toml::Table::new(),
     };
     let origin = file.map_or_else(String::new, |path| path.display().to_string());
+    renamed::rename_keys(&mut table).map_err(|reason| ConfigError::Value { origin: origin.clone(), reason })?;
     normalize(&mut table, root);
     check_keys(&table, root, "", &origin)?;
     let file_alone = Settings::deserialize(toml::Value::Table(table.clone()));
-    let keys = paths(root);
-    let mut variables: Vec<_> = environment.into_iter().filter(|(name, _)| name.starts_with(PREFIX)).collect();
-    variables.sort();
-    for (name, value) in variables {
-        override_key(&mut table, &keys, &name, &value)?;
-    }
+    variables::apply(&mut table, &paths(root), environment)?;
     normalize(&mut table, root);
     let settings: Settings = toml::Value::Table(table).try_into().map_err(|error: toml::de::Error| {
         let origin = if file_alone.is_ok() { "the environment".into() } else { origin.clone() };
@@ -168,39 +156,12 @@ fn paths(root: Node) -> Vec<Vec<String>> {
     out
 }
 
-fn variable(path: &[String]) -> String {
-    format!("{PREFIX}{}", path.join("_").to_uppercase())
-}
-
-fn override_key(table: &mut toml::Table, keys: &[Vec<String>], name: &str, value: &str) -> Result<(), ConfigError> {
-    let Some(path) = keys.iter().find(|path| variable(path) == name) else {
-        let names: Vec<_> = keys.iter().map(|path| variable(path)).collect();
-        let nearest = nearest(name, names.iter().map(String::as_str));
-        return Err(ConfigError::UnknownKey { origin: "the environment".into(), key: name.into(), nearest });
-    };
-    let mut table = table;
-    for step in &path[..path.len() - 1] {
-        let entry = table.entry(step.clone()).or_insert_with(|| toml::Value::Table(toml::Table::new()));
-        table = entry.as_table_mut().ok_or_else(|| ConfigError::Value {
-            origin: name.into(),
-            reason: format!("{step:?} is not a table in the file"),
-        })?;
-    }
-    // What is valid TOML is taken as such (numbers, lists), everything else as text.
-    let parsed = format!("value = {value}").parse::<toml::Table>().ok().and_then(|mut it| it.remove("value"));
-    let value = parsed.unwrap_or_else(|| toml::Value::String(value.to_owned()));
-    if let Some(last) = path.last() {
-        table.insert(last.clone(), value);
-    }
-    Ok(())
-}
-
 fn nearest_path(name: &str, keys: &[Vec<String>]) -> Option<String> {
     keys.iter().find(|path| path.last().is_some_and(|last| last == name)).map(|path| path.join("."))
 }
 
 /// The most similar name, if one is similar at all.
-fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<String> {
+pub(super) fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<String> {
     let (distance, best) = known.into_iter().map(|it| (distance(name, it), it)).min()?;
     (distance <= name.len().max(best.len()) / 2).then(|| best.to_owned())
 }
@@ -229,6 +190,15 @@ fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
     if settings.storage.url.eq_ignore_ascii_case("sqlite") {
         settings.storage.url.make_ascii_lowercase();
     }
+    if settings.storage.url_file.is_some() && settings.storage.url != "sqlite" {
+        return invalid("storage.url_file", "set either storage.url or storage.url_file".into());
+    }
+    if settings.redis.url_file.is_some() && settings.redis.url.is_some() {
+        return invalid("redis.url_file", "set either redis.url or redis.url_file".into());
+    }
+    if settings.name.as_ref().is_some_and(|name| name.trim().is_empty()) {
+        settings.name = None;
+    }
     let mut seen = std::collections::BTreeSet::new();
     for host in &mut settings.hosts {
         let prepared = vesta_xmpp::jid::prepare_domain(&host.domain).map(std::borrow::Cow::into_owned);
@@ -255,8 +225,8 @@ fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
     if stanzas.iter().any(|bytes| !(10_000..=STANZA_MAX).contains(bytes)) {
         return invalid("limits.stanza", "10000 B (RFC 6120 §13.12) to 4 MiB".into());
     }
-    if !(1..=OUTGOING_MAX).contains(&settings.limits.outgoing.0) {
-        return invalid("limits.outgoing", "1 B to 1 GiB".into());
+    if !(1..=OUTGOING_MAX).contains(&settings.limits.send_buffer.0) {
+        return invalid("limits.send_buffer", "1 B to 1 GiB".into());
     }
     for (key, rate) in [
         ("limits.bytes_per_second", settings.limits.bytes_per_second.0 as f64),
@@ -333,7 +303,7 @@ mod tests {
         assert_eq!(settings.storage.url, "postgres://localhost/vesta");
         assert_eq!(settings.storage.pool_size, 3);
         assert_eq!(settings.clients.starttls.len(), 1);
-        assert_eq!(settings.clients.drain, crate::config::quantity::Period::seconds(5));
+        assert_eq!(settings.clients.drain_timeout, crate::config::quantity::Period::seconds(5));
     }
 
     #[test]
@@ -345,7 +315,7 @@ mod tests {
         assert!(check("[[hosts]]\ndomain = 'a b'", &[]).expect_err("no domain").contains("hosts.domain"));
         assert!(check("[[hosts]]\ndomain = 'a'\n[[hosts]]\ndomain = 'A'", &[]).expect_err("twice").contains("twice"));
         assert!(check("hosts = 3", &[]).is_err());
-        for wrong in ["outgoing = '8 GiB'", "outgoing = '0 B'", "bytes_per_second = '0 B'"] {
+        for wrong in ["send_buffer = '8 GiB'", "send_buffer = '0 B'", "bytes_per_second = '0 B'"] {
             let (key, _) = wrong.split_once(' ').expect("a key and a value");
             let error = check(&format!("[limits]\n{wrong}"), &[]).expect_err(wrong);
             assert!(error.contains(&format!("limits.{key}")), "{error}");
@@ -397,6 +367,10 @@ mod tests {
             ("[hosts]\ndomain = 'a.example'", "[[hosts]]\ndomain = 'a.example'"),
             ("limits.stanza = 65536", "limits.stanza = '64 KiB'"),
             ("limits.connections = '10'", "limits.connections = 10"),
+            (
+                "limits = { connections = 1e+06, stanza = 65536.0 }",
+                "limits = { connections = 1000000, stanza = 65536 }",
+            ),
             ("clients.require_tls = 'False'", "clients.require_tls = false"),
             ("telemetry.format = 'JSON'", "telemetry.format = 'json'"),
             ("storage.url = 'SQLite'", "storage.url = 'sqlite'"),
@@ -417,7 +391,7 @@ mod tests {
     #[test]
     fn ambiguous_values_are_refused_with_the_key_and_an_example() {
         for (typed, key, hint) in [
-            ("clients.resume_within = 300", "clients.resume_within", "unit"),
+            ("clients.resume_timeout = 300", "clients.resume_timeout", "unit"),
             ("clients.starttls = '127.0.0.1'", "clients.starttls", ":5222"),
             ("clients.starttls = ':70000'", "clients.starttls", ":5222"),
             ("telemetry.format = 'xml'", "telemetry.format", "json"),
@@ -425,5 +399,46 @@ mod tests {
             let error = check(typed, &[]).expect_err(typed);
             assert!(error.contains(key) && error.contains(hint), "{error}");
         }
+    }
+
+    #[test]
+    fn old_key_names_mean_the_same_as_the_current_ones() {
+        for (table, old, new) in renamed::RENAMED {
+            let set = |key: &str, value: &str| check(&format!("{table}.{key} = '{value}'"), &[]);
+            let value = ["77", "77 s"].into_iter().find(|value| set(new, value).is_ok()).expect(new);
+            let variable = format!("VESTA_{table}_{old}").replace('.', "_").to_uppercase();
+            assert_ne!(set(new, value), check("", &[]));
+            assert_eq!(set(old, value), set(new, value));
+            assert_eq!(check("", &[(&variable, value)]), set(new, value));
+        }
+        let host = |key| check(&format!("[[hosts]]\nmodules.muc.limits.{key} = 5"), &[]).expect(key);
+        assert_eq!(host("occupants_told"), host("occupant_list_max"));
+        let error = check("clients = { settle = '1 s', drain_delay = '2 s' }", &[]).expect_err("both names");
+        assert!(error.contains("clients.settle") && error.contains("clients.drain_delay"), "{error}");
+    }
+
+    #[test]
+    fn kubernetes_service_link_variables_are_ignored() {
+        let links = [
+            ("VESTA_PORT", "tcp://10.0.0.7:5222"),
+            ("VESTA_PORT_5222_TCP", "tcp://10.0.0.7:5222"),
+            ("VESTA_PORT_5222_TCP_ADDR", "10.0.0.7"),
+            ("VESTA_SERVICE_HOST", "10.0.0.7"),
+            ("VESTA_SERVICE_PORT_XMPP_CLIENT", "5222"),
+            ("VESTA_REDIS_PORT", "tcp://10.0.0.8:6379"),
+            ("VESTA_REDIS_SERVICE_PORT", "6379"),
+            ("VESTA_REDIS_PORT_6379_TCP_PROTO", "tcp"),
+        ];
+        assert_eq!(check("", &links), Ok(Settings::default()));
+        assert!(check("", &[("VESTA_PORT", "5222")]).is_err(), "a person has set this one");
+    }
+
+    #[test]
+    fn address_ranges_take_cidr_notation_and_single_addresses() {
+        let settings = check("", &[("VESTA_LIMITS_EXEMPT", "10.0.0.0/8, 192.0.2.7,2001:db8::/32")]).expect("valid");
+        let ranges: Vec<String> = settings.limits.exempt.into_iter().map(String::from).collect();
+        assert_eq!(ranges, ["10.0.0.0/8", "192.0.2.7/32", "2001:db8::/32"]);
+        let error = check("clients.trusted_proxies = ['10.0.0.0/33']", &[]).expect_err("no range");
+        assert!(error.contains("clients.trusted_proxies") && error.contains("10.0.0.0/24"), "{error}");
     }
 }

@@ -3,13 +3,19 @@
 //! The types are the only source: their doc comments become the generated default ([`mod@document`]), their fields the list that an
 //! unknown key is compared with ([`mod@load`]).
 
-mod address;
+pub mod address;
 pub mod document;
 pub mod headers;
+pub mod live;
 pub mod load;
 mod normalize;
 pub mod quantity;
+pub mod renamed;
+pub mod secrets;
 pub mod settings;
+mod variables;
 
-pub use load::{ConfigError, environment, load};
+pub use live::LiveSettings;
+pub use load::{ConfigError, load};
 pub use settings::Settings;
+pub use variables::environment;

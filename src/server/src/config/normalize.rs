@@ -27,6 +27,13 @@ fn normalize_value(key: &str, value: &mut Value, field: Node) {
             single => vec![single.clone()],
         });
     }
+    // Helm writes every number as a float.
+    if let Value::Float(number) = *value
+        && !field.has_type("number")
+        && (number as i64) as f64 == number
+    {
+        *value = Value::Integer(number as i64);
+    }
     match value {
         Value::Table(table) => normalize(table, field),
         Value::Array(items) => {

@@ -1,4 +1,4 @@
-//! Every key, with its default. A doc comment here is the key's documentation in the generated default file.
+//! Every configuration key with its default. The doc comments become the generated configuration file.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::address;
+use super::address::{self, IpRange};
 use super::headers::Headers;
 use super::quantity::{Period, Size};
 
@@ -15,37 +15,39 @@ use super::quantity::{Period, Size};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
-    /// This node's name: unique among the nodes of its role, and the name in its certificate (`vesta://ROLE/NAME`).
-    pub name: String,
-    /// How many threads serve connections; 0: one for each core that this process may use. Where several processes share a
-    /// machine, as many threads in all as it has cores: five processes with two threads each cost twice the CPU on two cores.
+    /// This node's name, unique among the nodes of its role. Default: the node name in `cluster.certificate` if it has one,
+    /// otherwise the host name.
+    pub name: Option<String>,
+    /// Worker threads. 0 means one per available core. If several nodes share a machine, give them one thread per core in total.
     pub threads: u16,
-    /// The virtual hosts. The first one is the default for clients that name none by SNI.
+    /// The virtual hosts. Clients that send no SNI get the first host's certificate.
     pub hosts: Vec<Host>,
-    /// Where durable data is kept.
+    /// The database.
     pub storage: Storage,
-    /// What connection managers share and may forget.
+    /// Redis, through which connection managers share limits and bans.
     pub redis: Redis,
-    /// Where clients connect, and how.
+    /// Client listeners and connections.
     pub clients: Clients,
-    /// What bounds clients. Where it says "slows", a client's socket is read later and no error is sent.
+    /// Limits on clients. An address is an IPv4 address or an IPv6 /64 network.
     pub limits: Limits,
-    /// Passwords and logins.
+    /// Passwords.
     pub authentication: Authentication,
-    /// The nodes of a cluster, and how they reach each other. Of no concern to `vesta serve`.
+    /// How the nodes of a cluster find and authenticate each other.
     pub cluster: Cluster,
-    /// Health, metrics and administration.
+    /// Features that use the Kubernetes API, with the pod's service account. The Helm chart sets these keys.
+    pub kubernetes: Kubernetes,
+    /// Health checks, metrics and remote administration.
     pub administration: Administration,
-    /// Logs, and the export of traces, metrics and logs.
+    /// Logging and OpenTelemetry export.
     pub telemetry: Telemetry,
-    /// The XEPs. A virtual host may override each key in its own table `modules`.
+    /// Protocol extensions (XEPs). A virtual host can override each key in its own `modules` table.
     pub modules: vesta_modules::Config,
 }
 
 impl Default for Settings {
     fn default() -> Self {
         Self {
-            name: "vesta".into(),
+            name: None,
             threads: 0,
             hosts: vec![Host::default()],
             storage: Storage::default(),
@@ -54,6 +56,7 @@ impl Default for Settings {
             limits: Limits::default(),
             authentication: Authentication::default(),
             cluster: Cluster::default(),
+            kubernetes: Kubernetes::default(),
             administration: Administration::default(),
             telemetry: Telemetry::default(),
             modules: vesta_modules::Config::default(),
@@ -65,10 +68,9 @@ impl Default for Settings {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Host {
-    /// Its domain.
+    /// The domain in the users' addresses.
     pub domain: String,
-    /// PEM file with its certificate, the chain behind it; read again when it changes. Without one, a self-signed certificate is
-    /// made at the first start.
+    /// PEM file with the domain's certificate, followed by its chain. Reloaded when it changes. Default: a self-signed certificate.
     pub certificate: Option<PathBuf>,
     /// PEM file with the certificate's private key.
     pub key: Option<PathBuf>,
@@ -83,75 +85,90 @@ impl Default for Host {
     }
 }
 
-/// Where durable data is kept.
+/// The database.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Storage {
-    /// `sqlite` keeps it in the file `vesta.db` of the data directory: for `vesta serve` alone. A cluster needs PostgreSQL:
-    /// `postgres://user:password@host:5432/database?sslmode=verify-full`. After a fail-over the same address must lead to the new
-    /// primary (a service, a proxy, a virtual address); a standby is waited for until it is one.
+    /// `sqlite` uses the file `vesta.db` in the data directory, and works only with `vesta serve`. A cluster needs PostgreSQL:
+    /// `postgres://user:password@host:5432/database?sslmode=verify-full`. After a failover, the same address must lead to the new
+    /// primary.
     pub url: String,
-    /// PostgreSQL: connections that one router keeps for reading; a few more are kept for writing.
+    /// File that contains the URL, instead of `url`. Reloaded when it changes.
+    pub url_file: Option<PathBuf>,
+    /// File that contains the PostgreSQL password, which replaces any password in the URL. Reloaded when it changes.
+    pub password_file: Option<PathBuf>,
+    /// PostgreSQL connections per router for reads. Writes use two more.
     pub pool_size: u32,
-    /// PostgreSQL: how long one attempt to get a connection may take.
+    /// Timeout for one attempt to get a PostgreSQL connection.
     pub connect_timeout: Period,
-    /// PostgreSQL: how long the database may be away (a restart, a fail-over) before what needs it is answered with an error. Until
-    /// then it waits, and what the same account does behind it.
-    pub patience: Period,
+    /// How long operations are retried while PostgreSQL is unavailable. After that, they fail until the database is back.
+    pub retry_timeout: Period,
 }
 
 impl Default for Storage {
     fn default() -> Self {
-        Self { url: "sqlite".into(), pool_size: 12, connect_timeout: Period::seconds(3), patience: Period::seconds(30) }
+        Self {
+            url: "sqlite".into(),
+            url_file: None,
+            password_file: None,
+            pool_size: 12,
+            connect_timeout: Period::seconds(3),
+            retry_timeout: Period::seconds(30),
+        }
     }
 }
 
-/// What connection managers share and may forget.
+/// Redis, through which connection managers share limits and bans.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Redis {
-    /// A Redis (5 or later) in which all connection managers count failed logins, connections of an address and bans together:
-    /// `redis://user:password@host:6379/0`, with TLS `rediss://…`. Nothing in it must last. Without one, and while it is away, each
-    /// connection manager counts by itself.
+    /// Redis 5 or later: `redis://user:password@host:6379/0`, or `rediss://…` for TLS. For Redis Cluster, list one or more nodes:
+    /// `redis://a:6379,b:6379`. For Sentinel: `redis+sentinel://a:26379,b:26379/MASTER`. Without Redis, and while it is unavailable,
+    /// each connection manager counts on its own.
     pub url: Option<String>,
+    /// File that contains the URL, instead of `url`. Reloaded when it changes.
+    pub url_file: Option<PathBuf>,
+    /// File that contains the password, which replaces any password in the URL. Reloaded when it changes.
+    pub password_file: Option<PathBuf>,
 }
 
-/// Where clients connect, and how.
+/// Client listeners and connections.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Clients {
-    /// Addresses for connections that begin in plaintext and upgrade by STARTTLS. `":5222"` means all IPv4 and IPv6 addresses.
+    /// Listen addresses for STARTTLS. `":5222"` means all IPv4 and IPv6 addresses.
     #[serde(deserialize_with = "address::list")]
     pub starttls: Vec<SocketAddr>,
-    /// Addresses for connections that begin with TLS (XEP-0368).
+    /// Listen addresses for direct TLS (XEP-0368).
     #[serde(deserialize_with = "address::list")]
     pub direct_tls: Vec<SocketAddr>,
-    /// Whether a client must use TLS before it may log in. `false` is for development on one machine: then SCRAM is offered in
-    /// clear, PLAIN never.
+    /// Address ranges of load balancers that may send a PROXY protocol header (version 1 or 2), such as `["10.0.0.0/24"]`. Limits
+    /// and bans then apply to the client address in the header. Every host in these ranges can claim any address.
+    pub trusted_proxies: Vec<IpRange>,
+    /// Requires TLS before login. `false` is for development, and allows SCRAM but never PLAIN over plaintext.
     pub require_tls: bool,
-    /// How often certificate files are looked at for changes.
-    pub certificate_check: Period,
-    /// A space is sent to a client that has been silent for so long, so that a dead connection is noticed.
-    pub ping_after: Period,
-    /// How long bytes may stay unacknowledged by the client's TCP before the connection counts as lost.
-    pub unacknowledged_max: Period,
-    /// A client that has been silent for so long is disconnected; told to it by XEP-0478. Without a value: never.
-    pub idle_max: Option<Period>,
-    /// How long after the loss of its connection a client may resume its session (XEP-0198), at whatever connection manager. Its contacts
-    /// see nothing of the loss, and what comes for it is kept in memory until then, within the limits of a slow client. `"0s"`: never.
-    pub resume_within: Period,
-    /// Where clients are told to come back to for that, `host:port`. Without a value: wherever they find the service.
-    pub resume_at: Option<String>,
-    /// How long a connection manager may reach no router that is in charge of a client's account before it asks the client to go on at
-    /// another one. It is not ready meanwhile. A router that dies is replaced within some seconds: that should not count.
-    pub leader_patience: Period,
-    /// A connection manager that is stopped (SIGTERM) leaves within this time, whatever happens: its clients are asked to go on at others,
-    /// a few at a time, and miss nothing if they can resume their sessions. Whoever starts and ends processes has to give it more (Kubernetes:
-    /// `terminationGracePeriodSeconds`). A second signal ends it at once. `vesta serve` does not wait: nobody else could take its clients.
-    pub drain: Period,
-    /// How much of that time, half at most, new connections are still accepted though `/readyz` says no: as long as a load balancer needs to
-    /// notice.
-    pub settle: Period,
+    /// How often the hosts' certificate files are checked for changes.
+    pub certificate_reload_interval: Period,
+    /// Idle time after which the server sends whitespace, to detect a dead connection.
+    pub keepalive_interval: Period,
+    /// How long sent data may remain unacknowledged by TCP before the connection is closed.
+    pub tcp_user_timeout: Period,
+    /// Idle time after which a client is disconnected. Advertised with XEP-0478.
+    pub idle_timeout: Option<Period>,
+    /// How long a disconnected client can resume its session (XEP-0198), at any connection manager. Until then it stays online for
+    /// its contacts, and its stanzas are queued in memory. `"0s"` disables resumption.
+    pub resume_timeout: Period,
+    /// The `host:port` at which clients are told to resume. Default: none, so they reconnect as usual.
+    pub resume_location: Option<String>,
+    /// How long a connection manager may be without a link to a shard's leader before it asks that shard's clients to reconnect
+    /// elsewhere. It should be longer than a failover, which takes a few seconds.
+    pub leader_timeout: Period,
+    /// Time from SIGTERM until a connection manager exits. It asks its clients to reconnect in batches during this time. The stop
+    /// timeout of systemd or Kubernetes must be longer. `vesta serve` does not drain.
+    pub drain_timeout: Period,
+    /// How long a draining connection manager still accepts connections, so that the load balancer has time to notice `/readyz`.
+    /// At most half of `drain_timeout` is used.
+    pub drain_delay: Period,
 }
 
 impl Default for Clients {
@@ -160,80 +177,81 @@ impl Default for Clients {
         Self {
             starttls: both(5222),
             direct_tls: both(5223),
+            trusted_proxies: Vec::new(),
             require_tls: true,
-            certificate_check: Period::seconds(5),
-            ping_after: Period::seconds(150),
-            unacknowledged_max: Period::seconds(60),
-            idle_max: Some(Period::seconds(3600)),
-            resume_within: Period::seconds(300),
-            resume_at: None,
-            leader_patience: Period::seconds(15),
-            drain: Period::seconds(20),
-            settle: Period::seconds(5),
+            certificate_reload_interval: Period::seconds(5),
+            keepalive_interval: Period::seconds(150),
+            tcp_user_timeout: Period::seconds(60),
+            idle_timeout: Some(Period::seconds(3600)),
+            resume_timeout: Period::seconds(300),
+            resume_location: None,
+            leader_timeout: Period::seconds(15),
+            drain_timeout: Period::seconds(20),
+            drain_delay: Period::seconds(5),
         }
     }
 }
 
-/// What bounds clients.
+/// Limits on clients.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// The longest stanza before login. Longer ones end the stream with `policy-violation`.
+    /// Address ranges to which no per-address limit or ban applies, such as an office's NAT gateway: `["192.0.2.0/24"]`.
+    pub exempt: Vec<IpRange>,
+    /// Largest stanza before login. A larger one closes the stream with `policy-violation`.
     pub stanza_before_login: Size,
-    /// The longest stanza after login. Longer ones end the stream with `policy-violation`; told to clients by XEP-0478.
+    /// Largest stanza after login. A larger one closes the stream with `policy-violation`. Advertised with XEP-0478.
     pub stanza: Size,
-    /// How long a client may take from connecting to a bound resource. While it waits for the server its time stands still.
-    pub login_time: Period,
-    /// How long a client's part of a TLS handshake may take, and the rest of it.
-    pub handshake_time: Period,
-    /// Logins that one connection manager works at at once. More wait for their turn; who has come further goes first, and sessions that
-    /// are resumed before new ones.
-    pub logins_at_once: usize,
-    /// How long a client may have to wait for its turn while many log in. Who would wait longer is told at once to come back later.
-    pub login_wait: Period,
-    /// Logins per second that one connection manager begins in the long run; ten times as many at once. More wait likewise.
+    /// Time allowed from connecting to binding a resource. Time spent waiting for the server does not count.
+    pub login_timeout: Period,
+    /// Time allowed for each half of a TLS handshake, and for a PROXY protocol header.
+    pub handshake_timeout: Period,
+    /// Logins that one connection manager processes at a time. Further logins queue, and resumptions go first.
+    pub concurrent_logins: usize,
+    /// Longest wait in the login queue. A client that would wait longer is told immediately to retry later.
+    pub login_queue_timeout: Period,
+    /// Logins per second at one connection manager, with a burst of ten times as many. Further logins queue.
     pub logins_per_second: f64,
-    /// Memory that this process may take; 0: what its container may take, if that is limited. When nine tenths are taken, new clients are told to
-    /// come back later, and those who are there go on.
+    /// Memory limit of the process. At 90 %, new clients are told to retry later. 0 means the container's limit, if there is one.
     pub memory: Size,
-    /// Connections of this process. More are closed at once.
+    /// Most client connections of the process. Further ones are closed. The limit on open files, less a reserve of 256, also applies.
     pub connections: usize,
-    /// Connections from one IPv4 address or IPv6 /64 network, at all connection managers that share a Redis. More are closed at once.
+    /// Most connections per address, across all connection managers that share a Redis. Further ones are closed.
     pub connections_per_address: u32,
-    /// New connections per second from one address in the long run; ten times as many at once. More are closed at once.
+    /// New connections per second and address, with a burst of ten times as many. Further ones are closed.
     pub connections_per_second: f64,
-    /// Stanzas per second from one client in the long run, twice as many at once. More slows.
+    /// Stanzas per second and client, with a burst of twice as many. Beyond that, the server reads more slowly.
     pub stanzas_per_second: f64,
-    /// Bytes per second from one client in the long run, twice as many at once. More slows.
+    /// Bytes per second and client, with a burst of twice as many. Beyond that, the server reads more slowly.
     pub bytes_per_second: Size,
-    /// Failed logins after which a stream is closed; at least 2, at most 5 are recommended (RFC 6120 §6.4.5). Some clients try several
-    /// mechanisms in turn, and each counts.
+    /// Failed login attempts after which a stream is closed, at least 2 (RFC 6120 §6.4.5). Each mechanism that a client tries counts.
     pub login_attempts: u32,
-    /// Failed logins from one address within ten minutes, at whatever accounts, for which it is banned: no new connection of it is
-    /// accepted. Each login is slowed long before that, by up to 8 s. No account is ever locked.
+    /// Failed logins within ten minutes after which an address is banned. Earlier failures delay its logins by up to 8 s. Accounts
+    /// are never locked.
     pub failed_logins: u32,
-    /// How long such a ban lasts.
-    pub ban: Period,
-    /// Accounts that one IPv4 address or IPv6 /64 network may register per hour, at each connection manager. Further registrations
-    /// get `resource-constraint`. 0: no limit.
+    /// Duration of such a ban.
+    pub ban_duration: Period,
+    /// In-band registrations per hour and address, at each connection manager. Further ones get `resource-constraint`. 0 means no
+    /// limit.
     pub registrations_per_hour: u32,
-    /// Whether `registrations_per_hour` also applies to loopback addresses.
+    /// Applies `registrations_per_hour` to loopback addresses too.
     pub limit_loopback_registrations: bool,
-    /// Bytes that wait for one client that does not read. More end its stream with `resource-constraint`.
-    pub outgoing: Size,
-    /// Contacts in one roster. More are refused with `policy-violation`.
+    /// Most bytes queued for a client that does not read. Beyond that, its stream is closed with `resource-constraint`.
+    pub send_buffer: Size,
+    /// Most contacts per roster. Further ones are refused with `policy-violation`.
     pub roster_items: usize,
 }
 
 impl Default for Limits {
     fn default() -> Self {
         Self {
+            exempt: Vec::new(),
             stanza_before_login: Size(10_000),
             stanza: Size(256 * 1024),
-            login_time: Period::seconds(30),
-            handshake_time: Period::seconds(10),
-            logins_at_once: 256,
-            login_wait: Period::seconds(10),
+            login_timeout: Period::seconds(30),
+            handshake_timeout: Period::seconds(10),
+            concurrent_logins: 256,
+            login_queue_timeout: Period::seconds(10),
             logins_per_second: 2_000.0,
             memory: Size(0),
             connections: 1_000_000,
@@ -243,20 +261,20 @@ impl Default for Limits {
             bytes_per_second: Size(1024 * 1024),
             login_attempts: 5,
             failed_logins: 1_000,
-            ban: Period::seconds(3600),
+            ban_duration: Period::seconds(3600),
             registrations_per_hour: 5,
             limit_loopback_registrations: false,
-            outgoing: Size(4 * 1024 * 1024),
+            send_buffer: Size(4 * 1024 * 1024),
             roster_items: 3_000,
         }
     }
 }
 
-/// Passwords and logins.
+/// Passwords.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Authentication {
-    /// SCRAM iterations of passwords that are set from now on; at least 10000. Every login costs the client that much.
+    /// SCRAM iterations for new passwords, at least 10000. Clients compute them at each login.
     pub scram_iterations: u32,
 }
 
@@ -266,39 +284,43 @@ impl Default for Authentication {
     }
 }
 
-/// The nodes of a cluster, and how they reach each other.
+/// How the nodes of a cluster find and authenticate each other.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Cluster {
-    /// Where this router listens for connection managers, other routers and administrators.
+    /// Where a router listens for connection managers, other routers and `vesta ctl --address`.
     #[serde(deserialize_with = "address::one")]
     pub listen: SocketAddr,
-    /// Where the session routers are found, the same for routers and connection managers: `host:port` of any of them, this one
-    /// included, or a DNS name that stands for all. Who is found tells of the others; it need not be changed when routers come or go.
+    /// Where nodes look for routers: `host:port` of some routers, or a DNS name that resolves to all of them. A node learns of the
+    /// others from the first router that it reaches.
     pub join: Vec<String>,
-    /// Where other nodes reach this router: `host:port`. It may change when the router is started again, of one router after the other: a
-    /// majority has to hear of it. Without a value: its `name`, at the port of `listen`.
+    /// The `host:port` at which other nodes reach this router. It may change at a restart. Default: the node's name and the port of
+    /// `listen`. In Kubernetes, the pod's own DNS name is replaced by its IP address, because DNS answers may be cached.
     pub address: Option<String>,
-    /// The zone that this router stands in: the replicas of a shard are spread over zones.
+    /// This router's availability zone. A shard's replicas are spread over zones.
     pub zone: String,
-    /// What to do with the disk of a router that the cluster has let go: `true` empties it, so that the next start joins as a new router;
-    /// `false` refuses to start.
+    /// What a router that was removed from the cluster does at its next start. `true`: it deletes its Raft data and joins as a new
+    /// member. `false`: it waits and is not ready.
     pub rejoin: bool,
-    /// The number of shards that the cluster is bootstrapped with. It can't be changed later. `vesta serve` ignores this key and uses
-    /// twice the number of cores, at least 4 and at most 64.
+    /// Lets routers without Raft data bootstrap a new cluster on a database that belongs to an earlier one. They do so only after no
+    /// router of that cluster has responded or used the database for 20 s. Stored data is kept, and clients log in again.
+    pub auto_recover: bool,
+    /// Number of shards, fixed when the cluster is bootstrapped. `vesta serve` ignores it and uses two per core, from 4 to 64.
     pub shards: u32,
-    /// How long a connection manager may be away before its sessions end.
-    pub manager_grace: Period,
-    /// How long a shard may be without a leader before it begins anew on the routers that are left. Routers that come back later find
-    /// themselves replaced there: it should be longer than a restart of your machines takes.
-    pub reopen_after: Period,
-    /// PEM file with the authority that signs the nodes' certificates (`vesta certificates`).
-    pub authority: Option<PathBuf>,
-    /// PEM file with this node's certificate. Read again when it changes.
+    /// How long a connection manager may be disconnected from a router before it counts as lost.
+    pub manager_timeout: Period,
+    /// How long a shard may be without a leader before it restarts from the remaining replicas. It should be longer than a reboot,
+    /// because routers that return later have been replaced in that shard.
+    pub shard_recovery_timeout: Period,
+    /// How long a router that is being removed keeps running after SIGTERM, to hand over its shards.
+    pub decommission_timeout: Period,
+    /// PEM file with the CA certificates that node certificates must chain to. Reloaded when it changes.
+    pub ca: Option<PathBuf>,
+    /// PEM file with this node's or its role's certificate (see `vesta certificates`). Reloaded when it changes.
     pub certificate: Option<PathBuf>,
-    /// PEM file with its private key.
+    /// PEM file with the certificate's private key.
     pub key: Option<PathBuf>,
-    /// Lets nodes speak in clear and trust everybody who reaches them. For development on one machine.
+    /// Disables TLS and authentication between nodes. Only for development, or under a service mesh that provides both.
     pub insecure_plain_text: bool,
 }
 
@@ -310,10 +332,12 @@ impl Default for Cluster {
             address: None,
             zone: String::new(),
             rejoin: false,
+            auto_recover: false,
             shards: 64,
-            manager_grace: Period::seconds(5),
-            reopen_after: Period::seconds(60),
-            authority: None,
+            manager_timeout: Period::seconds(5),
+            shard_recovery_timeout: Period::seconds(60),
+            decommission_timeout: Period::seconds(540),
+            ca: None,
             certificate: None,
             key: None,
             insecure_plain_text: false,
@@ -321,50 +345,69 @@ impl Default for Cluster {
     }
 }
 
-/// Health, metrics and administration.
+/// Features that use the Kubernetes API.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Kubernetes {
+    /// Name of the routers' StatefulSet. Its replica count becomes the cluster size, and surplus routers hand over their shards before
+    /// they exit. Needs permission to `get` that StatefulSet.
+    pub statefulset: Option<String>,
+    /// Name of the Kubernetes node that this router runs on. If `cluster.zone` is empty, the node's label
+    /// `topology.kubernetes.io/zone` is used. Needs permission to `get` nodes.
+    pub node: Option<String>,
+    /// Makes a connection manager publish its connection count as its pod's deletion cost, so that scaling down removes the
+    /// emptiest pod. Needs permission to `patch` pods.
+    pub pod_deletion_cost: bool,
+}
+
+/// Health checks, metrics and remote administration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Administration {
-    /// Where `/healthz`, `/readyz` and `/metrics` are served over plain HTTP. Not for the Internet.
+    /// Listen address for `/livez`, `/healthz`, `/readyz` and `/metrics`. Plain HTTP without authentication, so keep it private.
     #[serde(deserialize_with = "address::optional")]
     pub http: Option<SocketAddr>,
+    /// Listen address at which `vesta serve` accepts `vesta ctl --address`. Needs `cluster.ca` and a router's `cluster.certificate`
+    /// and `cluster.key`. Routers use `cluster.listen` instead.
+    #[serde(deserialize_with = "address::optional")]
+    pub grpc: Option<SocketAddr>,
 }
 
 impl Default for Administration {
     fn default() -> Self {
-        Self { http: Some(SocketAddr::from(([127, 0, 0, 1], 5281))) }
+        Self { http: Some(SocketAddr::from(([127, 0, 0, 1], 5281))), grpc: None }
     }
 }
 
-/// Logs, and the export of traces, metrics and logs.
+/// Logging and OpenTelemetry export.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Telemetry {
-    /// What is logged: `error`, `warn`, `info`, `debug`, `trace`, or by part: `info,vesta_router=debug`.
+    /// Log level (`error`, `warn`, `info`, `debug` or `trace`), optionally per module: `info,vesta_router=debug`. Reloaded on SIGHUP.
     pub log: String,
-    /// How: for people (`human`) or one JSON object a line (`json`).
+    /// Log format: `human`, or `json` for one object per line.
     pub format: LogFormat,
-    /// An OTLP receiver (gRPC) that gets traces, metrics and logs: `http://127.0.0.1:4317`, or `https://…` with a
-    /// certificate that the system's roots vouch for.
+    /// OTLP/gRPC endpoint for traces, metrics and logs, such as `http://127.0.0.1:4317`. With `https://`, the system's CAs are trusted.
     pub otlp: Option<String>,
-    /// Headers of all requests to it, such as an API key: `{ x-api-key = "…" }`. Their values are secret: no log and no command shows
-    /// them.
+    /// Headers for every OTLP request, such as `{ x-api-key = "…" }`. Their values are never logged or printed.
     #[schemars(with = "BTreeMap<String, String>")]
     pub headers: Headers,
-    /// How often metrics are sent there; at most once a second.
-    pub metrics_every: Period,
-    /// The share of traces that is sent there, from 0.0 to 1.0. What the nodes do is traced, never single stanzas.
+    /// File with more such headers, one `name=value` per line. Reloaded when it changes.
+    pub headers_file: Option<PathBuf>,
+    /// How often metrics are exported, at most once per second.
+    pub metrics_interval: Period,
+    /// Fraction of traces that are exported, from 0.0 to 1.0.
     pub trace_ratio: f64,
 }
 
-/// The form of log lines.
+/// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
     /// For people.
     #[default]
     Human,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
@@ -375,7 +418,8 @@ impl Default for Telemetry {
             format: LogFormat::Human,
             otlp: None,
             headers: Headers::default(),
-            metrics_every: Period::seconds(15),
+            headers_file: None,
+            metrics_interval: Period::seconds(15),
             trace_ratio: 1.0,
         }
     }

@@ -15,7 +15,7 @@ use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 use tracing_subscriber::fmt::{FormatFields, MakeWriter};
 use tracing_subscriber::layer::Filter;
 use tracing_subscriber::registry::LookupSpan;
-use tracing_subscriber::{EnvFilter, Layer};
+use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
 use crate::config::settings::LogFormat;
 
@@ -26,15 +26,18 @@ pub(super) fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
     Ok(EnvFilter::builder().parse(directives)?.add_directive(quiet))
 }
 
-/// The events that [`filter`] lets through and `wanted` wants. Spans are made for traces alone: where no receiver of them is set,
-/// one costs as much as a comparison.
-pub(super) fn events<S>(
+/// Replaces the directives of a filter that is in use.
+pub(super) type FilterHandle = reload::Handle<EnvFilter, Registry>;
+
+/// The events that pass both [`filter`] and `wanted`. Spans are only for traces, and cost one comparison if no receiver is set.
+pub(super) fn events(
     directives: &str,
     wanted: fn(&Metadata<'_>) -> bool,
-) -> Result<impl Filter<S> + Send + Sync + use<S>, ParseError> {
+) -> Result<(impl Filter<Registry> + Send + Sync + use<>, FilterHandle), ParseError> {
     let wanted = filter_fn(move |metadata| metadata.is_event() && wanted(metadata));
-    // It asks for less in some levels, not for fewer levels.
-    Ok(FilterExt::<S>::and(filter(directives)?, wanted.with_max_level_hint(LevelFilter::TRACE)))
+    let (by_level, handle) = reload::Layer::new(filter(directives)?);
+    // The hint keeps `wanted` from lowering the maximum level.
+    Ok((FilterExt::<Registry>::and(by_level, wanted.with_max_level_hint(LevelFilter::TRACE)), handle))
 }
 
 /// The layer that writes events to `writer`, in colour if `colours` and the format is for people.

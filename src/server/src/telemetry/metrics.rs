@@ -23,16 +23,16 @@ use prometheus_client::registry::Registry;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use tonic::Request;
-use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 
+use super::otlp::SharedHeaders;
 use super::signal::Signal;
 use crate::clock;
 
 /// What sends the metrics.
 pub(super) struct MetricsExport {
     client: MetricsServiceClient<Channel>,
-    headers: MetadataMap,
+    headers: SharedHeaders,
     resource: ResourceAttributesWithSchema,
     registry: Arc<Registry>,
     signal: Arc<Signal>,
@@ -51,7 +51,7 @@ impl MetricsExport {
     /// The export of a registry over a channel, each request with these headers.
     pub(super) fn new(
         channel: Channel,
-        headers: MetadataMap,
+        headers: SharedHeaders,
         resource: &opentelemetry_sdk::Resource,
         registry: Arc<Registry>,
         signal: Arc<Signal>,
@@ -85,7 +85,7 @@ impl MetricsExport {
         let interval = Interval { start: self.start, end: now() };
         let metrics = families.into_iter().map(|family| metric(family, interval)).collect();
         let mut request = Request::new(self.request(metrics));
-        *request.metadata_mut() = self.headers.clone();
+        self.headers.add_to(&mut request);
         let sent = self.client.export(request).await;
         self.signal.settle(points, sent.err());
     }

@@ -35,7 +35,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, Registry as Spans};
 
 use crate::compose::Roles;
-use crate::config::Settings;
+use crate::config::{ConfigError, LiveSettings, Settings, secrets};
 use otlp::Otlp;
 use process::Process;
 use signal::ExportMetrics;
@@ -54,6 +54,9 @@ pub enum TelemetryError {
         /// What is wrong with it.
         reason: String,
     },
+    /// `telemetry.headers_file` is unusable.
+    #[error(transparent)]
+    Headers(#[from] ConfigError),
     /// An exporter can't be made.
     #[error("telemetry.otlp: {0}")]
     Exporter(#[from] opentelemetry_otlp::ExporterBuildError),
@@ -66,6 +69,7 @@ type BoxedLayer = Box<dyn Layer<Spans> + Send + Sync>;
 #[derive(Debug)]
 pub struct Telemetry {
     otlp: Option<Otlp>,
+    log_filters: Vec<logs::FilterHandle>,
     /// Dropped, it has the last lines written.
     _stderr: Option<WorkerGuard>,
 }
@@ -105,16 +109,40 @@ where
     let settings = &settings.telemetry;
     let stderr = logs::layer(settings.format, writer, colours);
     // Each layer has a filter of its own: what is logged says nothing of what is traced.
-    let mut layers: Vec<BoxedLayer> = vec![stderr.with_filter(logs::events(&settings.log, |_| true)?).boxed()];
+    let (filter, handle) = logs::events(&settings.log, |_| true)?;
+    let (mut layers, mut log_filters): (Vec<BoxedLayer>, _) = (vec![stderr.with_filter(filter).boxed()], vec![handle]);
     if let Some(otlp) = &otlp {
-        layers.push(otlp.log_layer(&settings.log)?);
-        layers.push(otlp.span_layer());
+        let (log_layer, handle) = otlp.log_layer(&settings.log)?;
+        layers.extend([log_layer, otlp.span_layer()]);
+        log_filters.push(handle);
     }
-    Ok((Dispatch::new(tracing_subscriber::registry().with(layers)), Telemetry { otlp, _stderr: None }))
+    Ok((Dispatch::new(tracing_subscriber::registry().with(layers)), Telemetry { otlp, log_filters, _stderr: None }))
 }
 
 impl Telemetry {
-    /// Exports the registry's metrics as well, every `telemetry.metrics_every`.
+    /// A future that applies changes to the log level and the OTLP headers, and never ends.
+    pub fn follow(&self, live: &LiveSettings) -> impl Future<Output = ()> + use<> {
+        let (filters, level) = (self.log_filters.clone(), |settings: &Settings| Ok(settings.telemetry.log.clone()));
+        let levels = live.clone().follow("log level", live.get().telemetry.log.clone(), level, move |directives| {
+            filters.iter().try_for_each(|handle| {
+                handle
+                    .reload(logs::filter(directives).map_err(|error| error.to_string())?)
+                    .map_err(|error| error.to_string())
+            })
+        });
+        let headers = self.otlp.as_ref().map(|otlp| {
+            let (shared, current) = (otlp.headers.0.clone(), otlp.headers.0.read().clone());
+            live.clone().follow("OTLP headers", current, secrets::otlp_headers, move |new| {
+                *shared.write() = new.clone();
+                Ok::<_, std::convert::Infallible>(())
+            })
+        });
+        async move {
+            tokio::join!(levels, futures_util::future::OptionFuture::from(headers));
+        }
+    }
+
+    /// Exports the registry's metrics as well, every `telemetry.metrics_interval`.
     pub fn with_metrics(self, registry: Arc<Registry>) -> Self {
         if let Some(otlp) = &self.otlp {
             otlp.export_metrics(registry);

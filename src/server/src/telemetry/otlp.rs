@@ -18,10 +18,11 @@ use opentelemetry_otlp::{LogExporter, SpanExporter, WithTonicConfig};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::logs::{self, BatchLogProcessor, SdkLoggerProvider};
 use opentelemetry_sdk::trace::{self, BatchSpanProcessor, Sampler, SdkTracerProvider};
+use parking_lot::RwLock;
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tonic::metadata::MetadataMap;
+use tonic::service::Interceptor;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 use tracing::{Level, Metadata};
 use tracing_subscriber::Layer;
@@ -30,15 +31,32 @@ use tracing_subscriber::filter::{LevelFilter, ParseError, filter_fn};
 use super::metrics::MetricsExport;
 use super::signal::{Bounded, Counted, ExportMetrics, QUEUE, Signal};
 use super::{BoxedLayer, TelemetryError, logs as log_lines};
-use crate::compose::Roles;
-use crate::config::Settings;
-use crate::config::settings;
+use crate::compose::{Roles, node_name};
+use crate::config::headers::Headers;
+use crate::config::{Settings, secrets, settings};
+
+/// The headers of all export requests. Clones share them.
+#[derive(Clone, Debug)]
+pub(super) struct SharedHeaders(pub(super) Arc<RwLock<Headers>>);
+
+impl SharedHeaders {
+    pub(super) fn add_to<T>(&self, request: &mut tonic::Request<T>) {
+        self.0.read().add_to(request.metadata_mut());
+    }
+}
+
+impl Interceptor for SharedHeaders {
+    fn call(&mut self, mut request: tonic::Request<()>) -> Result<tonic::Request<()>, tonic::Status> {
+        self.add_to(&mut request);
+        Ok(request)
+    }
+}
 
 /// See the module's documentation.
 #[derive(Debug)]
 pub(super) struct Otlp {
     channel: Channel,
-    headers: MetadataMap,
+    pub(super) headers: SharedHeaders,
     resource: Resource,
     spans: SdkTracerProvider,
     logs: SdkLoggerProvider,
@@ -59,15 +77,16 @@ impl Otlp {
         roles: Roles,
         metrics: &ExportMetrics,
     ) -> Result<Option<Self>, TelemetryError> {
-        let settings::Telemetry { otlp, headers, metrics_every, trace_ratio, .. } = &settings.telemetry;
+        let settings::Telemetry { otlp, metrics_interval, trace_ratio, .. } = &settings.telemetry;
         let Some(receiver) = otlp else { return Ok(None) };
-        let (channel, headers) = (connect(receiver)?, headers.to_metadata());
-        let resource = resource(&settings.name, roles);
+        let (channel, headers) =
+            (connect(receiver)?, SharedHeaders(Arc::new(RwLock::new(secrets::otlp_headers(settings)?))));
+        let resource = resource(&node_name(settings), roles);
         let exporter = SpanExporter::builder().with_tonic().with_channel(channel.clone());
-        let exporter = exporter.with_metadata(headers.clone()).build()?;
+        let exporter = exporter.with_interceptor(headers.clone()).build()?;
         let spans = spans(exporter, &resource, *trace_ratio, Signal::new("traces", receiver, metrics));
         let exporter = LogExporter::builder().with_tonic().with_channel(channel.clone());
-        let exporter = exporter.with_metadata(headers.clone()).build()?;
+        let exporter = exporter.with_interceptor(headers.clone()).build()?;
         let logs = log_records(exporter, &resource, Signal::new("logs", receiver, metrics));
         Ok(Some(Self {
             channel,
@@ -76,7 +95,7 @@ impl Otlp {
             spans,
             logs,
             metrics: Signal::new("metrics", receiver, metrics),
-            metrics_every: metrics_every.0.max(Duration::from_secs(1)),
+            metrics_every: metrics_interval.0.max(Duration::from_secs(1)),
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         }))
@@ -86,9 +105,9 @@ impl Otlp {
     ///
     /// # Errors
     /// The directives make no sense.
-    pub(super) fn log_layer(&self, directives: &str) -> Result<BoxedLayer, ParseError> {
-        let wanted = log_lines::events(directives, |event| !is_exporters_own(event))?;
-        Ok(OpenTelemetryTracingBridge::new(&self.logs).with_filter(wanted).boxed())
+    pub(super) fn log_layer(&self, directives: &str) -> Result<(BoxedLayer, log_lines::FilterHandle), ParseError> {
+        let (wanted, handle) = log_lines::events(directives, |event| !is_exporters_own(event))?;
+        Ok((OpenTelemetryTracingBridge::new(&self.logs).with_filter(wanted).boxed(), handle))
     }
 
     /// The layer that takes spans, of whatever is logged. Their events are log records, which carry the ids of trace and span.

@@ -163,7 +163,7 @@ impl MetricsService for Sink {
 
 /// The defaults, with a receiver and a key to it.
 pub(super) fn settings(receiver: &str) -> Settings {
-    let mut settings = Settings { name: "router-7".into(), ..Settings::default() };
+    let mut settings = Settings { name: Some("router-7".into()), ..Settings::default() };
     settings.telemetry.otlp = Some(receiver.into());
     settings.telemetry.headers = toml::from_str("x-api-key = 's3cret'").expect("headers");
     settings.telemetry.log = "info".into();

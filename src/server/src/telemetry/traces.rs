@@ -75,7 +75,7 @@ fn server(receiver: &str) -> Settings {
     settings.clients.require_tls = false;
     settings.clients.starttls = vec![SocketAddr::from(([127, 0, 0, 1], 0))];
     settings.clients.direct_tls = Vec::new();
-    settings.clients.drain = crate::config::quantity::Period::seconds(1);
+    settings.clients.drain_timeout = crate::config::quantity::Period::seconds(1);
     settings.administration.http = None;
     // Traces do not depend on it.
     settings.telemetry.log = "error".into();
@@ -109,7 +109,9 @@ async fn life(receiver: &str, account: BareJid, password: Secret) {
     let (dispatch, telemetry) = build(&settings, Roles::All, std::io::sink, false, &metrics).expect("telemetry");
     // The runtime has one thread: everything that the server does is traced.
     let traced = tracing::dispatcher::set_default(&dispatch);
-    let node = Node::start(settings, directory.path(), Roles::All).await.expect("the server starts");
+    let node = Node::start(crate::config::LiveSettings::new(settings), directory.path(), Roles::All)
+        .await
+        .expect("the server starts");
     add_account(directory.path(), &account, &password).await;
     let address = node.manager().expect("it serves clients").addresses().starttls[0];
     let client = Client::log_in(address, account, password).await;

@@ -62,7 +62,7 @@ async fn questions_walk_along_their_index_on_postgres() {
                 SELECT CASE WHEN n % 2 = 0 THEN 1 ELSE n % 500 END, n, n % 7, 'p', TRUE, FALSE, '' FROM generate_series(1, 10000) n; \
                 ANALYZE";
     let session: String =
-        crate::database::POSTGRES_PLANNER.iter().map(|(name, value)| format!("SET {name} = '{value}'; ")).collect();
+        crate::database::postgres::PLANNER.iter().map(|(name, value)| format!("SET {name} = '{value}'; ")).collect();
     run(&mut connection, format!("SET search_path = {schema}; {session} {fill}")).await;
     for (index, sql) in questions() {
         let parameters = sql.matches('$').map(|_| "NULL").collect::<Vec<_>>();

@@ -183,6 +183,7 @@ impl From<RouterStatus> for cluster_status::RouterStatus {
             reachable: router.reachable,
             leaves: router.leaves,
             zone: router.zone,
+            problem: router.problem,
         }
     }
 }
@@ -199,6 +200,7 @@ impl TryFrom<cluster_status::RouterStatus> for RouterStatus {
             reachable: status.reachable,
             leaves: status.leaves,
             zone: status.zone,
+            problem: status.problem,
         })
     }
 }

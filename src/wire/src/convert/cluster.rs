@@ -19,13 +19,23 @@ fn member_from_proto(member: identity::Member) -> (ClusterId, NodeId) {
 
 impl From<Identity> for proto::Identity {
     fn from(identity: Identity) -> Self {
-        Self { name: identity.name, member: identity.member.map(member_to_proto), stops: identity.stops }
+        Self {
+            name: identity.name,
+            member: identity.member.map(member_to_proto),
+            stops: identity.stops,
+            problem: identity.problem,
+        }
     }
 }
 
 impl From<proto::Identity> for Identity {
     fn from(identity: proto::Identity) -> Self {
-        Self { name: identity.name, member: identity.member.map(member_from_proto), stops: identity.stops }
+        Self {
+            name: identity.name,
+            member: identity.member.map(member_from_proto),
+            stops: identity.stops,
+            problem: identity.problem,
+        }
     }
 }
 

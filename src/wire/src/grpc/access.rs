@@ -28,10 +28,10 @@ pub(super) fn only(roles: &'static [Role]) -> impl Fn(Request<()>) -> Result<Req
     }
 }
 
-/// The name in the caller's certificate, where it has shown one.
+/// The node name in the caller's certificate. `None` for a role certificate and for plaintext.
 pub(super) fn peer_name<T>(request: &Request<T>) -> Option<String> {
     match request.extensions().get::<Peer>() {
-        Some(Peer::Node(node)) => Some(node.name.clone()),
+        Some(Peer::Node(node)) => node.name.clone(),
         _ => None,
     }
 }

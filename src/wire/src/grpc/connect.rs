@@ -132,7 +132,7 @@ async fn secure(stream: TcpStream, keys: &NodeKeys, name: Option<&str>) -> Resul
     let certificate = certificate.ok_or_else(|| ConnectError::Refused("it showed no certificate".to_owned()))?;
     let reached =
         NodeIdentity::from_certificate(certificate).map_err(|error| ConnectError::Refused(error.to_string()))?;
-    if reached.role != Role::SessionRouter || name.is_some_and(|name| reached.name != name) {
+    if reached.role != Role::SessionRouter || name.is_some_and(|name| !reached.allows(name)) {
         return Err(ConnectError::Refused(format!("it is {reached}, not the router {}", name.unwrap_or_default())));
     }
     Ok(Box::new(stream))

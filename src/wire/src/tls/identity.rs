@@ -1,11 +1,11 @@
-//! Who a node is: its role and name, as a URI in its certificate.
+//! A node's role and name, as its certificate states them in its subject alternative names.
 //!
-//! ```text
-//! vesta://connection-manager/cm-1      vesta://session-router/sr-1      vesta://administrator/alice
-//! ```
+//! | kind | name in the certificate | valid for |
+//! |---|---|---|
+//! | node certificate | the URI `vesta://session-router/sr-1` | the node with this role and name |
+//! | role certificate | the DNS name `session-router.node.vesta` | any number of nodes with this role |
 //!
-//! The certificate holds exactly one such URI among its subject alternative names, beside the DNS name
-//! [`SERVER_NAME`](super::SERVER_NAME) that all nodes share: addresses of nodes change, their names don't.
+//! Every certificate also has the DNS name [`SERVER_NAME`]. Role certificates use a DNS name because Helm cannot write URIs.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,6 +13,8 @@ use std::str::FromStr;
 use rustls::pki_types::CertificateDer;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer, X509Certificate};
+
+use super::SERVER_NAME;
 
 const SCHEME: &str = "vesta://";
 /// The longest name of a node, as a DNS label's.
@@ -41,6 +43,11 @@ impl Role {
             Role::Administrator => "administrator",
         }
     }
+
+    /// The DNS name that marks a role certificate.
+    pub fn dns_name(self) -> String {
+        format!("{self}.{SERVER_NAME}")
+    }
 }
 
 impl fmt::Display for Role {
@@ -54,8 +61,8 @@ impl fmt::Display for Role {
 pub struct NodeIdentity {
     /// What it may do.
     pub role: Role,
-    /// Its configured name: 1 to 63 ASCII letters, digits, `.`, `_` and `-`.
-    pub name: String,
+    /// Its configured name: 1 to 63 ASCII letters, digits, `.`, `_` and `-`. `None` in a role certificate.
+    pub name: Option<String>,
 }
 
 /// Why a certificate or a text names no node.
@@ -64,11 +71,11 @@ pub enum IdentityError {
     /// The certificate can't be read.
     #[error("the certificate cannot be read")]
     Unreadable,
-    /// No URI `vesta://…`.
-    #[error("the certificate names no node: it needs a URI vesta://ROLE/NAME among its subject alternative names")]
+    /// Neither a node's URI nor a role's DNS name.
+    #[error("the certificate states no role: it needs the DNS name ROLE.node.vesta or the URI vesta://ROLE/NAME")]
     Missing,
-    /// More than one.
-    #[error("the certificate names more than one node")]
+    /// More than one node or role.
+    #[error("the certificate names more than one node or role")]
     Ambiguous,
     /// A role or a name that can't be.
     #[error("{0} names no node: expected vesta://ROLE/NAME, NAME of letters, digits, '.', '_' and '-'")]
@@ -83,21 +90,35 @@ impl NodeIdentity {
     pub fn from_certificate(certificate: &CertificateDer<'_>) -> Result<Self, IdentityError> {
         let (_, certificate) = X509Certificate::from_der(certificate).map_err(|_| IdentityError::Unreadable)?;
         let names = certificate.subject_alternative_name().map_err(|_| IdentityError::Unreadable)?;
-        let mut uris = names.iter().flat_map(|names| &names.value.general_names).filter_map(|name| match name {
+        let names = || names.iter().flat_map(|names| &names.value.general_names);
+        let mut uris = names().filter_map(|name| match name {
             GeneralName::URI(uri) if uri.starts_with(SCHEME) => Some(*uri),
             _ => None,
         });
-        match (uris.next(), uris.next()) {
-            (Some(uri), None) => uri.parse(),
-            (Some(_), Some(_)) => Err(IdentityError::Ambiguous),
-            (None, _) => Err(IdentityError::Missing),
+        let mut roles = Role::ALL.into_iter().filter(|role| {
+            names()
+                .any(|name| matches!(name, GeneralName::DNSName(name) if name.eq_ignore_ascii_case(&role.dns_name())))
+        });
+        match ((uris.next(), uris.next()), (roles.next(), roles.next())) {
+            ((Some(uri), None), _) => uri.parse(),
+            ((None, _), (Some(role), None)) => Ok(Self { role, name: None }),
+            ((None, _), (None, _)) => Err(IdentityError::Missing),
+            _ => Err(IdentityError::Ambiguous),
         }
+    }
+
+    /// Whether a node with this certificate may call itself `name`.
+    pub fn allows(&self, name: &str) -> bool {
+        self.name.as_deref().is_none_or(|own| own == name)
     }
 }
 
 impl fmt::Display for NodeIdentity {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{SCHEME}{}/{}", self.role, self.name)
+        match &self.name {
+            Some(name) => write!(formatter, "{SCHEME}{}/{name}", self.role),
+            None => formatter.write_str(&self.role.dns_name()),
+        }
     }
 }
 
@@ -108,7 +129,7 @@ impl FromStr for NodeIdentity {
         let parts = text.strip_prefix(SCHEME).and_then(|rest| rest.split_once('/'));
         let identity = parts.and_then(|(role, name)| {
             let role = Role::ALL.into_iter().find(|known| known.name() == role)?;
-            is_name(name).then(|| NodeIdentity { role, name: name.to_owned() })
+            is_name(name).then(|| NodeIdentity { role, name: Some(name.to_owned()) })
         });
         identity.ok_or_else(|| IdentityError::Malformed(text.to_owned()))
     }
@@ -126,7 +147,7 @@ mod tests {
     #[test]
     fn an_identity_is_read_as_it_is_written() {
         for role in Role::ALL {
-            let identity = NodeIdentity { role, name: "node-1.a_b".to_owned() };
+            let identity = NodeIdentity { role, name: Some("node-1.a_b".to_owned()) };
             assert_eq!(identity.to_string().parse(), Ok(identity));
         }
     }

@@ -1,7 +1,7 @@
-//! Certificates for development and tests: an authority of one's own, and nodes signed by it.
-//!
-//! They never expire and the authority's key lies in a file: a cluster that matters has its certificates issued by what
-//! the organisation uses (`cert-manager`, Vault, …), with the same two names in them.
+//! Creates a cluster CA and the certificates that it signs, for `vesta certificates`.
+
+use std::ops::Range;
+use std::time::SystemTime;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
@@ -19,36 +19,45 @@ pub struct Pem {
     pub key: String,
 }
 
-/// A certificate could not be made: a name that can't be in one, an authority that can't be read.
+/// A name is not valid in a certificate, or the CA's files are malformed.
 #[derive(Debug, thiserror::Error)]
-#[error("the certificate cannot be made: {0}")]
+#[error("cannot create the certificate: {0}")]
 pub struct IssueError(#[from] rcgen::Error);
 
-/// Makes an authority whose certificates the nodes of one cluster trust.
+fn parameters(common_name: &str, validity: Range<SystemTime>) -> CertificateParams {
+    let mut parameters = CertificateParams::default();
+    parameters.distinguished_name.push(DnType::CommonName, common_name);
+    parameters.not_before = validity.start.into();
+    parameters.not_after = validity.end.into();
+    parameters
+}
+
+/// Creates a CA for one cluster.
 ///
 /// # Errors
-/// Only where no key can be made.
-pub fn authority() -> Result<Pem, IssueError> {
+/// Key generation failed.
+pub fn authority(validity: Range<SystemTime>) -> Result<Pem, IssueError> {
     let key = KeyPair::generate()?;
-    let mut parameters = CertificateParams::default();
-    parameters.distinguished_name.push(DnType::CommonName, "Vesta cluster authority");
+    let mut parameters = parameters("Vesta cluster CA", validity);
     parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     let certificate = parameters.self_signed(&key)?.pem();
     Ok(Pem { certificate, key: key.serialize_pem() })
 }
 
-/// Makes the certificate of one node, signed by `authority`.
+/// Creates a node or role certificate, signed by `authority`.
 ///
 /// # Errors
-/// The authority is at fault.
-pub fn issue(authority: &Pem, identity: &NodeIdentity) -> Result<Pem, IssueError> {
+/// The CA's certificate or key is malformed.
+pub fn issue(authority: &Pem, identity: &NodeIdentity, validity: Range<SystemTime>) -> Result<Pem, IssueError> {
     let issuer = Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)?;
     let key = KeyPair::generate()?;
-    let mut parameters = CertificateParams::default();
-    parameters.distinguished_name.push(DnType::CommonName, identity.name.as_str());
-    parameters.subject_alt_names =
-        vec![SanType::DnsName(SERVER_NAME.try_into()?), SanType::URI(identity.to_string().try_into()?)];
+    let mut parameters = parameters(identity.name.as_deref().unwrap_or(identity.role.name()), validity);
+    let own_name = match identity.name {
+        Some(_) => SanType::URI(identity.to_string().try_into()?),
+        None => SanType::DnsName(identity.role.dns_name().try_into()?),
+    };
+    parameters.subject_alt_names = vec![SanType::DnsName(SERVER_NAME.try_into()?), own_name];
     parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     parameters.use_authority_key_identifier_extension = true;
@@ -56,19 +65,28 @@ pub fn issue(authority: &Pem, identity: &NodeIdentity) -> Result<Pem, IssueError
     Ok(Pem { certificate, key: key.serialize_pem() })
 }
 
+/// A validity period that covers every test run.
+#[cfg(test)]
+pub(crate) fn test_validity() -> Range<SystemTime> {
+    SystemTime::UNIX_EPOCH..SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(4_000_000_000)
+}
+
 #[cfg(test)]
 mod tests {
     use rustls::pki_types::CertificateDer;
     use rustls::pki_types::pem::PemObject;
 
-    use super::super::Role;
+    use super::super::{Role, expires_at};
     use super::*;
 
     #[test]
-    fn an_issued_certificate_names_its_node() {
-        let identity = NodeIdentity { role: Role::SessionRouter, name: "sr-1".to_owned() };
-        let issued = issue(&authority().expect("an authority"), &identity).expect("a certificate");
-        let certificate = CertificateDer::from_pem_slice(issued.certificate.as_bytes()).expect("PEM");
-        assert_eq!(NodeIdentity::from_certificate(&certificate), Ok(identity));
+    fn issued_certificate_states_its_identity_and_expiry() {
+        for name in [Some("sr-1".to_owned()), None] {
+            let identity = NodeIdentity { role: Role::SessionRouter, name };
+            let issued = issue(&authority(test_validity()).unwrap(), &identity, test_validity()).unwrap();
+            let certificate = CertificateDer::from_pem_slice(issued.certificate.as_bytes()).unwrap();
+            assert_eq!(NodeIdentity::from_certificate(&certificate), Ok(identity));
+            assert_eq!(expires_at(&certificate), Some(4_000_000_000));
+        }
     }
 }

@@ -18,8 +18,11 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use x509_parser::prelude::{FromDer, X509Certificate};
 
 pub use identity::{IdentityError, NodeIdentity, Role};
+#[cfg(test)]
+pub(crate) use issue::test_validity;
 pub use issue::{IssueError, Pem, authority, issue};
 
 /// The DNS name in the certificate of every node.
@@ -73,7 +76,7 @@ pub enum TlsError {
         reason: IdentityError,
     },
     /// The files don't go together.
-    #[error("the node's certificate, its key and the authority's certificate cannot be used together: {0}")]
+    #[error("the node's certificate, its key and the CA certificate cannot be used together: {0}")]
     Unusable(String),
 }
 
@@ -93,8 +96,18 @@ struct Loaded {
 /// The two sides' configuration for rustls.
 pub(crate) struct NodeKeys {
     pub(crate) identity: NodeIdentity,
+    expiry: Expiry,
     pub(crate) client: Arc<ClientConfig>,
     pub(crate) server: Arc<ServerConfig>,
+}
+
+/// When a node's certificates expire, in seconds since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Expiry {
+    /// The node's own certificate.
+    pub node: Option<i64>,
+    /// The trusted CA that expires last.
+    pub ca: Option<i64>,
 }
 
 /// When a file was changed, and its length.
@@ -116,6 +129,11 @@ impl NodeTls {
         self.current.lock().keys.identity.clone()
     }
 
+    /// When the certificates in use expire. Reloads the files first if they have changed.
+    pub fn expiry(&self) -> Expiry {
+        self.keys().expiry
+    }
+
     /// What a new connection uses. Files that have changed are read again; where that fails, the old ones stay in use.
     /// The files are small and local: reading them holds a thread up no longer than a log line does.
     pub(crate) fn keys(&self) -> Arc<NodeKeys> {
@@ -125,10 +143,10 @@ impl NodeTls {
             current.stamps = stamps;
             match NodeKeys::read(&self.files) {
                 Ok(keys) => {
-                    tracing::info!(identity = %keys.identity, "the node's certificate was read again");
+                    tracing::info!(identity = %keys.identity, "node certificate reloaded");
                     current.keys = Arc::new(keys);
                 }
-                Err(error) => tracing::warn!(%error, "the changed certificate is not used"),
+                Err(error) => tracing::warn!(%error, "cannot reload the node certificate; keeping the old one"),
             }
         }
         current.keys.clone()
@@ -143,7 +161,9 @@ impl std::fmt::Debug for NodeTls {
 
 impl NodeKeys {
     fn read(files: &NodeTlsFiles) -> Result<Self, TlsError> {
-        let roots = roots(&files.ca)?;
+        let authorities = certificates(&files.ca)?;
+        let ca_expiry = authorities.iter().filter_map(expires_at).max();
+        let roots = roots(authorities)?;
         let chain = certificates(&files.certificate)?;
         let key = PrivateKeyDer::from_pem_slice(&read(&files.key)?)
             .map_err(|_| TlsError::Content { path: files.key.clone(), expected: "private key" })?;
@@ -151,6 +171,7 @@ impl NodeKeys {
             .map_err(|reason| TlsError::Identity { path: files.certificate.clone(), reason })?;
         Ok(Self {
             identity,
+            expiry: Expiry { node: expires_at(&chain[0]), ca: ca_expiry },
             client: Arc::new(client_config(roots.clone(), chain.clone(), key.clone_key()).map_err(unusable)?),
             server: Arc::new(server_config(roots, chain, key)?),
         })
@@ -202,9 +223,15 @@ fn unusable(error: impl std::fmt::Display) -> TlsError {
     TlsError::Unusable(error.to_string())
 }
 
-fn roots(path: &Path) -> Result<Arc<RootCertStore>, TlsError> {
+/// The end of a certificate's validity, in seconds since 1970. `None` if the certificate is malformed.
+pub fn expires_at(certificate: &CertificateDer<'_>) -> Option<i64> {
+    let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
+    Some(certificate.validity().not_after.timestamp())
+}
+
+fn roots(authorities: Vec<CertificateDer<'static>>) -> Result<Arc<RootCertStore>, TlsError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates(path)? {
+    for certificate in authorities {
         roots.add(certificate).map_err(unusable)?;
     }
     Ok(Arc::new(roots))

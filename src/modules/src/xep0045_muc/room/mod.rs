@@ -232,7 +232,7 @@ impl Room {
             subject: None,
             history: History::default(),
             paces: Paces::new(surroundings.limits),
-            told_max: surroundings.limits.occupants_told as usize,
+            told_max: surroundings.limits.occupant_list_max as usize,
             left_out: BTreeSet::new(),
             avatars: Vec::new(),
         }

@@ -148,7 +148,7 @@ fn a_whole_domain_is_banned() {
 /// In a large room others hear of those who moderate or speak.
 #[test]
 fn who_is_silent_in_a_large_room_is_not_heard_of() {
-    let limits = Limits { occupants_told: 2, ..Limits::default() };
+    let limits = Limits { occupant_list_max: 2, ..Limits::default() };
     let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     let late = world.online("hecate@example.com/broom");

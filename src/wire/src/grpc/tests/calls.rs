@@ -112,7 +112,12 @@ impl RaftAcceptor for Bereaved {
 #[async_trait]
 impl ClusterAcceptor for Answering {
     async fn identify(&self) -> Identity {
-        Identity { name: "sr-1".to_owned(), member: Some((ClusterId(u64::MAX), NodeId(7))), stops: true }
+        Identity {
+            name: "sr-1".to_owned(),
+            member: Some((ClusterId(u64::MAX), NodeId(7))),
+            stops: true,
+            problem: Some("starting".into()),
+        }
     }
 
     async fn admit(&self, request: AdmitRequest) -> Admission {
@@ -216,7 +221,15 @@ fn status() -> ClusterStatus {
     ClusterStatus {
         cluster: "c0ffee".to_owned(),
         version: "1.2.3".to_owned(),
-        routers: vec![RouterStatus { node: NodeId(1), name, address, reachable: true, leaves: true, zone: "a".into() }],
+        routers: vec![RouterStatus {
+            node: NodeId(1),
+            name,
+            address,
+            reachable: true,
+            leaves: true,
+            zone: "a".into(),
+            problem: Some("starting".into()),
+        }],
         managers: vec![ManagerStatus { name: "cm-1".to_owned(), sessions: 3 }],
         groups: vec![
             GroupStatus { shard: None, leader, term: Term(4), voters, sessions: None, next: vec![] },

@@ -13,7 +13,7 @@ use crate::NodeId;
 use crate::attach::RouterInfo;
 use crate::grpc::{GrpcDialer, Services, serve};
 use crate::link::{AttachAcceptor, ForwardAcceptor, OwnerLink, RouterLink};
-use crate::tls::{NodeIdentity, NodeTls, NodeTlsFiles, Pem, Role, Security, authority, issue};
+use crate::tls::{NodeIdentity, NodeTls, NodeTlsFiles, Pem, Role, Security, authority, issue, test_validity};
 
 /// The authority of one cluster, and a directory for its nodes' files.
 pub(super) struct Cluster {
@@ -23,7 +23,10 @@ pub(super) struct Cluster {
 
 impl Cluster {
     pub(super) fn new() -> Self {
-        Self { directory: TempDir::new().expect("a directory"), authority: authority().expect("an authority") }
+        Self {
+            directory: TempDir::new().expect("a directory"),
+            authority: authority(test_validity()).expect("an authority"),
+        }
     }
 
     /// What a node of this cluster proves itself with.
@@ -34,7 +37,8 @@ impl Cluster {
 
     /// Writes a node's files.
     pub(super) fn files(&self, role: Role, name: &str) -> NodeTlsFiles {
-        let pem = issue(&self.authority, &NodeIdentity { role, name: name.to_owned() }).expect("a certificate");
+        let pem = issue(&self.authority, &NodeIdentity { role, name: Some(name.to_owned()) }, test_validity())
+            .expect("a certificate");
         let files = self.paths(name);
         write(&files.ca, &self.authority.certificate);
         write(&files.certificate, &pem.certificate);

@@ -14,7 +14,7 @@ use crate::cluster::ClusterDialer;
 use crate::grpc::Services;
 use crate::link::{AttachDialer, ForwardDialer, LinkError};
 use crate::raft::{RaftDialer, VoteRequest};
-use crate::tls::{NodeIdentity, NodeTls, Role, Security, issue};
+use crate::tls::{NodeIdentity, NodeTls, Role, Security, issue, test_validity};
 
 fn all_services() -> Services {
     Services {
@@ -119,10 +119,10 @@ fn a_changed_certificate_is_used_for_new_connections_and_a_broken_one_is_not() {
     let cluster = Cluster::new();
     let files = cluster.files(Role::SessionRouter, "sr-1");
     let tls = NodeTls::load(files.clone()).expect("usable files");
-    let renewed = NodeIdentity { role: Role::SessionRouter, name: "a-longer-name".to_owned() };
-    let pem = issue(&cluster.authority, &renewed).expect("a certificate");
+    let renewed = NodeIdentity { role: Role::SessionRouter, name: Some("a-longer-name".to_owned()) };
+    let pem = issue(&cluster.authority, &renewed, test_validity()).expect("a certificate");
     write(&files.certificate, &pem.certificate);
-    assert_eq!(tls.keys().identity.name, "sr-1", "the certificate does not go with the key yet");
+    assert_eq!(tls.keys().identity.name.as_deref(), Some("sr-1"), "the certificate does not go with the key yet");
     write(&files.key, &format!("{}\n", pem.key));
     assert_eq!(tls.keys().identity, renewed);
     write(&files.certificate, "nonsense");

@@ -7,7 +7,10 @@
 //! | `vesta:connections` | for each connection manager: until when its word counts, and how many connections addresses have there |
 //! | `vesta:bans` | banned addresses, sorted by when the ban ends |
 //!
-//! All times are Redis's own: clocks of connection managers need not agree.
+//! All times are Redis's own: clocks of connection managers need not agree. In Redis Cluster, keys begin with `{vesta}` instead.
+
+mod connection;
+mod url;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -17,20 +20,17 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use aws_lc_rs::digest::{SHA256, digest};
-use redis::aio::{ConnectionManager, ConnectionManagerConfig};
-use redis::{AsyncCommands, Client, IntoConnectionInfo, RedisError, Script};
+use redis::{AsyncCommands, RedisError};
 use vesta_connection_manager::reputation::{Failures, News, Reputation, Unavailable};
 use vesta_xmpp::BareJid;
 
-const CONNECTIONS: &str = "vesta:connections";
-const BANS: &str = "vesta:bans";
+use self::connection::{Connection, Connector};
+use crate::config::secrets::Credentials;
+
+const CONNECTIONS: &str = "connections";
+const BANS: &str = "bans";
 /// How long the word of a connection manager counts that says nothing more.
 const HEARD_FOR: Duration = Duration::from_secs(10);
-/// How long one attempt to connect may take. The next one follows with the next question.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long what was sent may stay unacknowledged before the connection is given up. Once the network is back, an old one would stay
-/// silent for as long again as it was cut: TCP tries ever more seldom.
-const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(5);
 
 /// Takes what one connection manager says; gives what the others have said, the bans, and the time.
 const EXCHANGE: &str = "
@@ -57,14 +57,21 @@ const BAN: &str = "
 local time = redis.call('TIME')
 redis.call('ZADD', KEYS[1], time[1] * 1000 + math.floor(time[2] / 1000) + ARGV[2], ARGV[1])";
 
-/// See the module's documentation.
+/// Counts a failed login under both keys. The first failure sets the expiry.
+const COUNT_FAILURE: &str = "
+local counts = {}
+for at, key in ipairs(KEYS) do
+  redis.call('SET', key, 0, 'PX', ARGV[1], 'NX')
+  counts[at] = redis.call('INCR', key)
+end
+return counts";
+
+/// Limits and bans that are shared through Redis.
 pub struct RedisReputation {
-    connection: ConnectionManager,
-    /// The connection manager that speaks.
+    connector: Connector,
+    /// This connection manager's name.
     name: String,
     forgotten_after: Duration,
-    exchange: Script,
-    ban: Script,
 }
 
 impl fmt::Debug for RedisReputation {
@@ -74,37 +81,40 @@ impl fmt::Debug for RedisReputation {
 }
 
 impl RedisReputation {
-    /// Speaks for the connection manager `name` to the Redis at `url`; connects with the first question. Failed logins are forgotten so
-    /// long after the first one.
+    /// For the connection manager `name`. Connects on first use. Failed logins expire `forgotten_after` the first one.
     ///
     /// # Errors
-    /// The URL is none.
-    pub fn new(url: &str, name: &str, forgotten_after: Duration) -> Result<Self, RedisError> {
-        let config =
-            ConnectionManagerConfig::new().set_connection_timeout(Some(CONNECT_TIMEOUT)).set_number_of_retries(0);
-        let address = url.into_connection_info()?;
-        let settings = address.tcp_settings().clone().set_user_timeout(UNACKNOWLEDGED_MAX);
-        let client = Client::open(address.set_tcp_settings(settings))?;
-        Ok(Self {
-            connection: ConnectionManager::new_lazy_with_config(client, config)?,
-            name: name.to_owned(),
-            forgotten_after,
-            exchange: Script::new(EXCHANGE),
-            ban: Script::new(BAN),
-        })
+    /// The URL is invalid.
+    pub fn new(credentials: &Credentials, name: &str, forgotten_after: Duration) -> Result<Self, String> {
+        Ok(Self { connector: Connector::new(url::parse(credentials)?), name: name.to_owned(), forgotten_after })
+    }
+
+    /// Reconnects with another URL or password.
+    ///
+    /// # Errors
+    /// The URL is invalid. The old one stays in use.
+    pub fn set_credentials(&self, credentials: &Credentials) -> Result<(), String> {
+        url::parse(credentials).map(|target| self.connector.set_target(target))
     }
 }
 
+/// A call of a script. It sends the script itself, because SCRIPT LOAD in a cluster needs every node to be up.
+fn eval(script: &str, keys: &[String]) -> redis::Cmd {
+    let mut command = redis::cmd("EVAL");
+    command.arg(script).arg(keys.len()).arg(keys);
+    command
+}
+
 /// The keys of an address's failures, at an account and in all.
-fn failed(address: IpAddr, account: &BareJid) -> (String, String) {
+fn failed(redis: &Connection, address: IpAddr, account: &BareJid) -> [String; 2] {
     /// Enough that nobody finds two accounts with the same.
     const DIGEST_BYTES: usize = 16;
-    let of_address = format!("vesta:failed:{address}");
+    let of_address = redis.key(&format!("failed:{address}"));
     let mut at_account = format!("{of_address}:");
     for byte in &digest(&SHA256, account.as_str().as_bytes()).as_ref()[..DIGEST_BYTES] {
         let _ = write!(at_account, "{byte:02x}");
     }
-    (at_account, of_address)
+    [at_account, of_address]
 }
 
 fn unavailable(error: RedisError) -> Unavailable {
@@ -118,54 +128,58 @@ fn milliseconds(duration: Duration) -> i64 {
 #[async_trait]
 impl Reputation for RedisReputation {
     async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
-        let counts: (Option<u32>, Option<u32>) =
-            self.connection.clone().mget(failed(address, account)).await.map_err(unavailable)?;
+        let call = self.connector.run(|mut redis| async move {
+            let keys = failed(&redis, address, account);
+            redis.mget(&keys[..]).await
+        });
+        let counts: (Option<u32>, Option<u32>) = call.await.map_err(unavailable)?;
         Ok(Failures { at_account: counts.0.unwrap_or(0), of_address: counts.1.unwrap_or(0) })
     }
 
     async fn failed(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
-        let (at_account, of_address) = failed(address, account);
-        let memory = milliseconds(self.forgotten_after);
-        let mut count = redis::pipe();
-        count.atomic();
-        for key in [at_account, of_address] {
-            // The first failure says when all are forgotten.
-            count.cmd("SET").arg(&key).arg(0).arg("PX").arg(memory).arg("NX").ignore().incr(key, 1);
-        }
-        let (at_account, of_address) = count.query_async(&mut self.connection.clone()).await.map_err(unavailable)?;
+        let call = self.connector.run(|mut redis| async move {
+            let mut count = eval(COUNT_FAILURE, &failed(&redis, address, account));
+            count.arg(milliseconds(self.forgotten_after)).query_async(&mut redis).await
+        });
+        let (at_account, of_address) = call.await.map_err(unavailable)?;
         Ok(Failures { at_account, of_address })
     }
 
     async fn succeeded(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable> {
-        let (at_account, _) = failed(address, account);
-        self.connection.clone().del(at_account).await.map_err(unavailable)
+        let call = self.connector.run(|mut redis| async move {
+            let [at_account, _] = failed(&redis, address, account);
+            redis.del(at_account).await
+        });
+        call.await.map_err(unavailable)
     }
 
     async fn exchange(&self, here: &[(IpAddr, u32)]) -> Result<News, Unavailable> {
         let word: String = here.iter().map(|(address, connections)| format!(" {address} {connections}")).collect();
-        let (now, others, bans): (i64, Vec<String>, Vec<(String, f64)>) = self
-            .exchange
-            .key(CONNECTIONS)
-            .key(BANS)
-            .arg(&self.name)
-            .arg(milliseconds(HEARD_FOR))
-            .arg(word)
-            .invoke_async(&mut self.connection.clone())
-            .await
-            .map_err(unavailable)?;
+        let call = self.connector.run(|mut redis| async move {
+            let mut exchange = eval(EXCHANGE, &[redis.key(CONNECTIONS), redis.key(BANS)]);
+            exchange.arg(&self.name).arg(milliseconds(HEARD_FOR)).arg(word).query_async(&mut redis).await
+        });
+        let (now, others, bans): (i64, Vec<String>, Vec<(String, f64)>) = call.await.map_err(unavailable)?;
         let left = |until: f64| Duration::from_millis((until as i64).saturating_sub(now).max(0) as u64);
         let bans = bans.into_iter().filter_map(|(address, until)| Some((address.parse().ok()?, left(until))));
         Ok(News { connections: sum(&others), bans: bans.collect() })
     }
 
     async fn ban(&self, address: IpAddr, lasts: Duration) -> Result<(), Unavailable> {
-        let mut ban = self.ban.key(BANS);
-        ban.arg(address.to_string()).arg(milliseconds(lasts));
-        ban.invoke_async(&mut self.connection.clone()).await.map_err(unavailable)
+        let call = self.connector.run(|mut redis| async move {
+            eval(BAN, &[redis.key(BANS)])
+                .arg(address.to_string())
+                .arg(milliseconds(lasts))
+                .query_async(&mut redis)
+                .await
+        });
+        call.await.map_err(unavailable)
     }
 
     async fn lift(&self, address: IpAddr) -> Result<(), Unavailable> {
-        self.connection.clone().zrem(BANS, address.to_string()).await.map_err(unavailable)
+        let call =
+            self.connector.run(|mut redis| async move { redis.zrem(redis.key(BANS), address.to_string()).await });
+        call.await.map_err(unavailable)
     }
 }
 

@@ -1,0 +1,47 @@
+//! Addresses that restarted routers have announced and that `meta` has not committed yet.
+//!
+//! `meta` can commit a new address only with a quorum. If most routers change their addresses at once, they need the announced
+//! addresses to form that quorum.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use vesta_wire::NodeId;
+use vesta_wire::attach::RouterInfo;
+
+use crate::clock;
+
+/// How long an announcement counts. A router repeats its announcement until `meta` has committed the address.
+const LIFETIME: Duration = Duration::from_secs(15);
+
+/// The latest announcement of each router.
+#[derive(Default)]
+pub struct Announcements(Mutex<BTreeMap<NodeId, (Arc<str>, Instant)>>);
+
+impl Announcements {
+    /// Records that `node` is now at `address`.
+    pub fn record(&self, node: NodeId, address: &str) {
+        let (mut announced, now) = (self.0.lock(), clock::instant());
+        announced.retain(|_, (_, expires)| *expires > now);
+        announced.insert(node, (address.into(), now + LIFETIME));
+    }
+
+    /// `router` with its announced address, if there is a current one.
+    pub fn apply(&self, mut router: RouterInfo) -> RouterInfo {
+        if let Some((address, expires)) = self.0.lock().get(&router.node)
+            && *expires > clock::instant()
+        {
+            router.address = address.clone();
+        }
+        router
+    }
+
+    /// Drops the announcements that `meta` has committed, so that they cannot hide a later address.
+    pub fn forget_committed(&self, routers: &[RouterInfo]) {
+        let is_committed =
+            |node: NodeId, address: &str| routers.iter().any(|it| it.node == node && *it.address == *address);
+        self.0.lock().retain(|node, (address, _)| !is_committed(*node, address));
+    }
+}

@@ -1,0 +1,83 @@
+//! Whether a router is ready: its peers can reach it, and its replicas have caught up.
+//!
+//! A rolling restart waits for readiness before it stops the next router. A router that reported ready too early would leave its
+//! shards without a quorum.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use vesta_wire::ShardId;
+
+use crate::clock;
+use crate::router::Router;
+
+/// A router that no peer has called for this long counts as unreachable.
+const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
+/// How often a follower of `meta` calls its leader.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The state behind [`Router::problem`].
+#[derive(Default)]
+pub struct Readiness {
+    last_probe: Mutex<Option<Instant>>,
+    /// Stays set: a replica that the router is given later does not vote until it has caught up.
+    has_caught_up: AtomicBool,
+}
+
+impl Readiness {
+    /// Records that another router has called this one.
+    pub fn record_probe(&self) {
+        *self.last_probe.lock() = Some(clock::instant());
+    }
+
+    fn was_probed_recently(&self) -> bool {
+        self.last_probe.lock().is_some_and(|last| clock::instant() < last + UNREACHABLE_AFTER)
+    }
+}
+
+/// Calls the leader of `meta` regularly. Heartbeats show a follower that it is reachable, and these calls show the leader.
+pub async fn probe_leader(router: Arc<Router>) {
+    loop {
+        if let Some(leader) = router.leader_of_meta() {
+            // The call itself is the message. If it fails, the leader reports that.
+            let _ = router.dialers.cluster.identify(&leader).await;
+        }
+        tokio::time::sleep(PROBE_INTERVAL).await;
+    }
+}
+
+impl Router {
+    /// Why this router is not ready, or `None` if it is.
+    pub fn problem(&self) -> Option<String> {
+        let Some(meta) = self.meta() else { return Some("waiting to join the cluster".into()) };
+        let address = &self.config.address;
+        if meta.leads_now() {
+            if meta.status().voters.len() > 1 && !self.readiness.was_probed_recently() {
+                return Some(format!("no other router has reached this one at {address}"));
+            }
+        } else if !(meta.has_caught_up() && meta.has_heard_leader_within(UNREACHABLE_AFTER)) {
+            return Some(format!(
+                "no leader has reached this router at {address}: it is unreachable, or the cluster has no quorum"
+            ));
+        }
+        if self.readiness.has_caught_up.load(Ordering::Relaxed) {
+            return None;
+        }
+        if self.shards() == 0 {
+            return Some("waiting for the cluster to be bootstrapped".into());
+        }
+        let own = self.node();
+        let voting: Vec<ShardId> = meta.read(|machine| {
+            machine.0.placements().filter(|(_, it)| it.voters.contains(&own)).map(|(shard, _)| shard).collect()
+        });
+        match voting.iter().filter(|shard| !self.group(**shard).is_some_and(|group| group.has_caught_up())).count() {
+            0 => {
+                self.readiness.has_caught_up.store(true, Ordering::Relaxed);
+                None
+            }
+            behind => Some(format!("{behind} of {} replicas are catching up", voting.len())),
+        }
+    }
+}

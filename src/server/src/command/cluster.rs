@@ -1,0 +1,229 @@
+//! `vesta ctl cluster …`: the cluster's status and size.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+use vesta_wire::NodeId;
+use vesta_wire::administration::{
+    Administration, AdministrationError, ClusterCommand, ClusterStatus, GroupStatus, RouterStatus,
+};
+use vesta_wire::grpc::AdministrationClient;
+
+use super::ctl::patiently;
+use super::{Failure, output, period};
+use crate::config::quantity::Period;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The subcommands of `vesta ctl cluster`.
+#[derive(Debug, Subcommand)]
+pub enum Action {
+    /// Show the routers, connection managers, shards and database.
+    Status {
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Move a router's shards to the others and remove it, after which it exits. Also removes a permanently lost router.
+    Decommission {
+        /// The router's name.
+        router: String,
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Set the maximum number of routers. Those with the highest numbers in their names are decommissioned.
+    Size {
+        /// A number, or `any` for no maximum.
+        routers: String,
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Bootstrap the cluster again after permanent loss of quorum. Shows what will be lost and asks for confirmation. Run it on a
+    /// router's machine while all routers are stopped.
+    Recover {
+        /// The router's configuration file.
+        #[arg(long, value_name = "FILE")]
+        config: Option<PathBuf>,
+    },
+}
+
+/// Options of the commands that change the membership.
+#[derive(Debug, Args)]
+pub struct Wait {
+    /// Wait until the cluster has the requested routers, all are ready, and no shard is moving.
+    #[arg(long)]
+    wait: bool,
+    /// Fail if --wait takes longer than this.
+    #[arg(long, value_name = "TIME", default_value = "10 min", value_parser = period, requires = "wait")]
+    timeout: Period,
+}
+
+/// Runs a subcommand that needs a running server.
+pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
+    match action {
+        Action::Status { json: false } => print_status(&patiently(server.cluster_status()).await?),
+        Action::Status { json: true } => {
+            output::line(format_args!("{:#}", to_json(&patiently(server.cluster_status()).await?)))
+        }
+        Action::Decommission { router, wait } => {
+            patiently(server.order(ClusterCommand::Decommission { router: router.clone() })).await?;
+            output::line(format_args!(
+                "{router} is being relieved of its shards and ends then; `vesta ctl cluster status` shows how far it is."
+            ));
+            wait.until(server, |status| status.routers.iter().all(|it| it.name != *router)).await?;
+        }
+        Action::Size { routers, wait } => {
+            let size = match routers.as_str() {
+                "any" => None,
+                number => Some(
+                    number.parse().map_err(|_| Failure::Usage(format!("{number:?} is neither a number nor `any`")))?,
+                ),
+            };
+            patiently(server.order(ClusterCommand::Resize { size })).await?;
+            match size {
+                Some(size) => output::line(format_args!("The cluster is to have {size} routers at most.")),
+                None => output::line("The cluster takes as many routers as come."),
+            }
+            let has_size = |status: &ClusterStatus| size.is_none_or(|size| status.routers.len() == size as usize);
+            wait.until(server, |status| status.size == size && has_size(status)).await?;
+        }
+        // Needs no server: see `Ctl::run`.
+        Action::Recover { .. } => {}
+    }
+    Ok(())
+}
+
+impl Wait {
+    async fn until(
+        &self,
+        server: &AdministrationClient,
+        is_reached: impl Fn(&ClusterStatus) -> bool,
+    ) -> Result<(), Failure> {
+        if !self.wait {
+            return Ok(());
+        }
+        let deadline = Instant::now() + self.timeout.0;
+        let mut reported = String::new();
+        loop {
+            let status = server.cluster_status().await.map_err(|error: AdministrationError| {
+                Failure::Unreachable(format!(
+                    "{error}. If this router has been removed, check `cluster status` on another one"
+                ))
+            })?;
+            let progress = summary(&status);
+            if progress != reported {
+                output::line(&progress);
+            }
+            if is_reached(&status) && status.is_settled() {
+                return Ok(());
+            }
+            if Instant::now() > deadline {
+                return Err(Failure::Unreachable(format!(
+                    "timed out after {}: {progress}",
+                    String::from(self.timeout)
+                )));
+            }
+            reported = progress;
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+fn summary(status: &ClusterStatus) -> String {
+    let size = status.size.map_or_else(String::new, |size| format!(" of at most {size}"));
+    let not_ready = status.routers.iter().filter(|router| router.problem.is_some()).count();
+    let state = match (not_ready, status.unsettled) {
+        (0, 0) => "every shard is in its place".to_owned(),
+        (0, moving) => format!("{moving} shards are on their way"),
+        (not_ready, 0) => format!("{not_ready} not ready"),
+        (not_ready, moving) => format!("{not_ready} not ready, {moving} shards are on their way"),
+    };
+    format!("{} routers{size}, {state}", status.routers.len())
+}
+
+fn print_status(status: &ClusterStatus) {
+    let ClusterStatus { cluster, version, level, .. } = status;
+    output::line(format_args!("cluster {cluster} (Vesta {version}, feature level {level})"));
+    output::line("\nrouters");
+    status.routers.iter().for_each(|router| output::line(format_args!("  {}", router_line(router, status))));
+    output::line(format_args!("  {}", summary(status)));
+    for router in &status.routers {
+        if let Some(problem) = &router.problem {
+            output::line(format_args!("  {} is not ready: {problem}", router.name));
+        }
+    }
+    output::line("\nconnection managers");
+    for manager in &status.managers {
+        output::line(format_args!("  {:<20} {} sessions", manager.name, manager.sessions));
+    }
+    output::line("\ngroups");
+    status.groups.iter().for_each(|group| output::line(format_args!("  {}", group_line(group))));
+    let state = if status.database.reachable { "answers" } else { "DOES NOT ANSWER" };
+    output::line(format_args!("\ndatabase {state}: {}", status.database.note));
+}
+
+/// How many shards a router has a replica of, and how many it leads.
+fn load(router: &RouterStatus, status: &ClusterStatus) -> (usize, usize) {
+    let shards = || status.groups.iter().filter(|group| group.shard.is_some());
+    (
+        shards().filter(|group| group.voters.contains(&router.node)).count(),
+        shards().filter(|group| group.leader == Some(router.node)).count(),
+    )
+}
+
+fn router_line(router: &RouterStatus, status: &ClusterStatus) -> String {
+    let (holds, leads) = load(router, status);
+    let state = match (router.reachable, router.leaves) {
+        (true, false) => "up",
+        (false, false) => "unreachable",
+        (true, true) => "leaves",
+        (false, true) => "unreachable, leaves",
+    };
+    let zone = if router.zone.is_empty() { String::new() } else { format!(" in {}", router.zone) };
+    let RouterStatus { name, node, address, .. } = router;
+    format!("{name:<20} id {node:<4} {address:<24} {state}{zone}, holds {holds} shards, leads {leads}")
+}
+
+fn group_line(group: &GroupStatus) -> String {
+    let name = group.shard.map_or_else(|| "meta".to_owned(), |shard| format!("shard {shard}"));
+    let leader = group.leader.map_or_else(|| "NO LEADER".to_owned(), |node| format!("leader {node}"));
+    let list = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
+    let next = if group.next.is_empty() { String::new() } else { format!(" to become {}", list(&group.next)) };
+    let sessions = group.sessions.map_or_else(String::new, |count| format!(", {count} sessions"));
+    format!("{name:<10} {leader} in term {}, voters {}{next}{sessions}", group.term.0, list(&group.voters))
+}
+
+fn to_json(status: &ClusterStatus) -> Value {
+    let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<_>>();
+    let router = |router: &RouterStatus| {
+        let (replicas, leads) = load(router, status);
+        json!({
+            "name": router.name, "id": router.node.0, "address": router.address, "zone": router.zone,
+            "reachable": router.reachable, "ready": router.problem.is_none(), "problem": router.problem, "leaving": router.leaves,
+            "replicas": replicas, "leads": leads,
+        })
+    };
+    let group = |group: &GroupStatus| {
+        json!({
+            "shard": group.shard.map(|shard| shard.0), "leader": group.leader.map(|node| node.0), "term": group.term.0,
+            "voters": ids(&group.voters), "next_voters": ids(&group.next), "sessions": group.sessions,
+        })
+    };
+    let managers = status.managers.iter().map(|manager| json!({ "name": manager.name, "sessions": manager.sessions }));
+    json!({
+        "cluster": status.cluster,
+        "version": status.version,
+        "feature_level": status.level,
+        "size": status.size,
+        "settled": status.is_settled(),
+        "unsettled_shards": status.unsettled,
+        "routers": status.routers.iter().map(router).collect::<Vec<_>>(),
+        "connection_managers": managers.collect::<Vec<_>>(),
+        "meta": status.groups.iter().find(|it| it.shard.is_none()).map(group),
+        "shards": status.groups.iter().filter(|it| it.shard.is_some()).map(group).collect::<Vec<_>>(),
+        "database": { "reachable": status.database.reachable, "durability": status.database.note },
+    })
+}

@@ -1,0 +1,200 @@
+//! `vesta ctl smoke-test`: checks a deployment as its users see it. `helm test` runs it.
+
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use clap::Args;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use vesta_client::{Client, Config, Event, Events, Security, Trust, stanza};
+use vesta_wire::administration::{AccountAction, Administration};
+use vesta_wire::grpc::AdministrationClient;
+use vesta_xmpp::BareJid;
+
+use super::ctl::{account_of, carry_out};
+use super::{Failure, output, period};
+use crate::config::quantity::Period;
+use crate::kubernetes::Api;
+
+/// Logins of the second account, until a load balancer sends one to another connection manager than the first account's.
+const PLACEMENT_ATTEMPTS: usize = 10;
+
+/// The options of `vesta ctl smoke-test`.
+#[derive(Debug, Args)]
+pub struct SmokeTest {
+    /// The domain to test.
+    domain: String,
+    /// The STARTTLS address that clients connect to. Default: port 5222 of the domain.
+    #[arg(long, value_name = "HOST:PORT")]
+    server: Option<String>,
+    /// PEM file with the certificate that the server must present. Default: trust the system's CAs.
+    #[arg(long, value_name = "FILE")]
+    server_certificate: Option<PathBuf>,
+    /// Test resumption by deleting a connection manager's pod, which also moves its other clients. Default: cut one connection.
+    #[arg(long)]
+    delete_pod: bool,
+    /// Fail if the test takes longer than this.
+    #[arg(long, value_name = "TIME", default_value = "3 min", value_parser = period)]
+    timeout: Period,
+}
+
+/// A temporary account that is logged in.
+struct User {
+    client: Client,
+    events: Events,
+    jid: vesta_xmpp::FullJid,
+}
+
+fn failed(step: &str, reason: impl std::fmt::Display) -> Failure {
+    Failure::Unreachable(format!("{step} failed: {reason}"))
+}
+
+fn random_hex() -> Result<String, Failure> {
+    let mut bytes = [0; 16];
+    aws_lc_rs::rand::fill(&mut bytes).map_err(|error| failed("drawing a random number", error))?;
+    Ok(format!("{:032x}", u128::from_be_bytes(bytes)))
+}
+
+impl SmokeTest {
+    /// Creates two accounts, tests with them, and removes them whatever the outcome.
+    pub async fn run(&self, server: &AdministrationClient) -> Result<(), Failure> {
+        let (trust, password) = (self.trust()?, random_hex()?);
+        let mut accounts = Vec::new();
+        let test = async {
+            for _ in 0..2 {
+                let account = account_of(&format!("smoke-test-{}@{}", random_hex()?, self.domain))?;
+                carry_out(server, account.clone(), AccountAction::Create { password: password.as_str().into() })
+                    .await?;
+                accounts.push(account);
+            }
+            self.exercise(server, &accounts, &password, &trust).await
+        };
+        let mut outcome =
+            tokio::time::timeout(self.timeout.0, test).await.unwrap_or_else(|elapsed| Err(failed("the test", elapsed)));
+        for account in accounts {
+            if let Err(error) = carry_out(server, account.clone(), AccountAction::Remove).await {
+                eprintln!("vesta: cannot remove the temporary account {account}: {error}");
+                outcome = outcome.and(Err(error));
+            }
+        }
+        outcome.inspect(|()| output::line("The smoke test passed."))
+    }
+
+    fn trust(&self) -> Result<Trust, Failure> {
+        let Some(file) = &self.server_certificate else { return Ok(Trust::System) };
+        let certificate = CertificateDer::from_pem_file(file);
+        let certificate = certificate.map_err(|error| Failure::Usage(format!("{}: {error}", file.display())))?;
+        let fingerprint = digest(&SHA256, &certificate).as_ref().try_into().expect("SHA-256 has 32 bytes");
+        Ok(Trust::Pinned(vec![fingerprint]))
+    }
+
+    async fn exercise(
+        &self,
+        server: &AdministrationClient,
+        accounts: &[BareJid],
+        password: &str,
+        trust: &Trust,
+    ) -> Result<(), Failure> {
+        let target = self.server.clone().unwrap_or_else(|| format!("{}:5222", self.domain));
+        TcpStream::connect(&target).await.map_err(|error| failed(&format!("connecting to {target}"), error))?;
+        let (steady, fragile) = (Relay::start(&target).await?, Relay::start(&target).await?);
+        let log_in = async |account: &BareJid, relay: &Relay| {
+            let config = Config::new(account.as_str(), password).map_err(|error| failed("logging in", error))?;
+            let config = config.with_server("127.0.0.1", relay.port, Security::StartTls).with_trust(trust.clone());
+            let (client, events) =
+                Box::pin(Client::connect(config)).await.map_err(|error| failed("logging in", error))?;
+            let jid = client.jid().ok_or_else(|| failed("logging in", "the session ended at once"))?;
+            Ok::<_, Failure>(User { client, events, jid })
+        };
+        let mut first = log_in(&accounts[0], &steady).await?;
+        let mut second = log_in(&accounts[1], &fragile).await?;
+        let attempts = if server.cluster_status().await?.managers.len() > 1 { PLACEMENT_ATTEMPTS } else { 0 };
+        for _ in 0..attempts {
+            if self.manager_of(server, &first).await? != self.manager_of(server, &second).await? {
+                break;
+            }
+            second.client.close().await;
+            second = log_in(&accounts[1], &fragile).await?;
+        }
+        let managers = (self.manager_of(server, &first).await?, self.manager_of(server, &second).await?);
+        let name = |manager: &Option<String>| manager.clone().unwrap_or_else(|| "an unknown connection manager".into());
+        output::line(format_args!("Two accounts logged in, at {} and {}.", name(&managers.0), name(&managers.1)));
+        chat(&first, &mut second).await?;
+        chat(&second, &mut first).await?;
+        output::line("Messages arrived in both directions.");
+
+        if self.delete_pod {
+            let pod =
+                managers.1.ok_or_else(|| failed("deleting a pod", "the session's connection manager is unknown"))?;
+            let deleted = async { Api::of_pod()?.delete_pod(&pod).await };
+            deleted.await.map_err(|error| failed("deleting a pod", error))?;
+        } else {
+            fragile.cut.notify_waiters();
+        }
+        second.wait_for("resuming a session", |event| matches!(event, Event::Resumed)).await?;
+        chat(&first, &mut second).await?;
+        output::line("A session was resumed, and received a message.");
+        tokio::join!(first.client.close(), second.client.close());
+        Ok(())
+    }
+
+    /// `None` if the domain has more sessions than one request lists.
+    async fn manager_of(&self, server: &AdministrationClient, user: &User) -> Result<Option<String>, Failure> {
+        let sessions = server.sessions(Some(user.jid.domain()), u32::MAX).await?;
+        Ok(sessions.into_iter().find(|session| session.jid == user.jid).map(|session| session.manager))
+    }
+}
+
+async fn chat(from: &User, to: &mut User) -> Result<(), Failure> {
+    let text = random_hex()?;
+    from.client.chat(to.jid.clone(), &text).await.map_err(|error| failed("sending a message", error))?;
+    let is_it =
+        |event: &Event| matches!(event, Event::Message(message) if stanza::body(message).as_deref() == Some(&text));
+    to.wait_for("receiving a message", is_it).await
+}
+
+impl User {
+    async fn wait_for(&mut self, step: &str, is_wanted: impl Fn(&Event) -> bool) -> Result<(), Failure> {
+        loop {
+            match self.events.next().await {
+                Some(event) if is_wanted(&event) => return Ok(()),
+                Some(Event::Ended { reason, .. }) => return Err(failed(step, reason)),
+                Some(Event::NewSession { .. }) | None => return Err(failed(step, "the session was lost")),
+                Some(_) => {}
+            }
+        }
+    }
+}
+
+/// Forwards a loopback port to the server, so that the test can cut a client's connection.
+struct Relay {
+    port: u16,
+    cut: Arc<Notify>,
+    _task: JoinSet<()>,
+}
+
+impl Relay {
+    async fn start(target: &str) -> Result<Self, Failure> {
+        let unusable = |reason| Failure::Io { what: "cannot listen on loopback".into(), reason };
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(unusable)?;
+        let (port, cut, mut task) =
+            (listener.local_addr().map_err(unusable)?.port(), Arc::new(Notify::new()), JoinSet::new());
+        let (target, is_cut) = (target.to_owned(), cut.clone());
+        // One connection at a time, as one client makes them. Errors reach the client as a closed connection.
+        task.spawn(async move {
+            while let Ok((mut near, _)) = listener.accept().await {
+                let Ok(mut far) = TcpStream::connect(&target).await else { continue };
+                tokio::select! {
+                    _ = tokio::io::copy_bidirectional(&mut near, &mut far) => {}
+                    () = is_cut.notified() => {}
+                }
+            }
+        });
+        Ok(Self { port, cut, _task: task })
+    }
+}

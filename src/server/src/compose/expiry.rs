@@ -1,0 +1,58 @@
+//! The metric that shows when the certificates in use expire.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::gauge::ConstGauge;
+use vesta_wire::tls::NodeTls;
+
+type HostExpiries = Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>;
+
+/// Reports the certificates that it has been given. Clones share them.
+#[derive(Clone, Default)]
+pub struct CertificateExpiry {
+    node: Arc<OnceLock<NodeTls>>,
+    hosts: Arc<OnceLock<HostExpiries>>,
+}
+
+impl CertificateExpiry {
+    /// Reports the node's certificate and its CA from now on.
+    pub(super) fn watch_node(&self, tls: &NodeTls) {
+        self.node.get_or_init(|| tls.clone());
+    }
+
+    /// Reports the virtual hosts' certificates from now on.
+    pub(super) fn watch_hosts(&self, expiries: impl Fn() -> Vec<(String, i64)> + Send + Sync + 'static) {
+        self.hosts.get_or_init(|| Box::new(expiries));
+    }
+}
+
+impl fmt::Debug for CertificateExpiry {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("CertificateExpiry")
+    }
+}
+
+impl Collector for CertificateExpiry {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "When a certificate in use expires, in seconds since 1970, by kind (host, node, ca) and domain.";
+        let mut metric =
+            encoder.encode_descriptor("vesta_certificate_expiry_timestamp_seconds", help, None, MetricType::Gauge)?;
+        let node = self
+            .node
+            .get()
+            .map(NodeTls::expiry)
+            .into_iter()
+            .flat_map(|expiry| [("node", expiry.node), ("ca", expiry.ca)]);
+        for (kind, expires) in node.filter_map(|(kind, expires)| Some((kind, expires?))) {
+            ConstGauge::new(expires).encode(metric.encode_family(&[("kind", kind)])?)?;
+        }
+        for (domain, expires) in self.hosts.get().map(|expiries| expiries()).unwrap_or_default() {
+            ConstGauge::new(expires).encode(metric.encode_family(&[("kind", "host"), ("domain", &domain)])?)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,80 @@
+//! A node's name, address, zone and certificate, with the defaults that come from its environment.
+
+use std::net::SocketAddr;
+
+use vesta_wire::tls::{NodeTls, NodeTlsFiles, Security};
+
+use super::ComposeError;
+use crate::config::Settings;
+use crate::kubernetes::{self, Api};
+
+/// The default node name of release 0.1.0.
+pub const FORMER_DEFAULT_NAME: &str = "vesta";
+
+/// The configured name, or the node name in the certificate, or the host name.
+pub fn node_name(settings: &Settings) -> String {
+    // An unusable certificate is reported when the node starts.
+    let certified = || NodeTls::load(node_tls_files(settings)?).ok()?.identity().name;
+    settings.name.clone().or_else(certified).unwrap_or_else(host_name)
+}
+
+/// The machine's host name, which in Kubernetes is the pod's name.
+pub fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
+/// The files for mutual TLS, if all three are configured.
+pub fn node_tls_files(settings: &Settings) -> Option<NodeTlsFiles> {
+    let cluster = &settings.cluster;
+    Some(NodeTlsFiles { ca: cluster.ca.clone()?, certificate: cluster.certificate.clone()?, key: cluster.key.clone()? })
+}
+
+/// How this node authenticates to the others.
+pub fn security(settings: &Settings) -> Result<Security, ComposeError> {
+    match node_tls_files(settings) {
+        Some(files) => Ok(Security::MutualTls(NodeTls::load(files)?)),
+        None if settings.cluster.insecure_plain_text => {
+            tracing::warn!(
+                "cluster.insecure_plain_text is set: traffic between nodes is neither encrypted nor authenticated"
+            );
+            Ok(Security::PlainText)
+        }
+        None => {
+            let reason = "set cluster.ca, cluster.certificate and cluster.key (`vesta certificates` creates them), \
+                          or cluster.insecure_plain_text = true for development";
+            Err(ComposeError::Setting { key: "cluster.certificate", reason: reason.into() })
+        }
+    }
+}
+
+/// The address that this router announces to the other nodes.
+///
+/// After a restart, a pod's DNS name leads to its old IP address for as long as the answer is cached. So a router in a pod announces
+/// its IP address instead, which it finds under its host name in `/etc/hosts`.
+pub async fn router_address(settings: &Settings, name: &str) -> String {
+    let cluster = &settings.cluster;
+    let address = cluster.address.clone().unwrap_or_else(|| format!("{name}:{}", cluster.listen.port()));
+    let (own, parts) = (host_name(), address.rsplit_once(':'));
+    let Some((host, Ok(port))) = parts.map(|(host, port)| (host, port.parse::<u16>())) else { return address };
+    // With more labels than these, the name is not the pod's own but that of something in front of it.
+    let labels: Vec<_> = host.split('.').collect();
+    if !kubernetes::is_pod() || labels[0] != own || labels.get(3).is_some_and(|label| *label != "svc") {
+        return address;
+    }
+    let is_served = |ip: &SocketAddr| !ip.ip().is_loopback() && (ip.is_ipv4() || cluster.listen.is_ipv6());
+    let found = tokio::net::lookup_host((own.as_str(), port)).await.ok().and_then(|mut found| found.find(is_served));
+    found.map_or(address, |ip| ip.to_string())
+}
+
+/// The configured zone, or that of the Kubernetes node.
+pub async fn zone(settings: &Settings) -> Result<String, ComposeError> {
+    match &settings.kubernetes.node {
+        Some(node) if settings.cluster.zone.is_empty() => {
+            Ok(Api::of_pod()?.zone_of(node).await?.unwrap_or_else(|| {
+                tracing::warn!(node, "the Kubernetes node has no label topology.kubernetes.io/zone");
+                String::new()
+            }))
+        }
+        _ => Ok(settings.cluster.zone.clone()),
+    }
+}

@@ -1,0 +1,25 @@
+//! The limit on open files. Every client connection takes one.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+/// Files kept free for health checks, links, the database and logs.
+const RESERVE: u64 = 256;
+/// Linux's default ceiling, for a process whose hard limit is "unlimited".
+const CEILING: u64 = 1 << 20;
+
+/// Raises the soft limit to the hard limit.
+pub fn raise_limit() {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let wanted = maximum.unwrap_or(CEILING);
+    if current.is_some_and(|current| current < wanted)
+        && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum })
+    {
+        tracing::warn!(%error, limit = current, "cannot raise the limit on open files");
+    }
+}
+
+/// How many client connections the limit leaves room for.
+pub fn connections_max() -> usize {
+    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    usize::try_from(limit - RESERVE.min(limit / 2)).unwrap_or(usize::MAX)
+}

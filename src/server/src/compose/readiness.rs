@@ -1,0 +1,49 @@
+//! The checks behind `/readyz`. Operators can exclude one by its name.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use vesta_admin::Health;
+use vesta_connection_manager::Handle;
+use vesta_engine::Store;
+
+use super::router::RouterParts;
+
+const DATABASE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Adds the checks `replicas`, `leaders` and `database`.
+pub fn watch_router(health: &Health, parts: &RouterParts) {
+    let router = parts.router.clone();
+    health.set("replicas", move || router.problem());
+
+    // All leaders at first. Later a majority is enough: no other router could serve a shard that has lost its quorum either.
+    let (router, were_known) = (parts.router.clone(), AtomicBool::new(false));
+    health.set("leaders", move || {
+        let leaders = router.leaders();
+        let known = leaders.iter().filter(|leader| leader.node.is_some()).count();
+        if !leaders.is_empty() && known == leaders.len() {
+            were_known.store(true, Ordering::Relaxed);
+        }
+        let passes = were_known.load(Ordering::Relaxed) && 2 * known > leaders.len();
+        (!passes).then(|| format!("{known} of {} shards have a known leader", leaders.len()))
+    });
+
+    let problem = Arc::new(Mutex::new(Some("not checked yet".to_owned())));
+    let (store, latest) = (parts.store.clone(), problem.clone());
+    parts.router.spawn(async move {
+        loop {
+            let outcome = store.ping().await;
+            *latest.lock() = outcome.err().map(|error| error.to_string());
+            tokio::time::sleep(DATABASE_CHECK_INTERVAL).await;
+        }
+    });
+    health.set("database", move || problem.lock().clone());
+}
+
+/// Adds the check `clients`.
+pub fn watch_manager(health: &Health, manager: &Handle) {
+    let is_ready = manager.readiness();
+    health.set("clients", move || (!is_ready()).then(|| "draining, or not linked to the shard leaders".into()));
+}

@@ -1,0 +1,79 @@
+//! Bootstraps a new cluster on a database whose routers have all lost their disks (`cluster.auto_recover`).
+//!
+//! The database records which cluster it belongs to, so that routers with empty disks never start a second one by accident. That
+//! record may be deleted only if the old cluster is gone. It could still be running where `cluster.join` does not lead, for example
+//! in another namespace, so members also write a heartbeat to the database.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use vesta_engine::StoreError;
+use vesta_router::meta::join::{MARK, finds_member};
+
+use super::router::RouterParts;
+use crate::clock;
+
+const HEARTBEAT: &str = "cluster-heartbeat";
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
+/// How long the old cluster must show no sign of life.
+const SILENCE: Duration = Duration::from_secs(20);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Writes the heartbeat until the router ends. To be started once the router is a member.
+pub async fn write_heartbeats(parts: RouterParts) {
+    loop {
+        // Only changes matter, so clocks need not agree.
+        if let Err(error) = parts.store.set_deployment_secret(HEARTBEAT, &clock::now().0.to_be_bytes()).await {
+            tracing::debug!(%error, "cannot write the cluster heartbeat");
+        }
+        sleep(HEARTBEAT_INTERVAL).await;
+    }
+}
+
+/// Frees the database of an abandoned cluster. Returns when this router is a member of any cluster.
+pub async fn release_abandoned_database(parts: RouterParts) {
+    let mut unchanged: Option<(Signs, Instant)> = None;
+    loop {
+        sleep(CHECK_INTERVAL).await;
+        if parts.router.member().is_some() {
+            return;
+        }
+        let signs = match Signs::read(&parts).await {
+            Ok(Some(signs)) if !finds_member(&parts.router).await => signs,
+            // The join loop logs why the router is waiting.
+            _ => {
+                unchanged = None;
+                continue;
+            }
+        };
+        match &unchanged {
+            Some((before, since)) if *before == signs && since.elapsed() < SILENCE => {}
+            Some((before, _)) if *before == signs => {
+                tracing::warn!("the database's previous cluster is gone; bootstrapping a new one with the stored data");
+                // Conditional, because another router may have bootstrapped in the meantime.
+                if let Err(error) = parts.store.forget_deployment_secret_if(MARK, &signs.cluster).await {
+                    tracing::warn!(%error, "cannot release the database; retrying");
+                }
+                unchanged = None;
+            }
+            _ => unchanged = Some((signs, Instant::now())),
+        }
+    }
+}
+
+/// The database's record of its cluster, and that cluster's latest heartbeat.
+#[derive(PartialEq, Eq)]
+struct Signs {
+    cluster: Vec<u8>,
+    heartbeat: Option<Vec<u8>>,
+}
+
+impl Signs {
+    /// `None` if the database belongs to no cluster.
+    async fn read(parts: &RouterParts) -> Result<Option<Self>, StoreError> {
+        // Fails at once where reads would wait out an outage, which must not count as silence.
+        vesta_engine::Store::ping(&*parts.store).await?;
+        let Some(cluster) = parts.store.find_deployment_secret(MARK).await? else { return Ok(None) };
+        Ok(Some(Self { cluster, heartbeat: parts.store.find_deployment_secret(HEARTBEAT).await? }))
+    }
+}

@@ -1,0 +1,90 @@
+//! Parses `redis.url`, which may list several hosts and name a Sentinel master.
+
+use redis::{ConnectionInfo, IntoConnectionInfo};
+
+use crate::config::secrets::Credentials;
+
+const SENTINEL_PORT: u16 = 26379;
+
+/// Where Redis is.
+#[derive(Clone)]
+pub(super) struct Target {
+    /// The listed servers. Each carries the user, password and database number of the data nodes.
+    pub seeds: Vec<ConnectionInfo>,
+    /// The master's name, if the seeds are sentinels.
+    pub sentinel_master: Option<String>,
+}
+
+/// The error never contains the URL, which may hold a password.
+pub(super) fn parse(credentials: &Credentials) -> Result<Target, String> {
+    let Some((scheme, rest)) = credentials.url.split_once("://") else {
+        return single(&credentials.url, credentials).map(|seed| Target { seeds: vec![seed], sentinel_master: None });
+    };
+    let (scheme, is_sentinel) = match scheme.split_once(['+', '-']) {
+        Some((scheme, "sentinel")) => (scheme, true),
+        Some((scheme, "cluster")) => (scheme, false),
+        _ => (scheme, false),
+    };
+    let (authority, mut path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let (user, hosts) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
+    let mut sentinel_master = None;
+    if is_sentinel {
+        let named = path.strip_prefix('/').unwrap_or_default();
+        let name;
+        (name, path) = named.split_at(named.find(['/', '?', '#']).unwrap_or(named.len()));
+        if name.is_empty() {
+            return Err("a Sentinel URL must name the master: redis+sentinel://host:26379/MASTER".into());
+        }
+        sentinel_master = Some(percent_encoding::percent_decode_str(name).decode_utf8_lossy().into_owned());
+    }
+    let seed = |host: &str| {
+        let has_port = host.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
+        let port = if is_sentinel && !has_port { format!(":{SENTINEL_PORT}") } else { String::new() };
+        single(&format!("{scheme}://{user}{}{port}{path}", host.trim()), credentials)
+    };
+    Ok(Target { seeds: hosts.split(',').map(seed).collect::<Result<_, _>>()?, sentinel_master })
+}
+
+fn single(url: &str, credentials: &Credentials) -> Result<ConnectionInfo, String> {
+    let info =
+        url.into_connection_info().map_err(|error| format!("{error}. Expected redis://user:password@host:6379/0"))?;
+    let settings =
+        credentials.password.iter().fold(info.redis_settings().clone(), |settings, new| settings.set_password(new));
+    Ok(info.set_redis_settings(settings))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn describe(url: &str, password: Option<&str>) -> Result<String, String> {
+        let target = parse(&Credentials { url: url.into(), password: password.map(str::to_owned) })?;
+        let hosts: Vec<_> = target.seeds.iter().map(|seed| seed.addr().to_string()).collect();
+        let settings = target.seeds[0].redis_settings();
+        let (master, password) = (target.sentinel_master.unwrap_or_default(), settings.password().unwrap_or_default());
+        Ok(format!("{} master={master} db={} password={password}", hosts.join(","), settings.db()))
+    }
+
+    #[test]
+    fn urls_name_one_server_several_or_sentinels() {
+        for (url, expected) in [
+            ("redis://a", "a:6379 master= db=0 password="),
+            ("rediss://:p%40ss@a:1,b:2/3", "a:1,b:2 master= db=3 password=p@ss"),
+            ("redis+cluster://a,b", "a:6379,b:6379 master= db=0 password="),
+            ("redis+sentinel://:x@a,b:7/main/2", "a:26379,b:7 master=main db=2 password=x"),
+            ("redis-sentinel://a/main", "a:26379 master=main db=0 password="),
+            ("redis+unix:///run/redis.sock", "/run/redis.sock master= db=0 password="),
+        ] {
+            assert_eq!(describe(url, None).as_deref(), Ok(expected));
+        }
+        assert_eq!(describe("redis://:old@a", Some("new")).as_deref(), Ok("a:6379 master= db=0 password=new"));
+    }
+
+    #[test]
+    fn invalid_url_is_refused_without_its_password() {
+        for url in ["redis+sentinel://:s3cret@a", "http://:s3cret@a", "redis://:s3cret@a:x", "s3cret"] {
+            let error = describe(url, None).unwrap_err();
+            assert!(error.contains("redis") && !error.contains("s3cret"), "{error}");
+        }
+    }
+}

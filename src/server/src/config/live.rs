@@ -1,0 +1,101 @@
+//! The configuration as SIGHUP reloads it, and the loop that applies reloadable values.
+
+use std::fmt::Display;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use super::{ConfigError, Settings};
+
+/// How often files with secrets are checked for changes.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The latest configuration. Clones see the same updates.
+#[derive(Clone)]
+pub struct LiveSettings(watch::Sender<Arc<Settings>>);
+
+impl LiveSettings {
+    /// Starts with `settings`.
+    pub fn new(settings: Settings) -> Self {
+        Self(watch::Sender::new(Arc::new(settings)))
+    }
+
+    /// The latest configuration.
+    pub fn get(&self) -> Arc<Settings> {
+        self.0.borrow().clone()
+    }
+
+    /// Publishes a reloaded configuration.
+    pub fn replace(&self, settings: Settings) {
+        self.0.send_replace(Arc::new(settings));
+    }
+
+    /// Calls `action` after each reload. Never returns.
+    pub async fn on_reload(self, action: impl Fn()) {
+        let mut reloads = self.0.subscribe();
+        while reloads.changed().await.is_ok() {
+            action();
+        }
+    }
+
+    /// Calls `apply` whenever `read` yields another value than `current`, checking after each reload and every few seconds. If
+    /// either fails, the old value stays in use. Never returns.
+    pub async fn follow<T: PartialEq, E: Display>(
+        self,
+        what: &'static str,
+        mut current: T,
+        read: impl Fn(&Settings) -> Result<T, ConfigError>,
+        apply: impl Fn(&T) -> Result<(), E>,
+    ) {
+        let (mut reloads, mut last_error) = (self.0.subscribe(), None);
+        loop {
+            // The timeout is the poll.
+            let _ = tokio::time::timeout(POLL_INTERVAL, reloads.changed()).await;
+            let outcome = read(&self.get()).map_err(|error| error.to_string()).and_then(|value| {
+                if value != current {
+                    apply(&value).map_err(|error| error.to_string())?;
+                    tracing::info!("reloaded the {what}");
+                    current = value;
+                }
+                Ok(())
+            });
+            let error = outcome.err();
+            if let Some(error) = error.as_ref().filter(|error| last_error.as_ref() != Some(*error)) {
+                tracing::error!(%error, "cannot reload the {what}; keeping the old value");
+            }
+            last_error = error;
+        }
+    }
+}
+
+/// The keys that differ between two configurations and take effect only after a restart.
+pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<String> {
+    const RELOADABLE: [&str; 7] = [
+        "storage.url_file",
+        "storage.password_file",
+        "redis.url_file",
+        "redis.password_file",
+        "telemetry.log",
+        "telemetry.headers",
+        "telemetry.headers_file",
+    ];
+    fn differences(old: &serde_json::Value, new: &serde_json::Value, path: &str, out: &mut Vec<String>) {
+        match old.as_object() {
+            _ if old == new || RELOADABLE.contains(&path) => {}
+            // The URL of a server can change, but not whether there is one.
+            _ if ["storage.url", "redis.url"].contains(&path)
+                && [old, new].iter().all(|it| it.as_str().is_some_and(|it| it != "sqlite")) => {}
+            Some(fields) => {
+                for (name, value) in fields {
+                    differences(value, &new[name], format!("{path}.{name}").trim_start_matches('.'), out);
+                }
+            }
+            None => out.push(path.to_owned()),
+        }
+    }
+    let mut keys = Vec::new();
+    let [old, new] = [running, reloaded].map(|settings| serde_json::to_value(settings).unwrap_or_default());
+    differences(&old, &new, "", &mut keys);
+    keys
+}

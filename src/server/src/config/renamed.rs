@@ -1,0 +1,53 @@
+//! Keys that had another name in release 0.1.0. The old names keep working, in files and in environment variables.
+
+use toml::{Table, Value};
+
+/// Each renamed key: its table, its old name and its current name.
+pub const RENAMED: &[(&str, &str, &str)] = &[
+    ("storage", "patience", "retry_timeout"),
+    ("clients", "certificate_check", "certificate_reload_interval"),
+    ("clients", "ping_after", "keepalive_interval"),
+    ("clients", "unacknowledged_max", "tcp_user_timeout"),
+    ("clients", "idle_max", "idle_timeout"),
+    ("clients", "resume_within", "resume_timeout"),
+    ("clients", "resume_at", "resume_location"),
+    ("clients", "leader_patience", "leader_timeout"),
+    ("clients", "drain", "drain_timeout"),
+    ("clients", "settle", "drain_delay"),
+    ("limits", "login_time", "login_timeout"),
+    ("limits", "handshake_time", "handshake_timeout"),
+    ("limits", "logins_at_once", "concurrent_logins"),
+    ("limits", "login_wait", "login_queue_timeout"),
+    ("limits", "ban", "ban_duration"),
+    ("limits", "outgoing", "send_buffer"),
+    ("cluster", "authority", "ca"),
+    ("cluster", "manager_grace", "manager_timeout"),
+    ("cluster", "reopen_after", "shard_recovery_timeout"),
+    ("telemetry", "metrics_every", "metrics_interval"),
+    ("modules.muc.limits", "occupants_told", "occupant_list_max"),
+];
+
+/// Replaces old key names in a file's contents.
+///
+/// # Errors
+/// A key is set under both of its names.
+pub(super) fn rename_keys(root: &mut Table) -> Result<(), String> {
+    for (path, old, new) in RENAMED {
+        let Some(table) = path.split('.').try_fold(&mut *root, |table, step| table.get_mut(step)?.as_table_mut())
+        else {
+            continue;
+        };
+        if let Some(value) = table.remove(*old)
+            && table.insert((*new).to_owned(), value).is_some()
+        {
+            return Err(format!("{path}.{old} is the old name of {path}.{new}: set only one of them"));
+        }
+    }
+    // A host's `modules` table has the keys of the top-level one.
+    let hosts = match root.get_mut("hosts") {
+        Some(Value::Array(hosts)) => &mut hosts[..],
+        Some(host) => std::slice::from_mut(host),
+        None => &mut [],
+    };
+    hosts.iter_mut().filter_map(Value::as_table_mut).try_for_each(rename_keys)
+}

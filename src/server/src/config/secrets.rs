@@ -1,0 +1,99 @@
+//! Secrets that the configuration holds itself or names a file for. No error shows a secret.
+
+use std::io::Read;
+use std::path::Path;
+
+use super::headers::Headers;
+use super::{ConfigError, Settings};
+
+/// The largest file that is accepted as a secret.
+const BYTES_MAX: u64 = 64 * 1024;
+
+/// A server's URL and the password that replaces the one in it. Not `Debug`, so that it cannot be logged.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Credentials {
+    /// The URL.
+    pub url: String,
+    /// The content of the password file.
+    pub password: Option<String>,
+}
+
+/// The database's URL and password.
+///
+/// # Errors
+/// A file cannot be read or is empty.
+pub fn storage(settings: &Settings) -> Result<Credentials, ConfigError> {
+    let storage = &settings.storage;
+    let url = read("storage.url_file", storage.url_file.as_deref())?;
+    Ok(Credentials {
+        url: url.as_deref().unwrap_or(&storage.url).trim().to_owned(),
+        password: read("storage.password_file", storage.password_file.as_deref())?,
+    })
+}
+
+/// The URL and password of Redis, if one is configured.
+///
+/// # Errors
+/// A file cannot be read or is empty.
+pub fn redis(settings: &Settings) -> Result<Option<Credentials>, ConfigError> {
+    let redis = &settings.redis;
+    let Some(url) = read("redis.url_file", redis.url_file.as_deref())?.or_else(|| redis.url.clone()) else {
+        return Ok(None);
+    };
+    let password = read("redis.password_file", redis.password_file.as_deref())?;
+    Ok(Some(Credentials { url: url.trim().to_owned(), password }))
+}
+
+/// The headers of OTLP requests.
+///
+/// # Errors
+/// The file cannot be read or has an invalid line.
+pub fn otlp_headers(settings: &Settings) -> Result<Headers, ConfigError> {
+    const KEY: &str = "telemetry.headers_file";
+    let lines = read(KEY, settings.telemetry.headers_file.as_deref())?.unwrap_or_default();
+    settings.telemetry.headers.with_lines(&lines).map_err(|reason| ConfigError::Invalid { key: KEY, reason })
+}
+
+/// A file's text without a byte order mark and without line breaks at its end.
+fn read(key: &'static str, path: Option<&Path>) -> Result<Option<String>, ConfigError> {
+    let Some(path) = path else { return Ok(None) };
+    let invalid =
+        |reason: &dyn std::fmt::Display| ConfigError::Invalid { key, reason: format!("{}: {reason}", path.display()) };
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| invalid(&error))? as u64 > BYTES_MAX {
+        return Err(invalid(&"the file is larger than 64 KiB"));
+    }
+    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    let text = text.ok_or_else(|| invalid(&"the file is not UTF-8 text"))?;
+    match text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']) {
+        "" => Err(invalid(&"the file is empty")),
+        secret => Ok(Some(secret.to_owned())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read_bytes(content: &[u8]) -> Result<Option<String>, String> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), content).unwrap();
+        read("storage.password_file", Some(file.path())).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn editors_line_endings_and_byte_order_marks_are_not_part_of_a_secret() {
+        for content in [" s3 ", " s3 \n", " s3 \r\n", "\u{feff} s3 \r\n\r\n"] {
+            assert_eq!(read_bytes(content.as_bytes()), Ok(Some(" s3 ".into())));
+        }
+    }
+
+    #[test]
+    fn unusable_file_is_refused_with_key_and_cause() {
+        for (content, cause) in [(&b"\n"[..], "empty"), (b"\xff\xfes\x003\x00", "UTF-8"), (&[b'a'; 70_000], "64 KiB")] {
+            let error = read_bytes(content).unwrap_err();
+            assert!(error.contains("storage.password_file") && error.contains(cause), "{error}");
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Environment variables that override configuration keys.
+
+use super::ConfigError;
+use super::load::nearest;
+use super::renamed::RENAMED;
+
+const PREFIX: &str = "VESTA_";
+
+/// The process's environment.
+pub fn environment() -> impl Iterator<Item = (String, String)> {
+    let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
+    std::env::vars_os().map(move |(name, value)| (text(name), text(value)))
+}
+
+/// Writes the `VESTA_` variables into `table`. `keys` lists the path of every key. If a renamed key is set under both names, the
+/// current name wins.
+pub(super) fn apply(
+    table: &mut toml::Table,
+    keys: &[Vec<String>],
+    environment: impl IntoIterator<Item = (String, String)>,
+) -> Result<(), ConfigError> {
+    let is_ours = |(name, value): &(String, String)| name.starts_with(PREFIX) && !is_service_link(name, value);
+    let mut variables: Vec<_> = environment.into_iter().filter(is_ours).collect();
+    variables.sort_by_cached_key(|(name, _)| (current_name(name).is_none(), name.clone()));
+    for (name, value) in variables {
+        set_key(table, keys, &current_name(&name).unwrap_or(name), &value)?;
+    }
+    Ok(())
+}
+
+fn variable(path: &str) -> String {
+    format!("{PREFIX}{}", path.replace('.', "_").to_uppercase())
+}
+
+/// The current name of a variable that was renamed.
+fn current_name(name: &str) -> Option<String> {
+    let (table, _, new) = RENAMED.iter().find(|(table, old, _)| variable(&format!("{table}.{old}")) == name)?;
+    Some(variable(&format!("{table}.{new}")))
+}
+
+/// Whether Kubernetes has set this variable for a Service whose name begins with `vesta`.
+fn is_service_link(name: &str, value: &str) -> bool {
+    const PROTOCOLS: [&str; 3] = ["TCP", "UDP", "SCTP"];
+    let words: Vec<&str> = name.split('_').collect();
+    let is_port =
+        |words: &[&str]| words[0] == "PORT" && words[1].parse::<u16>().is_ok() && PROTOCOLS.contains(&words[2]);
+    let is_url = value.split_once("://").is_some_and(|(scheme, _)| PROTOCOLS.contains(&scheme.to_uppercase().as_str()));
+    words.ends_with(&["SERVICE", "HOST"])
+        || words.windows(2).any(|words| words == ["SERVICE", "PORT"])
+        || words.windows(3).any(is_port)
+        || words.ends_with(&["PORT"]) && is_url
+}
+
+fn set_key(table: &mut toml::Table, keys: &[Vec<String>], name: &str, value: &str) -> Result<(), ConfigError> {
+    let names: Vec<_> = keys.iter().map(|path| variable(&path.join("."))).collect();
+    let Some((last, tables)) = names.iter().position(|it| it == name).and_then(|at| keys[at].split_last()) else {
+        let nearest = nearest(name, names.iter().map(String::as_str));
+        return Err(ConfigError::UnknownKey { origin: "the environment".into(), key: name.into(), nearest });
+    };
+    let mut table = table;
+    for step in tables {
+        let entry = table.entry(step.clone()).or_insert_with(|| toml::Value::Table(toml::Table::new()));
+        table = entry.as_table_mut().ok_or_else(|| ConfigError::Value {
+            origin: name.into(),
+            reason: format!("{step:?} is not a table in the file"),
+        })?;
+    }
+    // A value that is valid TOML keeps its type. Anything else is a string.
+    let parsed = format!("value = {value}").parse::<toml::Table>().ok().and_then(|mut it| it.remove("value"));
+    table.insert(last.clone(), parsed.unwrap_or_else(|| toml::Value::String(value.to_owned())));
+    Ok(())
+}

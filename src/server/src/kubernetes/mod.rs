@@ -1,0 +1,118 @@
+//! The few calls that Vesta makes to the Kubernetes API, as the service account of its pod.
+
+mod trust;
+
+use std::net::IpAddr;
+use std::ops::Range;
+use std::path::Path;
+use std::time::Duration;
+
+use reqwest::header::CONTENT_TYPE;
+use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
+use serde_json::{Value, json};
+
+const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Why a call failed, for the operator.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("Kubernetes API: {0}")]
+pub struct ApiError(String);
+
+/// Whether this process runs in a pod.
+pub fn is_pod() -> bool {
+    std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()
+}
+
+/// A client for the pod's own cluster and namespace.
+#[derive(Clone)]
+pub struct Api {
+    client: Client,
+    base: Url,
+    namespace: String,
+}
+
+impl Api {
+    /// Reads the pod's service account. Makes no request yet.
+    pub fn of_pod() -> Result<Self, ApiError> {
+        let variable =
+            |name| std::env::var(name).map_err(|_| ApiError(format!("{name} is not set, so this is not a pod")));
+        let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
+        let host = if host.parse().is_ok_and(|ip: IpAddr| ip.is_ipv6()) { format!("[{host}]") } else { host };
+        let base = Url::parse(&format!("https://{host}:{port}")).map_err(describe)?;
+        let tls = trust::client_config(account_file("ca.crt")?.as_bytes()).map_err(ApiError)?;
+        let client =
+            Client::builder().tls_backend_preconfigured(tls).no_proxy().timeout(TIMEOUT).build().map_err(describe)?;
+        Ok(Self { client, base, namespace: account_file("namespace")?.trim().to_owned() })
+    }
+
+    /// The ordinals that a StatefulSet should have pods for. Empty if it is scaled to zero or deleted.
+    pub async fn desired_ordinals(&self, statefulset: &str) -> Result<Range<u64>, ApiError> {
+        let path = ["apis", "apps", "v1", "namespaces", &self.namespace, "statefulsets", statefulset];
+        let set = self.send(self.request(Method::GET, &path)?).await?;
+        let Some(set) = set.filter(|set| set["metadata"]["deletionTimestamp"].is_null()) else { return Ok(0..0) };
+        let first = set["spec"]["ordinals"]["start"].as_u64().unwrap_or(0);
+        let replicas =
+            set["spec"]["replicas"].as_u64().ok_or_else(|| ApiError("the StatefulSet has no spec.replicas".into()))?;
+        Ok(first..first.saturating_add(replicas))
+    }
+
+    /// A node's zone label, if it has one.
+    pub async fn zone_of(&self, node: &str) -> Result<Option<String>, ApiError> {
+        let found = self.send(self.request(Method::GET, &["api", "v1", "nodes", node])?).await?;
+        let found = found.ok_or_else(|| ApiError(format!("there is no node {node:?}")))?;
+        Ok(found["metadata"]["labels"]["topology.kubernetes.io/zone"].as_str().map(str::to_owned))
+    }
+
+    /// Sets a pod's deletion cost. A ReplicaSet that scales down deletes the cheapest pod.
+    pub async fn set_deletion_cost(&self, pod: &str, cost: usize) -> Result<(), ApiError> {
+        let patch = json!({ "metadata": { "annotations": { "controller.kubernetes.io/pod-deletion-cost": cost.to_string() } } });
+        let request = self.pod_request(Method::PATCH, pod)?.header(CONTENT_TYPE, "application/merge-patch+json");
+        self.change_pod(pod, request.body(patch.to_string())).await
+    }
+
+    /// Deletes a pod, with its grace period.
+    pub async fn delete_pod(&self, pod: &str) -> Result<(), ApiError> {
+        self.change_pod(pod, self.pod_request(Method::DELETE, pod)?).await
+    }
+
+    fn pod_request(&self, method: Method, pod: &str) -> Result<RequestBuilder, ApiError> {
+        self.request(method, &["api", "v1", "namespaces", &self.namespace, "pods", pod])
+    }
+
+    async fn change_pod(&self, pod: &str, request: RequestBuilder) -> Result<(), ApiError> {
+        self.send(request).await?.map(drop).ok_or_else(|| ApiError(format!("there is no pod {pod:?}")))
+    }
+
+    fn request(&self, method: Method, path: &[&str]) -> Result<RequestBuilder, ApiError> {
+        let mut url = self.base.clone();
+        url.path_segments_mut().expect("an https URL has a path").pop_if_empty().extend(path);
+        // The kubelet rotates the token.
+        Ok(self.client.request(method, url).bearer_auth(account_file("token")?.trim()))
+    }
+
+    /// The response's object, or `None` for status 404.
+    async fn send(&self, request: RequestBuilder) -> Result<Option<Value>, ApiError> {
+        let response = request.send().await.map_err(describe)?;
+        let (status, body) = (response.status(), response.json::<Value>().await);
+        match status {
+            StatusCode::NOT_FOUND => Ok(None),
+            _ if status.is_success() => body.map(Some).map_err(describe),
+            _ => Err(ApiError(format!(
+                "{status}: {}",
+                body.unwrap_or_default()["message"].as_str().unwrap_or("no details")
+            ))),
+        }
+    }
+}
+
+fn account_file(name: &str) -> Result<String, ApiError> {
+    let path = Path::new(SERVICE_ACCOUNT).join(name);
+    std::fs::read_to_string(&path).map_err(|error| ApiError(format!("cannot read {}: {error}", path.display())))
+}
+
+/// An error with its causes, which reqwest leaves out of its own message.
+fn describe(error: impl std::error::Error + 'static) -> ApiError {
+    let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source());
+    ApiError(causes.map(ToString::to_string).collect::<Vec<_>>().join(": "))
+}

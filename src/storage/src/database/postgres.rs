@@ -1,0 +1,157 @@
+//! Connections to PostgreSQL: their session settings, the checks at start-up, and migrations.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use sqlx::migrate::{Migrate, Migrator};
+use sqlx::postgres::{PgConnectOptions, PgPoolOptions};
+use sqlx::{ConnectOptions, Executor, PgConnection, PgPool, Row};
+
+use super::{OPERATION_TIMEOUT, forgiving, postgres_url, within};
+use crate::PostgresOptions;
+use crate::fault::{Fault, OpenError};
+
+static MIGRATIONS: Migrator = sqlx::migrate!("migrations/postgres");
+const MIGRATIONS_TABLE: &str = "_sqlx_migrations";
+
+/// Server-side timeouts in milliseconds, each below [`OPERATION_TIMEOUT`]. They release the locks of a router that is paused or cut
+/// off, before the next leaders of its shards give up waiting for those locks.
+const TIMEOUTS: [(&str, &str); 3] =
+    [("idle_in_transaction_session_timeout", "4000"), ("lock_timeout", "5000"), ("statement_timeout", "10000")];
+
+/// Every statement scans an index from a key, so one generic plan suits all values. The planner cannot know how uneven accounts
+/// are: an archive of a million rows is read as fast as one of ten only if the plan never collects rows to sort them. JIT is off
+/// because the disabled plan types inflate cost estimates past its threshold, and it would then compile on every execution.
+pub(crate) const PLANNER: [(&str, &str); 7] = [
+    ("plan_cache_mode", "force_generic_plan"),
+    ("enable_seqscan", "off"),
+    ("enable_bitmapscan", "off"),
+    ("enable_sort", "off"),
+    ("enable_hashjoin", "off"),
+    ("enable_mergejoin", "off"),
+    ("jit", "off"),
+];
+
+/// A PostgreSQL server. The pool also holds the current connection options.
+pub(crate) struct Server {
+    pub(super) pool: PgPool,
+    connect_timeout: Duration,
+}
+
+impl Server {
+    /// Opens no connection yet.
+    pub(super) fn new(url: &str, options: &PostgresOptions) -> Result<Self, OpenError> {
+        let password = options.password.as_deref();
+        let pool = PgPoolOptions::new()
+            .max_connections(options.pool_size.max(1))
+            .acquire_timeout(options.connect_timeout)
+            .after_connect(|connection, _| {
+                Box::pin(async {
+                    configure(connection).await?;
+                    refuse_standby(connection).await
+                })
+            })
+            .connect_lazy_with(postgres_url::parse(url, password)?);
+        Ok(Self { pool, connect_timeout: options.connect_timeout })
+    }
+
+    /// Uses another URL and password for new connections.
+    pub(crate) fn set_credentials(&self, url: &str, password: Option<&str>) -> Result<(), OpenError> {
+        self.pool.set_connect_options(postgres_url::parse(url, password)?);
+        Ok(())
+    }
+
+    /// A connection outside the pool, for a writer.
+    pub(super) async fn connect(&self) -> Result<PgConnection, Fault> {
+        let mut connection = self.connect_plain().await?;
+        within(self.connect_timeout, "connecting", configure(&mut connection)).await?;
+        Ok(connection)
+    }
+
+    async fn connect_plain(&self) -> Result<PgConnection, Fault> {
+        let options: Arc<PgConnectOptions> = self.pool.connect_options();
+        within(self.connect_timeout, "connecting", options.connect()).await
+    }
+
+    /// Checks that the database is usable, and applies the missing migrations. An advisory lock serialises concurrent callers, and
+    /// closing the connection releases it. If no migration is missing, the role needs no right to change the schema.
+    pub(super) async fn migrate(&self) -> Result<(), Fault> {
+        let (mut connection, mut second) = (self.connect_plain().await?, self.connect_plain().await?);
+        if within(OPERATION_TIMEOUT, "a query", share_backends(&mut connection, &mut second)).await? {
+            return Err(Fault::Unsuitable(
+                "the connection pooler is in transaction or statement mode, which loses session settings and prepared \
+                 statements. Set pool_mode = session in PgBouncer, or connect directly"
+                    .into(),
+            ));
+        }
+        drop(second);
+        let encoding: String = connection.fetch_one("SHOW server_encoding").await?.try_get(0)?;
+        // SQL_ASCII stores the bytes as they come.
+        if !["UTF8", "SQL_ASCII"].contains(&encoding.as_str()) {
+            return Err(Fault::Unsuitable(format!(
+                "its encoding is {encoding}, which cannot store all addresses and names. Create the database with ENCODING 'UTF8'"
+            )));
+        }
+        if is_migrated(&mut connection).await? {
+            return Ok(());
+        }
+        // A migration may take long, and so may the wait for another node's.
+        connection.execute("SET statement_timeout = 0; SET lock_timeout = 0").await?;
+        match forgiving(&MIGRATIONS).run_direct(None, &mut connection, false).await.map_err(Fault::from) {
+            Err(Fault::Refused(reason)) => Err(Fault::Unsuitable(format!(
+                "its schema is missing or out of date, and this role may not change it ({reason}). Run `vesta migrate` as the \
+                 role that owns the schema"
+            ))),
+            outcome => outcome,
+        }
+    }
+}
+
+/// Applies the session settings. They are statements and not start-up parameters, because PgBouncer refuses or drops those.
+async fn configure(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
+    let settings = TIMEOUTS.iter().chain(&PLANNER).map(|(name, value)| format!("SET {name} = '{value}';"));
+    connection.execute(sqlx::AssertSqlSafe(settings.collect::<String>())).await.map(drop)
+}
+
+/// Refuses a read-only connection. After a failover the address may lead to a standby that has not applied all its WAL yet, and a
+/// shard leader would read a wrong end of an archive from it. The pool retries until its timeout. Writers fail by themselves.
+async fn refuse_standby(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
+    let read_only: String = sqlx::query_scalar("SHOW transaction_read_only").fetch_one(connection).await?;
+    match read_only.as_str() {
+        "off" => Ok(()),
+        _ => Err(sqlx::Error::Protocol("the server is read-only or a standby".into())),
+    }
+}
+
+/// Whether a pooler moves connections between server processes. In session mode, each connection keeps a process of its own.
+async fn share_backends(first: &mut PgConnection, second: &mut PgConnection) -> Result<bool, sqlx::Error> {
+    async fn backend(connection: &mut PgConnection) -> Result<i32, sqlx::Error> {
+        connection.fetch_one("SELECT pg_backend_pid()").await?.try_get(0)
+    }
+    let (one, again) = (backend(first).await?, backend(first).await?);
+    let other = backend(second).await?;
+    Ok(one != again || one == other || backend(first).await? != one || backend(second).await? != other)
+}
+
+async fn is_migrated(connection: &mut PgConnection) -> Result<bool, Fault> {
+    let has_table: bool =
+        connection.fetch_one("SELECT to_regclass('_sqlx_migrations') IS NOT NULL").await?.try_get(0)?;
+    if !has_table || connection.dirty_version(MIGRATIONS_TABLE).await?.is_some() {
+        return Ok(false);
+    }
+    let applied = connection.list_applied_migrations(MIGRATIONS_TABLE).await?;
+    Ok(MIGRATIONS
+        .iter()
+        .all(|known| applied.iter().any(|it| it.version == known.version && it.checksum == known.checksum)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hung_transaction_ends_before_its_lock_waiters_give_up() {
+        let [idle, lock, statement] = TIMEOUTS.map(|(_, limit)| limit.parse::<u128>().expect("milliseconds"));
+        assert!(idle < lock && lock < statement && statement < OPERATION_TIMEOUT.as_millis());
+    }
+}

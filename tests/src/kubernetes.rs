@@ -1,0 +1,167 @@
+//! A release of the Helm chart on the cluster of `tests/kubernetes/lab`. The test itself runs in that cluster's network.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde_json::Value;
+use tokio::process::Command;
+
+use crate::deployment::{Access, Certificate, DOMAIN};
+
+const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../helm/vesta");
+/// How long Kubernetes may take for one change.
+const TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Runs a shell command, and returns its output or its error output.
+async fn shell(line: &str) -> Result<String, String> {
+    let output = Command::new("bash")
+        .args(["-euo", "pipefail", "-c", line])
+        .kill_on_drop(true)
+        .output()
+        .await
+        .expect("bash runs");
+    let text = |bytes| String::from_utf8_lossy(bytes).trim().to_owned();
+    if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stdout) + &text(&output.stderr)) }
+}
+
+/// Starts PostgreSQL where pods can reach it, and returns the URL of its database. It ends with the cluster.
+///
+/// # Panics
+/// It does not start.
+pub async fn start_postgres() -> String {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/postgres");
+    let start = format!(
+        "export VESTA_POSTGRES_DIR=$VESTA_LAB/postgres VESTA_POSTGRES_ADDRESS=10.252.0.1; url=$({script} start)
+         echo 'host all all 10.251.0.0/16 trust' >>$VESTA_POSTGRES_DIR/data/pg_hba.conf
+         psql -Atqc 'SELECT pg_reload_conf()' $url >/dev/null; echo $url"
+    );
+    shell(&start).await.expect("PostgreSQL starts")
+}
+
+/// A release named `vesta`, in a namespace of its own that enforces the `restricted` Pod Security Standard.
+pub struct Release(&'static str);
+
+impl Release {
+    /// Creates the namespace.
+    pub async fn prepare(namespace: &'static str) -> Self {
+        let release = Self(namespace);
+        release.kubectl(&format!("create namespace {namespace}")).await;
+        release.kubectl(&format!("label namespace {namespace} pod-security.kubernetes.io/enforce=restricted")).await;
+        release
+    }
+
+    async fn run(&self, program: &str, arguments: &str) -> String {
+        match shell(&format!("{program} --namespace {} {arguments}", self.0)).await {
+            Ok(output) => output,
+            Err(error) => self.fail(&format!("{program} {arguments}: {error}")).await,
+        }
+    }
+
+    async fn fail(&self, what: &str) -> ! {
+        let describe = format!(
+            "kubectl -n {0} get pods -o wide; kubectl -n {0} logs -l app.kubernetes.io/name=vesta --prefix --tail 15",
+            self.0
+        );
+        panic!("{what}\n{}", shell(&describe).await.unwrap_or_else(|error| error))
+    }
+
+    /// Runs `kubectl` in the namespace. `arguments` are shell syntax.
+    pub async fn kubectl(&self, arguments: &str) -> String {
+        self.run("kubectl", arguments).await
+    }
+
+    /// Runs `helm` in the namespace. `arguments` are shell syntax.
+    pub async fn helm(&self, arguments: &str) -> String {
+        self.run("helm", arguments).await
+    }
+
+    /// Installs the chart with values in the syntax of `--set`, and waits until it is ready.
+    pub async fn install(&self, values: &str) {
+        let image = "image.repository=localhost/vesta,image.tag=first";
+        self.helm(&format!("install vesta {CHART} --wait --timeout 5m --set domain={DOMAIN},{image},{values}")).await;
+    }
+
+    /// Changes values, and waits until the workloads are rolled out.
+    pub async fn upgrade(&self, values: &str) {
+        self.helm(&format!("upgrade vesta {CHART} --reuse-values --set {values}")).await;
+        self.rolled_out().await;
+    }
+
+    /// Waits until all pods run the current revision.
+    pub async fn rolled_out(&self) {
+        self.kubectl("rollout status statefulset,deployment --timeout 5m").await;
+    }
+
+    /// Repeats `holds` until it is true.
+    pub async fn until(&self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
+        let wait = async {
+            while !holds().await {
+                tokio::time::sleep(Duration::from_secs(2)).await;
+            }
+        };
+        if tokio::time::timeout(TIMEOUT, wait).await.is_err() {
+            self.fail(&format!("timed out waiting for {what}")).await;
+        }
+    }
+
+    /// The pods of a component, including terminating ones.
+    ///
+    /// # Panics
+    /// kubectl prints no list.
+    pub async fn pods(&self, component: &str) -> Vec<Value> {
+        let list = self.kubectl(&format!("get pods -o json -l app.kubernetes.io/component={component}")).await;
+        serde_json::from_str::<Value>(&list).expect("JSON")["items"].as_array().expect("a list").clone()
+    }
+
+    /// The cluster's status as router 0 sees it, or null while it cannot tell.
+    pub async fn status(&self) -> Value {
+        let status =
+            shell(&format!("kubectl -n {} exec vesta-router-0 -- vesta ctl cluster status --json", self.0)).await;
+        status.ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+    }
+
+    /// Waits until exactly these pods exist, all are ready, and no shard is moving.
+    pub async fn settle(&self, routers: usize, managers: usize) {
+        let is_ready = |pod: &Value| {
+            pod["status"]["containerStatuses"][0]["ready"] == true && pod["metadata"]["deletionTimestamp"].is_null()
+        };
+        self.until(&format!("{routers} routers and {managers} connection managers"), async || {
+            for (component, count) in [("router", routers), ("manager", managers)] {
+                let pods = self.pods(component).await;
+                if pods.len() != count || !pods.iter().all(is_ready) {
+                    return false;
+                }
+            }
+            let status = self.status().await;
+            status["settled"] == true && status["routers"].as_array().is_some_and(|all| all.len() == routers)
+        })
+        .await;
+    }
+
+    /// Stores a certificate in the Secret `clients`.
+    pub async fn set_certificate(&self, certificate: &Path, key: &Path) {
+        let files = format!("--cert {} --key {}", certificate.display(), key.display());
+        self.kubectl(&format!(
+            "create secret tls clients {files} --dry-run=client -o yaml | kubectl -n {} apply -f -",
+            self.0
+        ))
+        .await;
+    }
+
+    /// Access through the Service, and through the administration socket on router 0's volume.
+    ///
+    /// # Panics
+    /// The Service has no address.
+    pub async fn access(&self, certificate: &Certificate) -> Access {
+        let ip = self.kubectl("get service vesta -o jsonpath={.spec.clusterIP}").await.parse().expect("an address");
+        let volume = self.kubectl("get pvc data-vesta-router-0 -o jsonpath={.spec.volumeName}").await;
+        let path = self.kubectl(&format!("get pv {volume} -o jsonpath={{.spec.local.path}}")).await;
+        Access {
+            starttls: vec![SocketAddr::new(ip, 5222)],
+            direct_tls: vec![SocketAddr::new(ip, 5223)],
+            certificate: certificate.clone(),
+            administered: PathBuf::from(path).join("vesta-data"),
+        }
+    }
+}

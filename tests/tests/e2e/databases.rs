@@ -1,0 +1,182 @@
+//! PostgreSQL as operators set it up: behind PgBouncer, with TLS, with restricted roles and with rotating passwords.
+
+use std::net::SocketAddr;
+use std::path::Path;
+
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use tokio::net::TcpStream;
+use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
+use vesta_tests::postgres::{self, execute};
+use vesta_tests::process::{Output, Place, Process, system_program, vesta_with};
+use vesta_tests::{run, until};
+
+async fn migrate(url: &str, variables: &[(&str, &str)]) -> Output {
+    vesta_with(&[&[("VESTA_STORAGE_URL", url)], variables].concat(), &["migrate"], "").await
+}
+
+/// Starts a server that is expected to refuse the database, and returns its error output.
+async fn refusal(url: &str) -> String {
+    let data = tempfile::tempdir().expect("a directory");
+    let variables = [("VESTA_STORAGE_URL", url), ("VESTA_ADMINISTRATION_HTTP", "127.0.0.1:0")];
+    let output = vesta_with(&variables, &["serve", "--data", data.path().to_str().expect("a plain path")], "").await;
+    assert_eq!(output.code, Some(1), "{output:?}");
+    output.errors
+}
+
+async fn serve(url: &str) -> Single {
+    Single::start_with(&Options::with_overrides(&format!("storage.url = '{url}'"))).await
+}
+
+/// Writes a file into the server's data directory, as the user that PostgreSQL runs as.
+async fn write_server_file(url: &str, name: &str, text: &str) {
+    let lines = format!("SELECT unnest(string_to_array('{text}', chr(10)))");
+    execute(url, &format!("COPY ({lines}) TO PROGRAM 'umask 077; cat >{name}'")).await;
+}
+
+async fn pgbouncer(directory: &Path, server: SocketAddr, mode: &str) -> (Process, String) {
+    use std::os::unix::fs::MetadataExt;
+    let (address, config) = (free_address(None), directory.join(format!("{mode}.ini")));
+    // It refuses to run as root.
+    let user =
+        if std::fs::metadata(directory).expect("the directory exists").uid() == 0 { "user = nobody" } else { "" };
+    let text = format!(
+        "[databases]\n* = host={} port={} user=vesta\n[pgbouncer]\nlisten_addr = {}\nlisten_port = {}\nunix_socket_dir =\n\
+         auth_type = any\npool_mode = {mode}\n{user}\n",
+        server.ip(),
+        server.port(),
+        address.ip(),
+        address.port()
+    );
+    std::fs::write(&config, text).expect("a writable directory");
+    let (arguments, log) = ([config.to_str().expect("a plain path")], directory.join(format!("{mode}.log")));
+    let process =
+        Process::start_program("PgBouncer", &system_program("pgbouncer"), &arguments, &log, &Place::default());
+    until("PgBouncer to listen", async || TcpStream::connect(address).await.ok()).await;
+    (process, format!("postgres://vesta@{address}/vesta_e2e"))
+}
+
+#[test]
+fn pgbouncer_keeps_the_timeouts_in_session_mode_and_is_refused_in_transaction_mode() {
+    run(async {
+        let ((database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
+        let (_transaction, pooled) = pgbouncer(directory.path(), database.address().await, "transaction").await;
+        let error = refusal(&pooled).await;
+        assert!(error.contains("pool_mode = session"), "{error}");
+
+        let (_session, pooled) = pgbouncer(directory.path(), database.address().await, "session").await;
+        let server = serve(&pooled).await;
+        let record_settings = "CREATE TABLE seen (settings text);
+            CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+              INSERT INTO seen SELECT concat_ws(' ', current_setting('statement_timeout'), current_setting('lock_timeout'),
+                current_setting('idle_in_transaction_session_timeout'), current_setting('jit'));
+              RETURN NEW; END $$;
+            CREATE TRIGGER record AFTER INSERT ON accounts FOR EACH ROW EXECUTE FUNCTION record()";
+        execute(&url, record_settings).await;
+        server.access.add_user(&format!("juliet@{DOMAIN}")).await;
+        assert_eq!(execute(&url, "SELECT settings FROM seen").await, "10s 5s 4s off");
+    });
+}
+
+fn certificate_authority(name: &str) -> CertifiedIssuer<'static, KeyPair> {
+    let mut parameters = CertificateParams::default();
+    parameters.distinguished_name.push(DnType::CommonName, name);
+    parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    CertifiedIssuer::self_signed(parameters, KeyPair::generate().expect("a CA")).expect("a CA")
+}
+
+#[test]
+fn sslmode_and_sslrootcert_work_as_in_libpq() {
+    run(async {
+        let ((_database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
+        let error = refusal(&format!("{url}?sslmode=require")).await;
+        assert!(error.contains("TLS error"), "{error}");
+
+        let (ca, key) = (certificate_authority("right"), KeyPair::generate().unwrap());
+        let certificate = CertificateParams::new(["localhost".to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
+        write_server_file(&url, "server.crt", &certificate.pem()).await;
+        write_server_file(&url, "server.key", &key.serialize_pem()).await;
+        execute(&url, "ALTER SYSTEM SET ssl = on").await;
+        execute(&url, "SELECT pg_reload_conf()").await;
+        until("TLS to be on", async || (execute(&url, "SHOW ssl").await == "on").then_some(())).await;
+        let [right, wrong] =
+            [("right", ca.pem()), ("wrong", certificate_authority("wrong").pem())].map(|(name, pem)| {
+                let file = directory.path().join(name);
+                std::fs::write(&file, pem).unwrap();
+                file.display().to_string()
+            });
+        let named = url.replace("127.0.0.1", "localhost");
+        for (url, query, system_store, connects) in [
+            (&url, "sslmode=require".to_owned(), &wrong, true),
+            (&url, format!("sslmode=require&sslrootcert={right}"), &wrong, true),
+            (&url, format!("sslmode=require&sslrootcert={wrong}"), &right, false),
+            (&url, format!("sslmode=verify-ca&sslrootcert={right}"), &wrong, true),
+            (&url, format!("sslmode=verify-full&sslrootcert={right}"), &right, false),
+            (&named, format!("sslmode=verify-full&sslrootcert={right}"), &wrong, true),
+            (&named, "sslmode=verify-full&sslrootcert=/missing".to_owned(), &right, false),
+            (&named, "sslmode=verify-full".to_owned(), &right, true),
+            (&named, "sslmode=verify-full".to_owned(), &wrong, false),
+            (&named, "sslrootcert=system".to_owned(), &right, true),
+            (&named, "sslrootcert=system".to_owned(), &wrong, false),
+        ] {
+            let output = migrate(&format!("{url}?{query}"), &[("SSL_CERT_FILE", system_store)]).await;
+            assert_eq!(
+                (output.code == Some(0), output.errors.contains("TLS error")),
+                (connects, !connects),
+                "{query}: {output:?}"
+            );
+        }
+    });
+}
+
+#[test]
+fn sslpassword_is_never_logged() {
+    run(async {
+        let url = postgres::database().await;
+        let settings = format!("storage.url = '{url}?sslpassword=s3cret'\ntelemetry.log = 'debug'");
+        let log = Single::start_with(&Options::with_overrides(&settings)).await.process.log();
+        assert!(log.contains("sslpassword") && !log.contains("s3cret"), "{log}");
+    });
+}
+
+#[test]
+fn latin1_database_is_refused_at_start_up() {
+    run(async {
+        let (_database, url) = postgres::Server::start().await;
+        execute(&url, "CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0").await;
+        let error = refusal(&url.replace("vesta_e2e", "latin")).await;
+        assert!(error.contains("LATIN1") && error.contains("UTF8"), "{error}");
+    });
+}
+
+#[test]
+fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_reloaded() {
+    run(async {
+        let ((_database, owner), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
+        let role = "CREATE ROLE app LOGIN PASSWORD 'first/@ 1'; REVOKE CREATE ON SCHEMA public FROM PUBLIC;
+            ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO app;
+            ALTER DEFAULT PRIVILEGES GRANT USAGE ON SEQUENCES TO app";
+        execute(&owner, role).await;
+        let url = owner.replace("vesta@", "app@");
+        let error = refusal(&url).await;
+        assert!(error.contains("permission denied") && error.contains("vesta migrate"), "{error}");
+        migrate(&owner, &[]).await.success();
+
+        write_server_file(&owner, "pg_hba.conf", "host all app samenet scram-sha-256\nhost all vesta samenet trust")
+            .await;
+        execute(&owner, "SELECT pg_reload_conf()").await;
+        until("a password to be required", async || migrate(&url, &[]).await.errors.contains("password").then_some(()))
+            .await;
+        let password = directory.path().join("password");
+        std::fs::write(&password, "first/@ 1\n").unwrap();
+        let settings = format!("storage.url = '{url}'\nstorage.password_file = '{}'", password.display());
+        let mut server = Single::start_with(&Options::with_overrides(&settings)).await;
+        server.access.add_user(&format!("juliet@{DOMAIN}")).await;
+
+        execute(&owner, "ALTER ROLE app PASSWORD 'second'").await;
+        std::fs::write(&password, "second\r\n").unwrap();
+        server.process.logs("reloaded the database credentials").await;
+        execute(&owner, "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = 'app'").await;
+        server.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        assert_eq!(server.access.administer(&["user", "list", DOMAIN], "").await.lines().count(), 2);
+    });
+}

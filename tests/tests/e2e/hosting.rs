@@ -1,0 +1,107 @@
+//! The server in its environment: behind a load balancer, short of file descriptors, and reloaded by signal.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpSocket, TcpStream};
+use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
+use vesta_tests::process::{Place, Process, binary, system_program};
+use vesta_tests::{http, run, until, within};
+
+/// Opens a stream from the loopback address `127.0.0.HOST`. `None` if the connection is closed without a stream header.
+async fn open_stream(server: SocketAddr, host: u8, prefix: &str) -> Option<TcpStream> {
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.bind((Ipv4Addr::new(127, 0, 0, host), 0).into()).expect("a loopback address");
+    let mut stream = socket.connect(server).await.ok()?;
+    let header = format!(
+        "{prefix}<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='{DOMAIN}' version='1.0'>"
+    );
+    stream.write_all(header.as_bytes()).await.ok()?;
+    let mut answer = Vec::new();
+    while !String::from_utf8_lossy(&answer).contains("starttls") {
+        within("a stream header", stream.read_buf(&mut answer)).await.ok().filter(|count| *count > 0)?;
+    }
+    Some(stream)
+}
+
+#[test]
+fn limits_apply_to_the_client_behind_haproxy() {
+    run(async {
+        let settings = "clients.trusted_proxies = ['127.0.0.1']\nlimits.connections_per_address = 2\nlimits.exempt = ['127.0.0.64/26']";
+        let server = Single::start_with(&Options::with_overrides(settings)).await;
+        let (direct, v1, v2) = (server.access.starttls[0], free_address(None), free_address(None));
+        let config = server.directory().join("haproxy.cfg");
+        let listen =
+            |name, address, option| format!("listen {name}\n bind {address}\n server vesta {direct} {option} check\n");
+        let text =
+            "global\n maxconn 100\ndefaults\n mode tcp\n timeout connect 10s\n timeout client 1m\n timeout server 1m\n";
+        std::fs::write(&config, [text, &listen("v1", v1, "send-proxy"), &listen("v2", v2, "send-proxy-v2")].concat())
+            .unwrap();
+        let (arguments, log) = (["-db", "-f", config.to_str().unwrap()], server.directory().join("haproxy.log"));
+        let _haproxy =
+            Process::start_program("HAProxy", &system_program("haproxy"), &arguments, &log, &Place::default());
+        until("HAProxy to forward", async || open_stream(v2, 2, "").await).await;
+
+        let mut open = Vec::new();
+        for (proxy, host) in [(v1, 10), (v2, 11)] {
+            open.extend([open_stream(proxy, host, "").await.unwrap(), open_stream(proxy, host, "").await.unwrap()]);
+            assert!(open_stream(proxy, host, "").await.is_none(), "a third connection from one client was accepted");
+        }
+        for _ in 0..5 {
+            open.push(open_stream(v2, 70, "").await.expect("an exempt client is not limited"));
+        }
+        let forged = "PROXY TCP4 127.0.0.70 127.0.0.1 1 2\r\n";
+        assert!(open_stream(direct, 12, forged).await.is_none(), "a header from an untrusted peer was accepted");
+        let smoke = ["smoke-test", DOMAIN, "--server", &v2.to_string(), "--server-certificate"].map(str::to_owned);
+        let certificate = server.access.certificate.certificate.to_str().unwrap();
+        assert!(!server.process.log().contains("PROXY"), "health checks are no errors");
+
+        // All of the smoke test's connections come from one address.
+        let arguments: Vec<_> = smoke.iter().map(String::as_str).chain([certificate]).collect();
+        drop(open);
+        let passes = async || server.access.ctl(&arguments, "").await.out.contains("passed").then_some(());
+        until("the smoke test to pass through HAProxy", passes).await;
+        assert_eq!(server.access.administer(&["user", "list", DOMAIN], "").await, "", "its accounts are removed");
+    });
+}
+
+#[test]
+fn low_limit_on_open_files_is_raised_and_health_checks_keep_a_reserve() {
+    run(async {
+        let mut server = Single::start().await;
+        server.process.terminate().await;
+        let directory = server.directory().display();
+        let script = format!(
+            "ulimit -Sn 128; ulimit -Hn 560; exec '{}' serve --data '{directory}/data' --config '{directory}/vesta.toml'",
+            binary().display()
+        );
+        let log = server.directory().join("limited.log");
+        let mut limited = Process::start_program("vesta", Path::new("sh"), &["-c", &script], &log, &Place::default());
+        limited.logs("clients can connect").await;
+        let mut open = Vec::new();
+        for _ in 0..600 {
+            open.extend(open_stream(server.access.starttls[0], 1, "").await);
+        }
+        assert_eq!(open.len(), 560 - 256);
+        assert_eq!(within("a health check", http::get(server.http, "/healthz")).await, Some((200, "ok\n".into())));
+    });
+}
+
+#[test]
+fn sighup_reloads_the_log_level_and_survives_an_invalid_file() {
+    run(async {
+        let mut server = Single::start_with(&Options::with_overrides("telemetry.log = 'warn'")).await;
+        let file = server.directory().join("vesta.toml");
+        let original = std::fs::read_to_string(&file).unwrap();
+        std::fs::write(&file, "not TOML").unwrap();
+        server.process.signal("HUP").await;
+        server.process.logs("the configuration is invalid").await;
+
+        std::fs::write(&file, original.replace("\"warn\"", "\"info\"").replace("20000", "7")).unwrap();
+        server.process.signal("HUP").await;
+        server.process.logs("reloaded the log level").await;
+        server.process.logs("only after a restart keys=\"limits.connections_per_address\"").await;
+        assert_eq!(server.process.terminate().await.code(), Some(0));
+    });
+}

@@ -1,0 +1,180 @@
+//! The Helm chart on a real cluster. `tests/run --full kubernetes` starts the cluster and runs these tests in it.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+use serde_json::Value;
+use tokio::time::Instant;
+use vesta_tests::deployment::{Certificate, DOMAIN};
+use vesta_tests::kubernetes::{Release, start_postgres};
+use vesta_tests::ledger::check::{Archives, check, summary};
+use vesta_tests::ledger::crew::{Crew, Plan};
+use vesta_tests::player::Player;
+use vesta_tests::{http, run};
+
+#[test]
+#[ignore = "needs a cluster: tests/run --full kubernetes"]
+fn trial_needs_only_a_domain_and_keeps_its_accounts() {
+    run(async {
+        let release = Release::prepare("trial").await;
+        // With service links, the Service named `vesta` sets VESTA_PORT.
+        release.install("overrides.StatefulSet/vesta-trial.merge.spec.template.spec.enableServiceLinks=true").await;
+        assert!(release.helm("test vesta --logs").await.contains("The smoke test passed"));
+        release.kubectl(&format!("exec -i vesta-trial-0 -- vesta ctl user add romeo@{DOMAIN} <<<secret")).await;
+        release.upgrade("image.tag=second").await;
+        assert_eq!(
+            release.kubectl(&format!("exec vesta-trial-0 -- vesta ctl user list {DOMAIN}")).await,
+            format!("romeo@{DOMAIN}")
+        );
+        release.helm("uninstall vesta --wait").await;
+    });
+}
+
+/// Prints each step's duration and slowest message.
+struct Steps<'a> {
+    release: &'a Release,
+    crew: &'a Crew,
+    started: Instant,
+    moved: usize,
+}
+
+impl Steps<'_> {
+    async fn done(&mut self, step: &str, routers: usize, managers: usize) {
+        self.release.settle(routers, managers).await;
+        self.crew.goes_on(100).await;
+        let moved = self.crew.disconnections() - std::mem::replace(&mut self.moved, self.crew.disconnections());
+        let slowest = self.crew.times().into_iter().max().unwrap_or_default();
+        println!("{step}: {:.0?}, slowest message {slowest:.2?}, {moved} clients moved", self.started.elapsed());
+        self.started = Instant::now();
+        assert_eq!(self.crew.new_sessions(), 0, "a client could not resume: {step}");
+        assert!(moved == 0 || !step.starts_with("routers"), "a client noticed: {step}");
+        for pod in [self.release.pods("router").await, self.release.pods("manager").await].concat() {
+            assert_eq!(
+                pod["status"]["containerStatuses"][0]["restartCount"], 0,
+                "{} crashed: {step}",
+                pod["metadata"]["name"]
+            );
+        }
+    }
+}
+
+/// A certificate's expiry in each pod of a component.
+async fn expiries(release: &Release, component: &str, labels: &str) -> Vec<Option<i64>> {
+    let mut found = Vec::new();
+    for pod in release.pods(component).await {
+        let ip = pod["status"]["podIP"].as_str().and_then(|ip| ip.parse().ok()).expect("a pod address");
+        found.push(
+            http::metric(SocketAddr::new(ip, 5281), &format!("vesta_certificate_expiry_timestamp_seconds{{{labels}}}"))
+                .await,
+        );
+    }
+    found
+}
+
+/// Replaces the clients' and the nodes' certificates, and waits until every pod uses the new ones.
+async fn rotate_certificates(release: &Release, certificate: &Certificate) {
+    let host = format!("kind=\"host\",domain=\"{DOMAIN}\"");
+    let all = async || {
+        let node = "kind=\"node\"";
+        [
+            expiries(release, "router", node).await,
+            expiries(release, "manager", node).await,
+            expiries(release, "manager", &host).await,
+        ]
+        .concat()
+    };
+    let before = all().await;
+    // With the same key, so that the clients trust it.
+    let key = KeyPair::from_pem(&std::fs::read_to_string(&certificate.key).expect("a key file")).expect("a key");
+    let mut renewed = CertificateParams::new([DOMAIN.to_owned()]).expect("a plain name");
+    renewed.not_after = date_time_ymd(2200, 1, 1);
+    let file = certificate.key.with_extension("renewed");
+    std::fs::write(&file, renewed.self_signed(&key).expect("a certificate").pem()).expect("a writable directory");
+    release.set_certificate(&file, &certificate.key).await;
+    release.upgrade("internalTls.rotation=1").await;
+    release
+        .until("the new certificates", async || {
+            all().await.iter().zip(&before).all(|(new, old)| new.is_some() && new != old)
+        })
+        .await;
+}
+
+#[test]
+#[ignore = "needs a cluster: tests/run --full kubernetes"]
+fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
+    run(async {
+        let (release, directory) = (Release::prepare("cluster").await, tempfile::tempdir().unwrap());
+        let certificate = Certificate::make(directory.path());
+        release.set_certificate(&certificate.certificate, &certificate.key).await;
+        release.kubectl(&format!("create secret generic database --from-literal uri={}", start_postgres().await)).await;
+        // One thread per pod, because all pods share this machine's cores.
+        let values = "postgresql.existingSecret=database,tls.mode=existingSecret,tls.existingSecret=clients,config.threads=1,\
+                      routers.zoneAware=true,managers.podDeletionCost=true,managers.autoscaling.maxReplicas=2,tests.deletePod=true";
+        let started = Instant::now();
+        release.install(values).await;
+        release.settle(3, 2).await;
+        let access = release.access(&certificate).await;
+        let plan = Plan { pairs: 8, away: 0, pace: Duration::from_millis(400) };
+        let mut crew = Crew::assemble(plan, "kubernetes", &access, access.clone()).await;
+        crew.write();
+        let mut steps = Steps { release: &release, crew: &crew, started, moved: 0 };
+        steps.done("install", 3, 2).await;
+        assert!(release.status().await["routers"][0]["zone"].as_str().unwrap().starts_with("zone-"));
+        let has_cost =
+            |pod: &Value| pod["metadata"]["annotations"]["controller.kubernetes.io/pod-deletion-cost"].is_string();
+        assert!(release.pods("manager").await.iter().all(has_cost));
+
+        for routers in [5, 3] {
+            release.upgrade(&format!("routers.replicas={routers}")).await;
+            steps.done(&format!("routers to {routers} by helm upgrade"), routers, 2).await;
+        }
+        // The two added routers find the volumes that they had before.
+        for routers in [5, 3] {
+            release.kubectl(&format!("scale statefulset vesta-router --replicas {routers}")).await;
+            steps.done(&format!("routers to {routers} by kubectl scale"), routers, 2).await;
+        }
+        for managers in [4, 2] {
+            release.upgrade(&format!("managers.replicas={managers},managers.autoscaling.maxReplicas={managers}")).await;
+            steps.done(&format!("managers to {managers}"), 3, managers).await;
+        }
+        release.upgrade("image.tag=second").await;
+        steps.done("rolling upgrade", 3, 2).await;
+        release.helm("rollback vesta").await;
+        release.rolled_out().await;
+        steps.done("rollback", 3, 2).await;
+        assert_eq!(release.pods("router").await[0]["spec"]["containers"][0]["image"], "localhost/vesta:first");
+
+        release.kubectl("drain node2 --ignore-daemonsets --force --timeout 5m").await;
+        steps.done("node drain", 3, 2).await;
+        release.kubectl("uncordon node2").await;
+        release.kubectl("delete pvc/data-vesta-router-1 pod/vesta-router-1").await;
+        steps.done("pod and volume deleted", 3, 2).await;
+        rotate_certificates(&release, &certificate).await;
+        steps.done("certificates rotated", 3, 2).await;
+        // The test deletes a connection manager, so its successor and its clients connect with the new certificates.
+        let renewed = release.helm("test vesta --logs").await;
+        assert!(renewed.contains("The smoke test passed"), "{renewed}");
+        steps.done("helm test", 3, 2).await;
+
+        crew.quiet().await;
+        let history = crew.history(Archives::Kept).await;
+        let seen = summary(&history);
+        println!("{seen:#?}");
+        assert_eq!(check(&history), []);
+        assert!(seen.resumptions > 0 && (seen.refused, seen.new_sessions) == (0, 0));
+
+        for (step, setting) in [("with the kept volumes", "false"), ("with new volumes", "true")] {
+            let started = Instant::now();
+            release.helm("uninstall vesta --wait --cascade foreground").await;
+            if setting == "true" {
+                release.kubectl("delete pvc --all").await;
+            }
+            release.install(&format!("{values},routers.autoRecover={setting}")).await;
+            release.settle(3, 2).await;
+            let member = release.access(&certificate).await.client(&format!("member-0@{DOMAIN}/again"), 0);
+            Player::online("a user of the first installation", member).await.ping().await;
+            println!("uninstall and reinstall {step}: {:.0?}", started.elapsed());
+        }
+    });
+}

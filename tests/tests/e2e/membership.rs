@@ -1,0 +1,169 @@
+//! Routers and connection managers as an orchestrator treats them: shared certificates, new addresses, kept and deleted volumes.
+
+use serde_json::Value;
+use vesta_tests::deployment::{Cluster, DOMAIN, Node, Options, free_address};
+use vesta_tests::player::Player;
+use vesta_tests::process::vesta;
+use vesta_tests::{http, postgres, run, until};
+
+async fn status(cluster: &Cluster) -> Value {
+    serde_json::from_str(&cluster.access.administer(&["cluster", "status", "--json"], "").await).expect("JSON")
+}
+
+async fn restart_with(node: &mut Node, variables: &[(&str, &str)]) {
+    node.process.terminate().await;
+    node.place.environment = variables.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+    node.restart();
+}
+
+async fn not_ready_because(node: &Node, reason: &str) {
+    until(&format!("{} to report {reason:?}", node.name), async || {
+        http::get(node.http, "/readyz").await.filter(|(status, body)| *status == 503 && body.contains(reason))
+    })
+    .await;
+}
+
+/// Logs in at both connection managers and sends a message from one to the other.
+async fn chat(cluster: &Cluster, account: &str) {
+    let jid = |resource| format!("{account}@{DOMAIN}/{resource}");
+    let mut one = Player::online("one", cluster.access.client(&jid("one"), 0)).await;
+    let mut two = Player::logged_in("two", cluster.access.client(&jid("two"), 1)).await;
+    two.send(&format!("<message to='{}' type='chat'><body>hello</body></message>", jid("one"))).await;
+    two.ping().await;
+    one.wait_for("the message", |stanza| stanza.child(vesta_xmpp::ns::CLIENT, "body").is_some()).await;
+}
+
+#[test]
+fn one_certificate_per_role_serves_all_nodes_and_managers_write_nothing() {
+    run(async {
+        let mut cluster = Cluster::start().await;
+        let directory = cluster.certificates.authority().parent().unwrap().display().to_string();
+        let Cluster { routers, managers, .. } = &mut cluster;
+        for (role, nodes) in [("session-router", routers), ("connection-manager", managers)] {
+            vesta(
+                &["certificates", "issue", "--role", role, "--days", "2", "--ca", &directory, "--out", &directory],
+                "",
+            )
+            .await
+            .success();
+            let (certificate, key) = (format!("{directory}/{role}.pem"), format!("{directory}/{role}.key"));
+            let mut variables = vec![("VESTA_CLUSTER_CERTIFICATE", certificate.as_str()), ("VESTA_CLUSTER_KEY", &key)];
+            // Without a name, both connection managers are called after this machine.
+            variables.extend((role == "connection-manager").then_some(("VESTA_NAME", "")));
+            for node in nodes {
+                restart_with(node, &variables).await;
+                node.ready().await;
+            }
+        }
+        cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
+        chat(&cluster, "juliet").await;
+        let host_name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
+        assert_eq!(status(&cluster).await["connection_managers"][1]["name"], host_name.trim());
+        assert!(cluster.managers.iter().all(|manager| !manager.data().exists()));
+
+        let expiry = async |kind| {
+            let series = format!("vesta_certificate_expiry_timestamp_seconds{{kind=\"{kind}\"}}");
+            http::metric(cluster.managers[0].http, &series).await.expect(kind)
+        };
+        let days_between = (expiry("ca").await - expiry("node").await + 3600) / (24 * 3600);
+        assert_eq!(days_between, 3650 - 2);
+    });
+}
+
+#[test]
+fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() {
+    run(async {
+        let mut cluster = Cluster::start().await;
+        cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
+        let nowhere = free_address(None).to_string();
+        restart_with(&mut cluster.routers[2], &[("VESTA_CLUSTER_ADDRESS", &nowhere)]).await;
+        not_ready_because(&cluster.routers[2], &nowhere).await;
+        let text = until("the status to name the address", async || {
+            let text = cluster.access.administer(&["cluster", "status"], "").await;
+            text.lines().any(|line| line.contains("router-2 is not ready") && line.contains(&nowhere)).then_some(text)
+        });
+        assert!(!text.await.contains("every shard is in its place"));
+        assert_eq!(status(&cluster).await["settled"], false);
+
+        cluster.routers[2].place.environment.clear();
+        for router in &mut cluster.routers {
+            router.process.kill().await;
+        }
+        // Each configuration must have all new addresses before any router starts.
+        (0..3).for_each(|router| cluster.move_router(router));
+        cluster.routers.iter_mut().for_each(Node::restart);
+        for manager in &mut cluster.managers {
+            restart_with(manager, &[]).await;
+        }
+        cluster.ready().await;
+        chat(&cluster, "juliet").await;
+    });
+}
+
+#[test]
+fn surplus_router_hands_over_despite_sigterm_and_then_waits_or_rejoins() {
+    run(async {
+        let mut cluster = Cluster::start().await;
+        cluster.access.administer(&["cluster", "size", "1"], "").await;
+        for router in &mut cluster.routers[1..] {
+            // Kubernetes signals all surplus pods at once. One that has left already is gone.
+            if router.process.runs() {
+                router.process.signal("TERM").await;
+            }
+        }
+        let waited = cluster.access.administer(&["cluster", "size", "1", "--wait", "--timeout", "45s"], "").await;
+        assert!(waited.ends_with("1 routers of at most 1, every shard is in its place\n"), "{waited}");
+        for router in &mut cluster.routers[1..] {
+            assert_eq!(router.process.ended().await.code(), Some(0));
+        }
+
+        cluster.routers[1].restart();
+        not_ready_because(&cluster.routers[1], "set cluster.rejoin").await;
+        restart_with(&mut cluster.routers[1], &[("VESTA_CLUSTER_REJOIN", "true")]).await;
+        cluster.routers[1].process.logs("reached its size limit").await;
+        let timed_out = cluster.access.ctl(&["cluster", "size", "3", "--wait", "--timeout", "1s"], "").await;
+        assert!(timed_out.code == Some(1) && timed_out.errors.contains("timed out"), "{timed_out:?}");
+        cluster.access.administer(&["cluster", "size", "2", "--wait"], "").await;
+        cluster.routers[1].ready().await;
+        let status = status(&cluster).await;
+        assert_eq!((&status["settled"], &status["routers"][1]["name"]), (&true.into(), &"router-1".into()));
+    });
+}
+
+#[test]
+fn auto_recover_takes_over_a_database_only_after_its_cluster_is_gone() {
+    run(async {
+        let url = postgres::database().await;
+        let mut cluster = Cluster::start_of(1, &Options::with_overrides("cluster.auto_recover = true"), &url).await;
+        cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
+        let first = status(&cluster).await["cluster"].clone();
+
+        // A second installation on the same database, whose `join` does not lead to the first.
+        cluster.add_router().await;
+        cluster.routers[1].process.kill().await;
+        cluster.access.administer(&["cluster", "size", "1", "--wait"], "").await;
+        let data = cluster.routers[1].data();
+        assert!(!data.exists() || std::fs::remove_dir_all(&data).is_ok());
+        let own = cluster.routers[1].internal.unwrap().to_string();
+        cluster.routers[1].place.environment = vec![("VESTA_CLUSTER_JOIN".into(), own.clone())];
+        cluster.routers[1].restart();
+        let heartbeat = "SELECT value FROM deployment_secrets WHERE name = 'cluster-heartbeat'";
+        let mut seen = std::collections::HashSet::new();
+        until("more heartbeats than a takeover waits for", async || {
+            seen.insert(postgres::execute(&url, heartbeat).await);
+            (seen.len() > 7).then_some(())
+        })
+        .await;
+        not_ready_because(&cluster.routers[1], "waiting to join").await;
+
+        cluster.routers[0].process.kill().await;
+        cluster.routers[1].ready().await;
+        cluster.access.administered = data;
+        assert_ne!(status(&cluster).await["cluster"], first);
+        for manager in &mut cluster.managers {
+            restart_with(manager, &[("VESTA_CLUSTER_JOIN", &own)]).await;
+        }
+        cluster.ready().await;
+        chat(&cluster, "juliet").await;
+    });
+}
