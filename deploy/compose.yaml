@@ -1,0 +1,95 @@
+# A cluster on one machine: PostgreSQL, three session routers, and two connection managers behind HAProxy.
+#
+#   export DATABASE_PASSWORD=…
+#   docker compose -f deploy/compose.yaml up --detach
+#   docker compose -f deploy/compose.yaml exec router-1 vesta ctl user add romeo@localhost
+#
+# DOMAIN sets the XMPP domain. The connection managers show self-signed certificates until you mount your own and name them in
+# VESTA_HOSTS.
+name: vesta
+
+x-vesta: &vesta
+  image: vesta:0.1.1
+  build: {context: .., dockerfile: deploy/Containerfile}
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
+x-node-environment: &node-environment
+  VESTA_HOSTS: '[{ domain = "${DOMAIN:-localhost}" }]'
+  VESTA_CLUSTER_JOIN: router-1:5280,router-2:5280,router-3:5280
+  VESTA_CLUSTER_CA: /tls/authority.pem
+  VESTA_ADMINISTRATION_HTTP: 0.0.0.0:5281
+
+x-router: &router
+  <<: *vesta
+  command: [session-router]
+  restart: unless-stopped
+  stop_grace_period: 30s
+  environment:
+    <<: *node-environment
+    VESTA_CLUSTER_CERTIFICATE: /tls/session-router.pem
+    VESTA_CLUSTER_KEY: /tls/session-router.key
+    VESTA_CLUSTER_REJOIN: "true"
+    VESTA_STORAGE_URL: postgres://vesta@postgres/vesta
+    PGPASSWORD: ${DATABASE_PASSWORD:?set DATABASE_PASSWORD}
+  depends_on:
+    postgres: {condition: service_healthy}
+    router-certificate: {condition: service_completed_successfully}
+
+x-manager: &manager
+  <<: *vesta
+  command: [connection-manager]
+  restart: unless-stopped
+  stop_grace_period: 30s
+  environment:
+    <<: *node-environment
+    VESTA_CLUSTER_CERTIFICATE: /tls/connection-manager.pem
+    VESTA_CLUSTER_KEY: /tls/connection-manager.key
+    # Only HAProxy publishes ports, and it sends a header on every connection.
+    VESTA_CLIENTS_TRUSTED_PROXIES: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
+  volumes: ["manager-tls:/tls:ro"]
+  depends_on:
+    manager-certificate: {condition: service_completed_successfully}
+
+services:
+  # These three run once. Only they mount the volume with the CA's key.
+  ca:
+    <<: *vesta
+    command: [certificates, ca, --if-missing]
+    volumes: ["ca:/var/lib/vesta"]
+  router-certificate:
+    <<: *vesta
+    command: [certificates, issue, --if-missing, --role, session-router, --ca, /ca]
+    volumes: ["ca:/ca:ro", "router-tls:/var/lib/vesta"]
+    depends_on: {ca: {condition: service_completed_successfully}}
+  manager-certificate:
+    <<: *vesta
+    command: [certificates, issue, --if-missing, --role, connection-manager, --ca, /ca]
+    volumes: ["ca:/ca:ro", "manager-tls:/var/lib/vesta"]
+    depends_on: {ca: {condition: service_completed_successfully}}
+
+  postgres:
+    image: postgres:17
+    restart: unless-stopped
+    environment:
+      POSTGRES_USER: vesta
+      POSTGRES_PASSWORD: ${DATABASE_PASSWORD:?set DATABASE_PASSWORD}
+    volumes: ["postgres:/var/lib/postgresql/data"]
+    healthcheck: {test: [CMD, pg_isready, --host, localhost, --username, vesta], interval: 2s, retries: 30}
+
+  router-1: {<<: *router, hostname: router-1, volumes: ["router-tls:/tls:ro", "router-1:/var/lib/vesta"]}
+  router-2: {<<: *router, hostname: router-2, volumes: ["router-tls:/tls:ro", "router-2:/var/lib/vesta"]}
+  router-3: {<<: *router, hostname: router-3, volumes: ["router-tls:/tls:ro", "router-3:/var/lib/vesta"]}
+
+  manager-1: {<<: *manager, hostname: manager-1}
+  manager-2: {<<: *manager, hostname: manager-2}
+
+  haproxy:
+    image: haproxy:lts
+    restart: unless-stopped
+    ports: ["5222:5222", "5223:5223"]
+    volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
+    depends_on: [manager-1, manager-2]
+
+volumes: {ca: {}, router-tls: {}, manager-tls: {}, postgres: {}, router-1: {}, router-2: {}, router-3: {}}

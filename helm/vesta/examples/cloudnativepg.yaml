@@ -1,0 +1,23 @@
+# A cluster whose database the CloudNativePG operator runs. The operator creates both Secrets.
+domain: example.com
+
+postgresql:
+  existingSecret: vesta-db-app
+  caSecret: vesta-db-ca
+  host: vesta-db-rw
+  # The database is part of the release, so it does not exist when the Job would run. The routers migrate it instead.
+  migration: {enabled: false}
+
+extraObjects:
+  - apiVersion: postgresql.cnpg.io/v1
+    kind: Cluster
+    metadata:
+      name: vesta-db
+      annotations: {helm.sh/resource-policy: keep}
+    spec:
+      instances: 3
+      storage: {size: 50Gi}
+      bootstrap:
+        initdb: {database: vesta, owner: vesta, encoding: UTF8}
+      postgresql:
+        synchronous: {method: any, number: 1}

@@ -1,0 +1,78 @@
+{{- /* The configuration file of a component. Takes the root and the component. It holds no secret and no replica count. */ -}}
+{{- define "vesta.config" -}}
+{{- $root := first . -}}
+{{- $component := last . -}}
+{{- $v := $root.Values -}}
+{{- $name := include "vesta.fullname" $root -}}
+
+{{- $hosts := list -}}
+{{- range $index, $entry := include "vesta.domains" $root | fromJsonArray -}}
+  {{- $host := omit $entry "tlsSecret" -}}
+  {{- if ne $component "router" -}}
+    {{- $_ := set $host "certificate" (printf "/etc/vesta/tls-%d/tls.crt" $index) -}}
+    {{- $_ := set $host "key" (printf "/etc/vesta/tls-%d/tls.key" $index) -}}
+  {{- end -}}
+  {{- $hosts = append $hosts $host -}}
+{{- end -}}
+
+{{- $cluster := dict "insecure_plain_text" true -}}
+{{- if ne $v.internalTls.mode "disabled" -}}
+  {{- $cluster = dict "ca" "/etc/vesta/node/ca.crt" "certificate" "/etc/vesta/node/tls.crt" "key" "/etc/vesta/node/tls.key" -}}
+{{- end -}}
+{{- $telemetry := dict "log" $v.telemetry.logLevel "format" $v.telemetry.logFormat -}}
+{{- with $v.telemetry.otlp.endpoint -}}
+  {{- $_ := merge $telemetry (dict "otlp" . "trace_ratio" (toString $v.telemetry.otlp.traceRatio)) -}}
+  {{- if $v.telemetry.otlp.headersSecret }}{{ $_ := set $telemetry "headers_file" "/etc/vesta/otlp/headers" }}{{ end -}}
+{{- end -}}
+{{- $config := dict "hosts" $hosts "cluster" $cluster "telemetry" $telemetry "administration" (dict "http" "0.0.0.0:5281") -}}
+
+{{- if eq $component "trial" -}}
+  {{- $_ := set $config.administration "grpc" "0.0.0.0:5280" -}}
+{{- else -}}
+  {{- /* The first Service leads to a ready router whatever DNS has cached. The second lists all routers, for bootstrapping. */ -}}
+  {{- $suffix := include "vesta.dnsSuffix" $root -}}
+  {{- $_ := set $cluster "join" (list (printf "%s-admin.%s:5280" $name $suffix) (printf "%s-router.%s:5280" $name $suffix)) -}}
+{{- end -}}
+
+{{- if eq $component "router" -}}
+  {{- $_ := set $cluster "shards" (int $v.routers.shards) -}}
+  {{- $_ := set $cluster "rejoin" true -}}
+  {{- $_ := set $cluster "auto_recover" (or $v.routers.autoRecover (not $v.routers.persistence.enabled)) -}}
+  {{- $_ := set $cluster "decommission_timeout" (printf "%d s" (sub $v.routers.terminationGracePeriodSeconds 30)) -}}
+  {{- $storage := include "vesta.storage" (list $root $v.postgresql.user) | fromJson -}}
+  {{- $_ := set $config "storage" (set $storage "pool_size" (int $v.postgresql.poolSize)) -}}
+  {{- if $v.routers.followStatefulSet }}{{ $_ := set $config "kubernetes" (dict "statefulset" (printf "%s-router" $name)) }}{{ end -}}
+{{- else -}}
+  {{- $_ := set $config "clients" (dict "trusted_proxies" $v.service.trustedProxies) -}}
+  {{- if $v.redis.existingSecret }}{{ $_ := set $config "redis" (dict "url_file" "/etc/vesta/redis/url") }}{{ end -}}
+{{- end -}}
+
+{{- if eq $component "manager" -}}
+  {{- $_ := set $config.clients "drain_delay" (printf "%d s" (int $v.managers.drain.delaySeconds)) -}}
+  {{- $_ := set $config.clients "drain_timeout" (printf "%d s" (int $v.managers.drain.timeoutSeconds)) -}}
+  {{- if $v.managers.podDeletionCost }}{{ $_ := set $config "kubernetes" (dict "pod_deletion_cost" true) }}{{ end -}}
+{{- end -}}
+{{ mergeOverwrite $config (deepCopy $v.config) | toToml }}
+{{- end -}}
+
+{{- define "vesta.configMap" -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "vesta.fullname" (first .) }}-{{ last . }}
+data:
+  vesta.toml: {{ include "vesta.config" . | toJson }}
+{{- end -}}
+
+{{- /* The keys of [storage] that locate the database, as JSON. Takes the root and the database role. */ -}}
+{{- define "vesta.storage" -}}
+{{- $db := (first .).Values.postgresql -}}
+{{- if $db.host -}}
+{{- $escaped := list -}}
+{{- range list (last .) $db.database }}{{ $escaped = append $escaped (urlquery . | replace "+" "%20") }}{{ end -}}
+{{- $url := printf "postgres://%s@%s:%d/%s?sslmode=%s" (first $escaped) $db.host (int $db.port) (last $escaped) $db.sslmode -}}
+{{ dict "url" $url "password_file" "/etc/vesta/postgresql/secret" | toJson }}
+{{- else -}}
+{{ dict "url_file" "/etc/vesta/postgresql/secret" | toJson }}
+{{- end -}}
+{{- end -}}

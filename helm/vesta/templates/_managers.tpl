@@ -1,0 +1,26 @@
+{{- /* The connection managers. They need no preStop hook: SIGTERM starts the drain, which begins with a delay. */ -}}
+{{- define "vesta.managers" -}}
+{{- $managers := .Values.managers -}}
+{{- $pod := dict "root" . "component" "manager" "values" $managers "args" (list "connection-manager") -}}
+{{- $_ := set $pod "ports" (dict "starttls" 5222 "direct-tls" 5223) -}}
+{{- $_ := set $pod "secrets" (include "vesta.serverSecrets" (list . "manager") | fromYamlArray) -}}
+{{- $_ := set $pod "apiAccess" $managers.podDeletionCost -}}
+{{- $rule := dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "patch") -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: {{ include "vesta.fullname" . }}-manager}
+spec:
+  {{- if not $managers.autoscaling.enabled }}
+  replicas: {{ int $managers.replicas }}
+  {{- end }}
+  strategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 25%, maxUnavailable: 0}}
+  revisionHistoryLimit: {{ int .Values.pods.revisionHistoryLimit }}
+  selector: {matchLabels: {{ include "vesta.selector" (list . "manager") }}}
+  template: {{- include "vesta.pod" $pod | nindent 4 }}
+---
+{{ include "vesta.configMap" (list . "manager") }}
+---
+{{ include "vesta.disruptionBudget" (list . "manager") }}
+---
+{{ include "vesta.serviceAccount" (dict "root" . "component" "manager" "rules" (ternary (list $rule) (list) $managers.podDeletionCost)) }}
+{{- end -}}

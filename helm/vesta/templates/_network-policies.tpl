@@ -1,0 +1,58 @@
+{{- /* One NetworkPolicy per server component. Egress to services outside the release is limited by port. */ -}}
+{{- define "vesta.networkPolicies" -}}
+{{- $v := .Values -}}
+{{- $policy := $v.networkPolicy -}}
+{{- range $component := ternary (list (include "vesta.frontend" .) (include "vesta.backend" .) | uniq) (list) $policy.enabled }}
+{{- $ports := list -}}
+{{- if eq $component "router" -}}
+  {{- $ports = append $policy.databasePorts $v.postgresql.port -}}
+  {{- if or $v.routers.followStatefulSet $v.routers.zoneAware }}{{ $ports = concat $ports $policy.apiServerPorts }}{{ end -}}
+{{- else -}}
+  {{- if $v.redis.existingSecret }}{{ $ports = $policy.redisPorts }}{{ end -}}
+  {{- if $v.managers.podDeletionCost }}{{ $ports = concat $ports $policy.apiServerPorts }}{{ end -}}
+{{- end -}}
+{{- with $v.telemetry.otlp.endpoint -}}
+  {{- $port := regexFind ":[0-9]+$" (urlParse .).host | trimPrefix ":" -}}
+  {{- $ports = append $ports ($port | default (ternary 443 80 (hasPrefix "https" .))) -}}
+{{- end -}}
+{{- $numbers := list -}}
+{{- range $ports }}{{ $numbers = append $numbers (int .) }}{{ end }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: {{ include "vesta.fullname" $ }}-{{ $component }}}
+spec:
+  podSelector: {matchLabels: {{ include "vesta.selector" (list $ $component) }}}
+  policyTypes: [Ingress, Egress]
+  ingress:
+    {{- if ne $component "router" }}
+    - ports: [{port: starttls}, {port: direct-tls}]
+    {{- end }}
+    {{- if ne $component "manager" }}
+    - ports: [{port: grpc}]
+      from:
+        - podSelector: {matchLabels: {{ include "vesta.selector" (list $ "") }}}
+        {{- range $policy.administrationFrom }}
+        - {{ toJson . }}
+        {{- end }}
+    {{- end }}
+    {{- with $policy.metricsFrom }}
+    - ports: [{port: http}]
+      from: {{ toJson . }}
+    {{- end }}
+  egress:
+    - ports:
+        - {port: 53, protocol: UDP}
+        - {port: 53}
+        {{- range uniq $numbers }}
+        - {port: {{ . }}}
+        {{- end }}
+    {{- if ne $component "trial" }}
+    - ports: [{port: 5280}]
+      to: [{podSelector: {matchLabels: {{ include "vesta.selector" (list $ "router") }}}}]
+    {{- end }}
+    {{- range $policy.extraEgress }}
+    - {{ toJson . }}
+    {{- end }}
+{{- end }}
+{{- end -}}

@@ -1,0 +1,24 @@
+{{- /* One pod with all roles, on SQLite. */ -}}
+{{- define "vesta.trial" -}}
+{{- $trial := .Values.trial -}}
+{{- $pod := dict "root" . "component" "trial" "values" $trial "args" (list "serve") -}}
+{{- $_ := set $pod "ports" (dict "starttls" 5222 "direct-tls" 5223 "grpc" 5280) -}}
+{{- $_ := set $pod "secrets" (include "vesta.serverSecrets" (list . "trial") | fromYamlArray) -}}
+{{- $_ := set $pod "data" (ternary "volume" "emptyDir" $trial.persistence.enabled) -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: {{ include "vesta.fullname" . }}-trial}
+spec:
+  replicas: 1
+  serviceName: {{ include "vesta.fullname" . }}-admin
+  # With the default policy, an upgrade cannot replace a pod that fails to start.
+  podManagementPolicy: Parallel
+  revisionHistoryLimit: {{ int .Values.pods.revisionHistoryLimit }}
+  selector: {matchLabels: {{ include "vesta.selector" (list . "trial") }}}
+  template: {{- include "vesta.pod" $pod | nindent 4 }}
+  {{- include "vesta.volumeClaim" (list . $trial.persistence) | nindent 2 }}
+---
+{{ include "vesta.configMap" (list . "trial") }}
+---
+{{ include "vesta.serviceAccount" (dict "root" . "component" "trial") }}
+{{- end -}}

@@ -1,0 +1,37 @@
+{{- /* The checks that involve several values. values.schema.json checks single ones. */ -}}
+{{- define "vesta.validate" -}}
+{{- $v := .Values -}}
+{{- if not $v.domain }}{{ fail "domain is required, for example --set domain=example.com" }}{{ end -}}
+{{- if and (not $v.postgresql.existingSecret) (or $v.postgresql.host $v.postgresql.migration.existingSecret) -}}
+  {{- fail "postgresql.existingSecret is required: it names the Secret with the database's password or URL" -}}
+{{- end -}}
+{{- $routers := int $v.routers.replicas -}}
+{{- if not $v.routers.allowAnyCount -}}
+  {{- if lt $routers 3 -}}
+    {{- fail "routers.replicas must be at least 3, because each shard has 3 replicas. routers.allowAnyCount=true overrides this" -}}
+  {{- else if eq (mod $routers 2) 0 -}}
+    {{- fail "routers.replicas should be odd: an even number survives no more failures. routers.allowAnyCount=true overrides this" -}}
+  {{- end -}}
+{{- end -}}
+{{- if lt (int $v.managers.terminationGracePeriodSeconds) (add $v.managers.drain.timeoutSeconds 10 | int) -}}
+  {{- fail "managers.terminationGracePeriodSeconds must exceed managers.drain.timeoutSeconds by at least 10" -}}
+{{- end -}}
+{{- if gt (mul $v.managers.drain.delaySeconds 2 | int) (int $v.managers.drain.timeoutSeconds) -}}
+  {{- fail "managers.drain.delaySeconds can be at most half of managers.drain.timeoutSeconds" -}}
+{{- end -}}
+{{- if and $v.managers.autoscaling.kedaPrometheusUrl (not $v.managers.autoscaling.targetConnections) -}}
+  {{- fail "managers.autoscaling.kedaPrometheusUrl needs managers.autoscaling.targetConnections" -}}
+{{- end -}}
+{{- if ne (eq $v.tls.mode "existingSecret") (not (empty $v.tls.existingSecret)) -}}
+  {{- fail "tls.mode=existingSecret and tls.existingSecret must be set together" -}}
+{{- end -}}
+{{- if ne (eq $v.tls.mode "certManager") (not (empty $v.tls.issuerRef.name)) -}}
+  {{- fail "tls.mode=certManager and tls.issuerRef.name must be set together" -}}
+{{- end -}}
+{{- range $role, $secret := $v.internalTls.existingSecrets -}}
+  {{- if ne (eq $v.internalTls.mode "existingSecret") (not (empty $secret)) -}}
+    {{- fail (printf "internalTls.mode=existingSecret and internalTls.existingSecrets.%s must be set together" $role) -}}
+  {{- end -}}
+{{- end -}}
+{{- if hasKey $v.config "hosts" }}{{ fail "config.hosts cannot be set: use domain and extraDomains" }}{{ end -}}
+{{- end -}}

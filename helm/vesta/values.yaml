@@ -1,0 +1,327 @@
+# A comment that begins with "--" documents a value, and one that begins with "@schema" constrains it. values.schema.json and the
+# table in README.md are generated from both: run `VESTA_UPDATE=1 tests/helm/run` after a change.
+
+# -- The domain in the users' addresses. Required.
+domain: ""
+# -- Further domains. Each entry has a `domain`, optionally `modules`, and with `tls.mode: existingSecret` its own `tlsSecret`.
+# @schema {items: {type: object, additionalProperties: false, required: [domain], properties: {domain: {type: string, minLength: 1}, tlsSecret: {type: string}, modules: {type: object}}}}
+extraDomains: []
+# -- Keys of Vesta's configuration file, merged over those that the chart sets. A change restarts the pods one by one.
+config: {}
+
+image:
+  # -- Image built from `deploy/Containerfile`.
+  # @schema {minLength: 1}
+  repository: vesta
+  # -- Image tag. Default: the chart's `appVersion`.
+  # @schema {type: [string, integer]}
+  tag: ""
+  # -- Image digest, which replaces the tag.
+  # @schema {pattern: "^(sha256:[0-9a-f]{64})?$"}
+  digest: ""
+  # -- Pull policy.
+  # @schema {enum: [Always, IfNotPresent, Never]}
+  pullPolicy: IfNotPresent
+  # -- Names of Secrets with registry credentials.
+  # @schema {items: {type: string}}
+  pullSecrets: []
+
+postgresql:
+  # -- Secret with the database URL, or with the password if `host` is set. Setting it installs a cluster instead of the trial.
+  existingSecret: ""
+  # -- The Secret's key for the URL.
+  urlKey: uri
+  # -- Database host. If set, the chart builds the URL from the following values.
+  host: ""
+  # -- Database port.
+  # @schema {minimum: 1, maximum: 65535}
+  port: 5432
+  # -- Database name.
+  database: vesta
+  # -- Database role.
+  user: vesta
+  # -- The Secret's key for the password.
+  passwordKey: password
+  # -- TLS mode, as in libpq.
+  # @schema {enum: [disable, prefer, require, verify-ca, verify-full]}
+  sslmode: verify-full
+  # -- Secret with the database's CA in `ca.crt`. Default: the system's CAs.
+  caSecret: ""
+  # -- Read connections per router. Each router opens two more for writes.
+  # @schema {minimum: 1}
+  poolSize: 12
+  migration:
+    # -- Runs `vesta migrate` as a Job before each install and upgrade.
+    enabled: true
+    # -- Secret of a role that may change the schema, if the routers' role may not. It has the same keys.
+    existingSecret: ""
+    # -- That role's name, if `host` is set. Default: `user`.
+    user: ""
+
+redis:
+  # -- Secret with a Redis URL. Connection managers then share limits and bans.
+  existingSecret: ""
+  # -- The Secret's key for the URL.
+  urlKey: url
+
+tls:
+  # -- Source of the certificates that clients see.
+  # @schema {enum: [selfSigned, existingSecret, certManager]}
+  mode: selfSigned
+  # -- Secret of type `kubernetes.io/tls` for `domain`, with `mode: existingSecret`.
+  existingSecret: ""
+  # -- cert-manager issuer (`name`, `kind`), with `mode: certManager`.
+  issuerRef: {}
+
+internalTls:
+  # -- Source of the certificates for mutual TLS between pods. Use `disabled` only under a service mesh.
+  # @schema {enum: [helm, certManager, existingSecret, disabled]}
+  mode: helm
+  # -- Lifetime of the role certificates. With `mode: helm`, an upgrade in the second half of it renews them.
+  # @schema {minimum: 1, maximum: 3650}
+  days: 1095
+  # -- Change this number to reissue the role certificates, with `mode: helm`.
+  rotation: 0
+  # -- cert-manager issuer of a private CA, with `mode: certManager`. Default: a CA for this release alone.
+  issuerRef: {}
+  existingSecrets:
+    # -- Secret with `ca.crt`, `tls.crt` and `tls.key` for the routers, with `mode: existingSecret`.
+    sessionRouter: ""
+    # -- The same for the connection managers.
+    connectionManager: ""
+    # -- The same for `helm test`.
+    administrator: ""
+
+service:
+  # -- Type of the Service that clients connect to.
+  # @schema {enum: [ClusterIP, NodePort, LoadBalancer]}
+  type: ClusterIP
+  # -- Annotations, such as those that configure a cloud's load balancer.
+  annotations: {}
+  # -- Load balancer class.
+  loadBalancerClass: ""
+  # -- Address ranges that may connect to the load balancer.
+  # @schema {items: {type: string}}
+  loadBalancerSourceRanges: []
+  # -- `Local` preserves client addresses.
+  # @schema {enum: [Local, Cluster]}
+  externalTrafficPolicy: Local
+  # -- Port of kube-proxy's health check for the load balancer. 0 lets Kubernetes choose.
+  # @schema {minimum: 0, maximum: 65535}
+  healthCheckNodePort: 0
+  # -- Traffic distribution, such as `PreferSameZone`.
+  trafficDistribution: ""
+  # -- Address ranges of load balancers that send the PROXY protocol.
+  # @schema {items: {type: string}}
+  trustedProxies: []
+  starttls:
+    # -- Port for STARTTLS.
+    # @schema {minimum: 1, maximum: 65535}
+    port: 5222
+    # -- Its node port. 0 lets Kubernetes choose.
+    # @schema {minimum: 0, maximum: 65535}
+    nodePort: 0
+  directTls:
+    # -- Port for direct TLS.
+    # @schema {minimum: 1, maximum: 65535}
+    port: 5223
+    # -- Its node port. 0 lets Kubernetes choose.
+    # @schema {minimum: 0, maximum: 65535}
+    nodePort: 0
+
+gateway:
+  # -- Gateway listeners for a TCPRoute to the STARTTLS port.
+  # @schema {items: {type: object, required: [name]}}
+  starttlsParentRefs: []
+  # -- Gateway listeners in passthrough mode, for a TLSRoute to the direct TLS port.
+  # @schema {items: {type: object, required: [name]}}
+  directTlsParentRefs: []
+
+trial:
+  persistence:
+    # -- Keeps the trial's SQLite database on a volume. Without one, a restart loses all data.
+    enabled: true
+    # -- Size of the volume.
+    size: 2Gi
+    # -- Storage class. Default: the cluster's.
+    storageClass: ""
+  # -- Resources of the trial's pod.
+  resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 1Gi}}
+  # -- Its `nodeSelector`, `tolerations` and `affinity`.
+  # @schema {propertyNames: {enum: [nodeSelector, tolerations, affinity, topologySpreadConstraints]}}
+  scheduling: {}
+
+managers:
+  # -- Number of connection managers, or their minimum with autoscaling.
+  # @schema {minimum: 1}
+  replicas: 2
+  autoscaling:
+    # -- Creates a HorizontalPodAutoscaler, which needs metrics-server.
+    enabled: true
+    # -- Most connection managers. Never fewer than `replicas`.
+    # @schema {minimum: 1}
+    maxReplicas: 10
+    # -- Target of connections per pod. Needs a custom metrics adapter, or KEDA. 0 scales on CPU alone.
+    # @schema {minimum: 0}
+    targetConnections: 0
+    # -- Target CPU use, in percent of the request.
+    # @schema {minimum: 1}
+    targetCpu: 70
+    # -- Scaling behaviour. Scaling down is slow by default, because it moves clients.
+    behavior: {scaleDown: {stabilizationWindowSeconds: 900, policies: [{type: Pods, value: 1, periodSeconds: 300}]}}
+    # -- Further metrics of the HorizontalPodAutoscaler.
+    # @schema {items: {type: object}}
+    extraMetrics: []
+    # -- Address of Prometheus. If set, the chart creates a KEDA ScaledObject instead of a HorizontalPodAutoscaler.
+    kedaPrometheusUrl: ""
+  drain:
+    # -- Seconds that a stopping pod still accepts connections, until load balancers have noticed.
+    # @schema {minimum: 0}
+    delaySeconds: 15
+    # -- Seconds from SIGTERM until the pod has moved its clients and exits.
+    # @schema {minimum: 1}
+    timeoutSeconds: 60
+  # -- Must exceed `drain.timeoutSeconds` by 10.
+  terminationGracePeriodSeconds: 75
+  # -- Scaling down removes the pod with the fewest connections. Grants `patch` on all pods in the namespace.
+  podDeletionCost: false
+  # -- Resources of a connection manager.
+  resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 2Gi}}
+  # -- `nodeSelector`, `tolerations`, `affinity` and `topologySpreadConstraints`. Default: prefer different zones and nodes.
+  # @schema {propertyNames: {enum: [nodeSelector, tolerations, affinity, topologySpreadConstraints]}}
+  scheduling: {}
+
+routers:
+  # -- Number of session routers: odd, and at least 3.
+  # @schema {minimum: 1}
+  replicas: 3
+  # -- Allows other numbers. One or two routers survive no failure, and an even number no more than the odd one below it.
+  allowAnyCount: false
+  # -- Number of shards, fixed at the first install.
+  # @schema {minimum: 1, maximum: 4096}
+  shards: 64
+  # -- Lets routers read their StatefulSet, so that they hand over their shards when it is scaled down. Creates a Role.
+  followStatefulSet: true
+  # -- Spreads each shard's replicas over the nodes' zones. Creates a ClusterRole that may `get` nodes.
+  zoneAware: false
+  # -- Bootstraps a new cluster on the existing database if all routers' volumes are gone, as after a reinstall.
+  autoRecover: false
+  persistence:
+    # -- Keeps the Raft logs on volumes. Without them, every restart replaces a member, and `autoRecover` is always on.
+    enabled: true
+    # -- Size of each volume.
+    size: 10Gi
+    # -- Storage class. Default: the cluster's. Logins wait for its `fsync`.
+    storageClass: ""
+  # -- Seconds that a router must be ready before a rolling update stops the next one.
+  # @schema {minimum: 0}
+  minReadySeconds: 10
+  # -- Time for a surplus router to hand over its shards. A restart takes only seconds of it.
+  # @schema {minimum: 60}
+  terminationGracePeriodSeconds: 600
+  # -- Resources of a router.
+  resources: {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 4Gi}}
+  # -- `nodeSelector`, `tolerations`, `affinity` and `topologySpreadConstraints`. Default: prefer different zones and nodes.
+  # @schema {propertyNames: {enum: [nodeSelector, tolerations, affinity, topologySpreadConstraints]}}
+  scheduling: {}
+
+pods:
+  # -- Labels of all server pods.
+  labels: {}
+  # -- Annotations of all server pods.
+  annotations: {}
+  # -- Pod security context. The default meets the `restricted` Pod Security Standard.
+  securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
+  # -- Container security context.
+  containerSecurityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+  # -- `false` runs the pods in a user namespace.
+  hostUsers: true
+  # -- Priority class.
+  priorityClassName: ""
+  # -- DNS options.
+  dnsConfig: {options: [{name: ndots, value: "2"}]}
+  # -- Revisions that the workloads keep.
+  # @schema {minimum: 0}
+  revisionHistoryLimit: 5
+  # -- Further environment variables.
+  # @schema {items: {type: object, required: [name]}}
+  extraEnv: []
+  # -- Further sources of environment variables.
+  # @schema {items: {type: object}}
+  extraEnvFrom: []
+  # -- Further volumes.
+  # @schema {items: {type: object, required: [name]}}
+  extraVolumes: []
+  # -- Further volume mounts.
+  # @schema {items: {type: object, required: [name, mountPath]}}
+  extraVolumeMounts: []
+  # -- Further containers.
+  # @schema {items: {type: object, required: [name]}}
+  extraContainers: []
+
+networkPolicy:
+  # -- Creates NetworkPolicies that allow only the traffic that Vesta needs.
+  enabled: true
+  # -- Peers that may scrape metrics.
+  # @schema {items: {type: object}}
+  metricsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
+  # -- Peers besides the release's pods that may reach port 5280, for `vesta ctl --address`.
+  # @schema {items: {type: object}}
+  administrationFrom: []
+  # -- Ports of PostgreSQL or its pooler, besides `postgresql.port`.
+  # @schema {items: {type: integer}}
+  databasePorts: [5432, 6432]
+  # -- Ports of Redis and Sentinel.
+  # @schema {items: {type: integer}}
+  redisPorts: [6379, 6380, 26379]
+  # -- Ports of the Kubernetes API server.
+  # @schema {items: {type: integer}}
+  apiServerPorts: [443, 6443, 8443]
+  # -- Further egress rules.
+  # @schema {items: {type: object}}
+  extraEgress: []
+
+telemetry:
+  # -- Log level, optionally per module.
+  logLevel: info,openraft=error,rustls=error
+  # -- Log format.
+  # @schema {enum: [human, json]}
+  logFormat: json
+  otlp:
+    # -- OTLP endpoint for traces, metrics and logs, such as `http://collector.monitoring:4317`.
+    # @schema {pattern: "^(https?://.+)?$"}
+    endpoint: ""
+    # -- Secret whose key `headers` has one `name=value` per line.
+    headersSecret: ""
+    # -- Fraction of traces that are exported.
+    # @schema {type: number, minimum: 0, maximum: 1}
+    traceRatio: 1.0
+  prometheus:
+    # -- Creates this Prometheus Operator object to scrape the pods.
+    # @schema {enum: ["", PodMonitor, ServiceMonitor]}
+    monitor: ""
+    # -- Scrape interval.
+    interval: 30s
+    # -- Labels by which Prometheus selects the chart's objects.
+    labels: {}
+
+tests:
+  # -- `helm test` deletes a connection manager's pod to test resumption, instead of cutting one connection. Grants `delete` on pods.
+  deletePod: false
+
+# -- Replaces the chart's name in labels and object names.
+nameOverride: ""
+# -- Replaces the prefix of all object names.
+fullnameOverride: ""
+# -- Installs into this namespace instead of the release's.
+namespaceOverride: ""
+# -- The cluster's DNS domain.
+clusterDomain: cluster.local
+# -- Labels of all objects and pods.
+commonLabels: {}
+# -- Changes any object, named as `Kind/name`: `merge` is merged into it, and `patch` is a JSON patch (add, replace, remove).
+# @schema {additionalProperties: {type: object, additionalProperties: false, properties: {merge: {type: object}, patch: {type: array, items: {type: object, additionalProperties: false, required: [op, path], properties: {op: {enum: [add, replace, remove]}, path: {type: string, pattern: "^/"}, value: {}}}}}}}
+overrides: {}
+# -- Further objects. They are rendered as templates.
+# @schema {items: {type: object, required: [apiVersion, kind, metadata]}}
+extraObjects: []

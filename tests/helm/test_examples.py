@@ -1,0 +1,101 @@
+"""What must hold for the default values and every example."""
+
+import os
+import re
+import subprocess
+import tomllib
+
+import kubernetes_validate
+import pytest
+from chart import EXAMPLES, helm, pods, render
+
+CUSTOM_GROUPS = ("cert-manager.io", "gateway.networking.k8s.io", "keda.sh", "monitoring.coreos.com", "postgresql.cnpg.io")
+
+
+@pytest.fixture(scope="module", params=EXAMPLES)
+def values(request):
+    return EXAMPLES[request.param]
+
+
+@pytest.fixture(scope="module")
+def objects(values):
+    return render(values)
+
+
+def test_lint(values):
+    result = helm("lint", "--strict", "--kube-version", "1.34.0", values=values)
+    assert result.returncode == 0, result.stdout
+
+
+@pytest.mark.parametrize("version", ["1.31", "1.34", kubernetes_validate.utils.latest_version()])
+def test_objects_match_the_kubernetes_schemas(objects, version):
+    for item in objects.values():
+        if not item["apiVersion"].startswith(CUSTOM_GROUPS):
+            kubernetes_validate.validate(item, version, strict=True)
+
+
+def test_server_accepts_each_configuration(objects, tmp_path):
+    binary = os.environ["VESTA_TEST_BINARY"]
+    for arguments in (["ca"], ["issue", "--role", "session-router"]):
+        subprocess.run([binary, "certificates", *arguments], cwd=tmp_path, check=True, capture_output=True, executable=os.path.abspath(binary))
+    (tmp_path / "secret").write_text("name=value")
+    stand_ins = {"ca.crt": "authority.pem", "tls.crt": "session-router.pem", "tls.key": "session-router.key"}
+    files = [item["data"]["vesta.toml"] for item in objects.values() if "vesta.toml" in item.get("data", {})]
+    assert files
+    for text in files:
+        local = re.sub(r"/etc/vesta/[\w-]+/([\w.]+)", lambda path: str(tmp_path / stand_ins.get(path[1], "secret")), text)
+        (tmp_path / "vesta.toml").write_text(local)
+        result = subprocess.run([binary, "config", "check", tmp_path / "vesta.toml"], env={}, capture_output=True, text=True, check=False)
+        assert result.returncode == 0, result.stderr
+
+
+def test_every_configured_file_is_mounted(objects):
+    for pod in pods(objects).values():
+        (container,) = pod["spec"]["containers"]
+        volumes = {volume["name"]: volume for volume in pod["spec"]["volumes"]}
+        config = objects[f"ConfigMap/{volumes['config']['configMap']['name']}"]["data"] if "config" in volumes else {}
+        needed = set(re.findall(r"(/etc/vesta/[\w-]+)/", str([config, container["args"], container["env"]])))
+        mounted = {mount["mountPath"] for mount in container["volumeMounts"] if mount["name"] in volumes}
+        assert needed == mounted - {"/var/lib/vesta"}
+
+
+def test_pods_meet_the_restricted_standard_and_never_mount_the_ca_key(objects):
+    for name, pod in pods(objects).items():
+        spec, (container,) = pod["spec"], pod["spec"]["containers"]
+        assert spec["securityContext"]["runAsNonRoot"] and spec["securityContext"]["seccompProfile"] == {"type": "RuntimeDefault"}
+        assert container["securityContext"] == {
+            "allowPrivilegeEscalation": False,
+            "readOnlyRootFilesystem": True,
+            "capabilities": {"drop": ["ALL"]},
+        }
+        secrets = [volume["secret"]["secretName"] for volume in spec["volumes"] if "secret" in volume]
+        assert "vesta-ca" not in secrets
+        assert spec["automountServiceAccountToken"] == (f"RoleBinding/{spec.get('serviceAccountName')}" in objects), name
+
+
+def test_connection_managers_get_no_database_credentials(objects):
+    for name in ("Deployment/vesta-manager", "ConfigMap/vesta-manager"):
+        assert "postgres" not in str(objects.get(name))
+
+
+def test_services_select_pods_that_have_their_ports(objects):
+    workloads = [pod for name, pod in pods(objects).items() if name.startswith(("Deployment", "StatefulSet"))]
+    for service in (item["spec"] for item in objects.values() if item["kind"] == "Service"):
+        selected = [pod for pod in workloads if service["selector"].items() <= pod["metadata"]["labels"].items()]
+        assert selected
+        for pod in selected:
+            assert {port["targetPort"] for port in service["ports"]} <= {port["name"] for port in pod["spec"]["containers"][0]["ports"]}
+
+
+def test_rendering_again_changes_only_generated_secrets(values, objects):
+    def without_secrets(rendered):
+        return {name: item for name, item in rendered.items() if item["kind"] != "Secret"}
+
+    assert without_secrets(render(values)) == without_secrets(objects)
+
+
+def test_configuration_has_all_domains(values, objects):
+    wanted = [values["domain"], *(extra["domain"] for extra in values.get("extraDomains", []))]
+    for item in objects.values():
+        if text := item.get("data", {}).get("vesta.toml"):
+            assert [host["domain"] for host in tomllib.loads(text)["hosts"]] == wanted

@@ -1,0 +1,85 @@
+"""What single values do, and which ones are refused."""
+
+import tomllib
+
+import pytest
+from chart import CLUSTER, TRIAL, pods, refusal, render
+
+ROUTERS = "StatefulSet/vesta-router"
+
+
+@pytest.mark.parametrize(
+    ("values", "message"),
+    [
+        ({}, "domain is required"),
+        (TRIAL | {"router": {}}, "router"),
+        (TRIAL | {"routers": {"replica": 3}}, "replica"),
+        (TRIAL | {"tls": {"mode": "acme"}}, "mode"),
+        (TRIAL | {"tls": {"mode": "certManager"}}, "tls.issuerRef.name"),
+        (TRIAL | {"tls": {"existingSecret": "mine"}}, "tls.mode=existingSecret"),
+        (TRIAL | {"internalTls": {"mode": "existingSecret"}}, "internalTls.existingSecrets"),
+        (TRIAL | {"postgresql": {"host": "db"}}, "postgresql.existingSecret is required"),
+        (CLUSTER | {"routers": {"replicas": 2}}, "at least 3"),
+        (CLUSTER | {"routers": {"replicas": 4}}, "should be odd"),
+        (CLUSTER | {"managers": {"drain": {"timeoutSeconds": 120}}}, "terminationGracePeriodSeconds"),
+        (CLUSTER | {"overrides": {"StatefulSet/router": {}}}, ROUTERS),
+        (CLUSTER | {"overrides": {ROUTERS: {"patch": [{"op": "remove", "path": "/spec/nothing"}]}}}, "no path /spec/nothing"),
+    ],
+)
+def test_wrong_values_are_refused_with_the_cause(values, message):
+    assert message in refusal(values)
+
+
+def test_one_value_turns_the_trial_into_a_cluster():
+    assert set(pods(render(TRIAL))) == {"StatefulSet/vesta-trial", "Pod/vesta-test"}
+    objects = render(CLUSTER)
+    assert set(pods(objects)) == {ROUTERS, "Deployment/vesta-manager", "Job/vesta-migration", "Pod/vesta-test"}
+    assert "HorizontalPodAutoscaler/vesta-manager" in objects and "replicas" not in objects["Deployment/vesta-manager"]["spec"]
+
+
+def test_only_values_that_need_a_restart_change_the_pods():
+    before = pods(render(CLUSTER))
+    hot = {"routers": {"replicas": 5}, "managers": {"replicas": 4}, "internalTls": {"rotation": 1}}
+    assert pods(render(CLUSTER | hot)) == before
+    after = pods(render(CLUSTER | {"managers": {"drain": {"delaySeconds": 1}}}))
+    assert [name for name in before if before[name] != after[name]] == ["Deployment/vesta-manager"]
+
+
+def test_keda_replaces_the_autoscaler():
+    objects = render(CLUSTER | {"managers": {"autoscaling": {"kedaPrometheusUrl": "http://prometheus", "targetConnections": 1000000}}})
+    assert "HorizontalPodAutoscaler/vesta-manager" not in objects
+    assert objects["ScaledObject/vesta-manager"]["spec"]["triggers"][0]["metadata"]["threshold"] == "1000000"
+
+
+def test_config_is_merged_over_the_charts_and_text_stays_text():
+    text = 'Say "hi"\n---\n{{ .Values }} \\'
+    config = {"cluster": {"rejoin": False}, "modules": {"registration": {"instructions": text}}}
+    merged = tomllib.loads(render(CLUSTER | {"config": config})["ConfigMap/vesta-router"]["data"]["vesta.toml"])
+    assert (merged["cluster"]["rejoin"], merged["cluster"]["shards"]) == (False, 64)
+    assert merged["modules"]["registration"]["instructions"] == text
+
+
+def test_overrides_merge_and_patch_any_object():
+    container = "/spec/template/spec/containers/0"
+    patch = [
+        {"op": "replace", "path": f"{container}/args/0", "value": "first"},
+        {"op": "add", "path": f"{container}/args/-", "value": "last"},
+        {"op": "add", "path": f"{container}/args/1", "value": "second"},
+        {"op": "remove", "path": f"{container}/args/2"},
+        {"op": "remove", "path": f"{container}/livenessProbe"},
+        {"op": "add", "path": "/metadata/labels/a~1b", "value": "c"},
+    ]
+    routers = render(CLUSTER | {"overrides": {ROUTERS: {"merge": {"spec": {"minReadySeconds": 7}}, "patch": patch}}})[ROUTERS]
+    (patched,) = routers["spec"]["template"]["spec"]["containers"]
+    assert patched["args"] == ["first", "second", "/etc/vesta/config/vesta.toml", "last"] and "livenessProbe" not in patched
+    assert (routers["spec"]["minReadySeconds"], routers["spec"]["replicas"], routers["metadata"]["labels"]["a/b"]) == (7, 3, "c")
+
+
+def test_two_releases_share_no_object_and_long_names_fit():
+    values = CLUSTER | {"namespaceOverride": "chat", "commonLabels": {"team": "a"}, "image": {"digest": "sha256:" + "0" * 64}}
+    one, other = render(values, "x" * 53), render(values, "other")
+    assert not one.keys() & other.keys()
+    for item in one.values():
+        metadata = item["metadata"]
+        assert len(metadata["name"]) <= 63 and (metadata["namespace"], metadata["labels"]["team"]) == ("chat", "a")
+    assert {pod["spec"]["containers"][0]["image"] for pod in pods(one).values()} == {"vesta@sha256:" + "0" * 64}
