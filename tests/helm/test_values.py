@@ -3,7 +3,7 @@
 import tomllib
 
 import pytest
-from chart import CLUSTER, TRIAL, pods, refusal, render
+from chart import CLUSTER, TRIAL, helm, pods, refusal, render
 
 ROUTERS = "StatefulSet/vesta-router"
 
@@ -57,6 +57,13 @@ def test_config_is_merged_over_the_charts_and_text_stays_text():
     merged = tomllib.loads(render(CLUSTER | {"config": config})["ConfigMap/vesta-router"]["data"]["vesta.toml"])
     assert (merged["cluster"]["rejoin"], merged["cluster"]["shards"]) == (False, 64)
     assert merged["modules"]["registration"]["instructions"] == text
+
+
+def test_a_number_from_set_renders_like_one_from_stored_values():
+    command = ["template", "vesta", "--kube-version", "1.34.0"]
+    results = [helm(*command, "--set", "config.threads=1", values=TRIAL), helm(*command, values=TRIAL | {"config": {"threads": 1}})]
+    first, second = ([line for line in result.stdout.splitlines() if "checksum/config" in line] for result in results)
+    assert first and first == second
 
 
 def test_overrides_merge_and_patch_any_object():

@@ -52,7 +52,8 @@
   {{- $_ := set $config.clients "drain_timeout" (printf "%d s" (int $v.managers.drain.timeoutSeconds)) -}}
   {{- if $v.managers.podDeletionCost }}{{ $_ := set $config "kubernetes" (dict "pod_deletion_cost" true) }}{{ end -}}
 {{- end -}}
-{{ mergeOverwrite $config (deepCopy $v.config) | toToml }}
+{{- /* `--set` gives integers, and stored values give floats. Through JSON both render alike, so no pod restarts over it. */}}
+{{ mergeOverwrite $config (toJson $v.config | fromJson) | toToml }}
 {{- end -}}
 
 {{- define "vesta.configMap" -}}
