@@ -1,6 +1,7 @@
-# A cluster on one machine: PostgreSQL, three session routers, and two connection managers behind HAProxy.
+# A cluster on one machine: PostgreSQL, three session routers, and two connection managers behind HAProxy. Grafana shows its
+# dashboards at http://localhost:3000, and links to the traces in Jaeger.
 #
-#   export DATABASE_PASSWORD=…
+#   export DATABASE_PASSWORD=… GRAFANA_PASSWORD=…
 #   docker compose -f deploy/compose.yaml up --detach
 #   docker compose -f deploy/compose.yaml exec router-1 vesta ctl user add romeo@localhost
 #
@@ -20,6 +21,9 @@ x-node-environment: &node-environment
   VESTA_CLUSTER_JOIN: router-1:5280,router-2:5280,router-3:5280
   VESTA_CLUSTER_CA: /tls/authority.pem
   VESTA_ADMINISTRATION_HTTP: 0.0.0.0:5281
+  OTEL_EXPORTER_OTLP_ENDPOINT: http://collector:4317
+  # Logs stay with `docker compose logs`.
+  OTEL_LOGS_EXPORTER: none
 
 x-router: &router
   <<: *vesta
@@ -92,4 +96,28 @@ services:
     volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
     depends_on: [manager-1, manager-2]
 
-volumes: {ca: {}, router-tls: {}, manager-tls: {}, postgres: {}, router-1: {}, router-2: {}, router-3: {}}
+  collector:
+    image: otel/opentelemetry-collector-contrib:0.165.0
+    restart: unless-stopped
+    volumes: ["./monitoring/collector.yaml:/etc/otelcol-contrib/config.yaml:ro"]
+  prometheus:
+    image: prom/prometheus:v3.5.0
+    restart: unless-stopped
+    command: [--config.file=/etc/vesta/prometheus.yaml, --storage.tsdb.path=/prometheus, --enable-feature=exemplar-storage]
+    ports: ["127.0.0.1:9090:9090"]
+    volumes: ["./monitoring:/etc/vesta:ro", "prometheus:/prometheus"]
+  # Keeps recent traces in memory.
+  jaeger:
+    image: jaegertracing/jaeger:2.10.0
+    restart: unless-stopped
+    ports: ["127.0.0.1:16686:16686"]
+  grafana:
+    image: grafana/grafana:12.1.0
+    restart: unless-stopped
+    ports: ["127.0.0.1:3000:3000"]
+    environment:
+      GF_SECURITY_ADMIN_PASSWORD: ${GRAFANA_PASSWORD:?set GRAFANA_PASSWORD}
+      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/vesta/dashboards/overview.json
+    volumes: ["./monitoring/grafana:/etc/grafana/provisioning:ro", "./monitoring/dashboards:/etc/vesta/dashboards:ro"]
+
+volumes: {ca: {}, prometheus: {}, router-tls: {}, manager-tls: {}, postgres: {}, router-1: {}, router-2: {}, router-3: {}}

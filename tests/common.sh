@@ -51,3 +51,14 @@ stop_postgres() {
 nextest() {
     "$(tests/tool cargo-nextest)" nextest run --config-file tests/nextest.toml --workspace --locked "$@"
 }
+
+# python_environment NAME REQUIREMENTS…: prints the path of a cached virtual environment with those packages.
+python_environment() {
+    local venv=${VESTA_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/vesta}/tools/$1
+    if ! cat "${@:2}" | cmp --quiet - "$venv/requirements.txt"; then
+        python3 -m venv --clear "$venv" >&2 &&
+            "$venv/bin/pip" install --quiet --disable-pip-version-check --requirement "$2" >&2 || return
+        cat "${@:2}" >"$venv/requirements.txt"
+    fi
+    echo "$venv"
+}

@@ -293,9 +293,9 @@ telemetry:
     endpoint: ""
     # -- Secret whose key `headers` has one `name=value` per line.
     headersSecret: ""
-    # -- Fraction of traces that are exported.
+    # -- Fraction of messages and logins that are traced. Slow and failed ones are traced regardless.
     # @schema {type: number, minimum: 0, maximum: 1}
-    traceRatio: 1.0
+    traceRatio: 0.001
   prometheus:
     # -- Creates this Prometheus Operator object to scrape the pods.
     # @schema {enum: ["", PodMonitor, ServiceMonitor]}
@@ -304,6 +304,19 @@ telemetry:
     interval: 30s
     # -- Labels by which Prometheus selects the chart's objects.
     labels: {}
+    rules:
+      # -- Creates a PrometheusRule with Vesta's alerts.
+      enabled: false
+      # -- Label matchers that select this release's series. By default, its namespace.
+      selector: ""
+      # -- Where your copy of the manual's page on alerts is.
+      runbookUrl: docs/operators/alerts.md
+  dashboards:
+    # -- Creates a ConfigMap with the Grafana dashboards.
+    enabled: false
+    # -- Labels by which Grafana's sidecar selects the ConfigMap.
+    # @schema {additionalProperties: {type: string}}
+    labels: {grafana_dashboard: "1"}
 
 tests:
   # -- `helm test` deletes a connection manager's pod to test resumption, instead of cutting one connection. Grants `delete` on pods.

@@ -1,9 +1,11 @@
 """What single values do, and which ones are refused."""
 
+import json
+import subprocess
 import tomllib
 
 import pytest
-from chart import CLUSTER, TRIAL, helm, pods, refusal, render
+from chart import CLUSTER, ROOT, TRIAL, helm, pods, refusal, render
 
 ROUTERS = "StatefulSet/vesta-router"
 
@@ -64,6 +66,16 @@ def test_a_number_from_set_renders_like_one_from_stored_values():
     results = [helm(*command, "--set", "config.threads=1", values=TRIAL), helm(*command, values=TRIAL | {"config": {"threads": 1}})]
     first, second = ([line for line in result.stdout.splitlines() if "checksum/config" in line] for result in results)
     assert first and first == second
+
+
+def test_alerts_are_scoped_to_the_release_and_dashboards_arrive_unchanged(tmp_path):
+    objects = render(TRIAL | {"telemetry": {"prometheus": {"rules": {"enabled": True}}, "dashboards": {"enabled": True}}})
+    spec = objects["PrometheusRule/vesta"]["spec"]
+    assert all('{namespace="default"' in rule["expr"] for rule in spec["groups"][0]["rules"])
+    (tmp_path / "rules.yaml").write_text(json.dumps(spec))
+    subprocess.run(["promtool", "check", "rules", tmp_path / "rules.yaml"], check=True)
+    dashboards = {f"vesta-{path.name}": path.read_text() for path in (ROOT / "deploy/monitoring/dashboards").iterdir()}
+    assert objects["ConfigMap/vesta-dashboards"]["data"] == dashboards
 
 
 def test_overrides_merge_and_patch_any_object():

@@ -8,6 +8,8 @@
 //! | [`process`] | one process: started, watched, signalled, and gone when its value is |
 //! | [`postgres`] | databases for clusters |
 //! | [`redis`] | a Redis that can be lost |
+//! | [`prometheus`] | a Prometheus that scrapes a deployment |
+//! | [`otlp`] | an OTLP receiver that keeps what it gets |
 //! | [`player`] | a client in a test, at any stage of its stream |
 //! | [`transcript`] | files that say who sends and who receives what |
 //! | [`network`] | a network whose wires can be cut |
@@ -24,9 +26,11 @@ pub mod http;
 pub mod kubernetes;
 pub mod ledger;
 pub mod network;
+pub mod otlp;
 pub mod player;
 pub mod postgres;
 pub mod process;
+pub mod prometheus;
 pub mod raw;
 pub mod redis;
 pub mod sandbox;

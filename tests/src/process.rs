@@ -65,7 +65,9 @@ fn command(program: &Path, arguments: &[&str], place: &Place) -> Command {
         Some(host) => Command::from(host.command(program.to_str().expect("a plain path"))),
         None => Command::new(program),
     };
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("VESTA_")) {
+    for (name, _) in std::env::vars_os()
+        .filter(|(name, _)| ["VESTA_", "OTEL_"].iter().any(|it| name.to_string_lossy().starts_with(it)))
+    {
         command.env_remove(name);
     }
     command.args(arguments).envs(place.environment.iter().cloned()).kill_on_drop(true);

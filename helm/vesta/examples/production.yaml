@@ -33,6 +33,8 @@ telemetry:
     endpoint: http://collector.monitoring:4317
   prometheus:
     monitor: PodMonitor
+    rules: {enabled: true}
+  dashboards: {enabled: true}
 
 config:
   threads: 2

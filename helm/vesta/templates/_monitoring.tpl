@@ -1,4 +1,4 @@
-{{- /* Objects for the Prometheus Operator. Both kinds of monitor also scrape pods that are not ready. */ -}}
+{{- /* Objects for the Prometheus Operator and Grafana. Both kinds of monitor also scrape pods that are not ready. */ -}}
 {{- define "vesta.monitoring" -}}
 {{- $prometheus := .Values.telemetry.prometheus -}}
 {{- $name := include "vesta.fullname" . -}}
@@ -26,5 +26,28 @@ metadata: {name: {{ $name }}, labels: {{ toJson $prometheus.labels }}}
 spec:
   selector: {matchLabels: {{ include "vesta.selector" (list . "metrics") }}}
   endpoints: {{ $endpoints }}
+{{- end }}
+{{- if $prometheus.rules.enabled }}
+{{- $selector := $prometheus.rules.selector | default (printf "namespace=%q" (include "vesta.namespace" .)) }}
+{{- $spec := .Files.Get "files/alerts.yaml" | fromYaml }}
+{{- range $rule := (first $spec.groups).rules }}
+  {{- $_ := set $rule "expr" (replace "SELECTOR" $selector $rule.expr) }}
+  {{- $_ := set $rule.annotations "runbook_url" (replace "RUNBOOKS" $prometheus.rules.runbookUrl $rule.annotations.runbook_url) }}
+{{- end }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata: {name: {{ $name }}, labels: {{ toJson $prometheus.labels }}}
+spec: {{ toJson $spec }}
+{{- end }}
+{{- if .Values.telemetry.dashboards.enabled }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: {{ $name }}-dashboards, labels: {{ toJson .Values.telemetry.dashboards.labels }}}
+data:
+  {{- range $path, $content := .Files.Glob "files/dashboards/*.json" }}
+  vesta-{{ base $path }}: {{ toString $content | toJson }}
+  {{- end }}
 {{- end -}}
 {{- end -}}

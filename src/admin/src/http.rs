@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Query, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use prometheus_client::encoding::text::encode;
@@ -47,19 +47,41 @@ async fn ready(State(shared): State<Shared>, Query(query): Query<Vec<(String, St
     (if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, text)
 }
 
-async fn metrics(State(shared): State<Shared>) -> Response {
+/// Serves OpenMetrics, which has exemplars, to scrapers that ask for it, and Prometheus' text format to all others.
+async fn metrics(State(shared): State<Shared>, headers: HeaderMap) -> Response {
+    let accepted = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut text = String::new();
     match encode(&mut text, &shared.registry) {
-        Ok(()) => {
-            let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-            ([(header::CONTENT_TYPE, kind)], text).into_response()
+        Ok(()) if accepted.contains("application/openmetrics-text") => {
+            ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], text)
+                .into_response()
         }
+        Ok(()) => ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], to_text_format(&text))
+            .into_response(),
         // Formatting into a string fails only if a metric's own encoder does.
         Err(error) => {
-            tracing::error!(%error, "the metrics can't be written");
+            tracing::error!(%error, "cannot encode the metrics; report this bug");
             StatusCode::INTERNAL_SERVER_ERROR.into_response()
         }
     }
+}
+
+/// Converts OpenMetrics to the text format, which has no exemplars, and names a counter's metadata with its `_total` suffix.
+fn to_text_format(open_metrics: &str) -> String {
+    let (mut text, mut lines) = (String::with_capacity(open_metrics.len()), open_metrics.lines().peekable());
+    while let Some(line) = lines.next() {
+        let counter = lines.peek().and_then(|next| next.strip_prefix("# TYPE ")?.strip_suffix(" counter"));
+        match counter {
+            Some(name) => {
+                let help = line.splitn(4, ' ').nth(3).unwrap_or_default();
+                text += &format!("# HELP {name}_total {help}\n# TYPE {name}_total counter");
+                lines.next();
+            }
+            None => text += line.split(" # {").next().unwrap_or(line),
+        }
+        text.push('\n');
+    }
+    text
 }
 
 #[cfg(test)]
@@ -107,8 +129,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn metrics_come_in_the_open_metrics_format() {
+    async fn metrics_default_to_the_text_format() {
         let answer = get("/metrics", true).await;
-        assert!(answer.contains("# TYPE stanzas counter") && answer.ends_with("# EOF\n"), "{answer}");
+        assert!(
+            answer.contains("# HELP stanzas_total Stanzas routed.\n# TYPE stanzas_total counter\nstanzas_total 0\n"),
+            "{answer}"
+        );
+        assert_eq!(to_text_format("t_bucket{le=\"1.0\"} 2 # {trace_id=\"ab\"} 0.5\n"), "t_bucket{le=\"1.0\"} 2\n");
     }
 }

@@ -67,7 +67,7 @@ impl Schedule {
 #[tracing::instrument(skip_all, fields(xmpp.sessions = live(shared).len()))]
 pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, leaving: &Leaving) {
     let schedule = Schedule::new(leaving, Instant::now());
-    tracing::info!(sessions = live(shared).len(), within = ?leaving.within, "draining");
+    tracing::info!(sessions = live(shared).len(), within = ?leaving.within, "draining: moving clients to other connection managers");
     sleep_until(schedule.settled).await;
     accepting.cancel();
     let mut asked = Vec::new();
@@ -97,7 +97,7 @@ pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, l
     };
     let _ = timeout_at(schedule.enough, gone).await;
     let left = asked.iter().filter(|session| !session.is_over()).count();
-    tracing::info!(asked = asked.len(), not_yet_back = left, "drained");
+    tracing::info!(asked = asked.len(), not_yet_back = left, "drain finished");
 }
 
 /// Ends the streams of a shard's share of this wave. Returns how many.
@@ -136,7 +136,7 @@ pub(crate) async fn shutdown(shared: &Arc<Shared>) {
     };
     if timeout(shared.limits.close_timeout, closed).await.is_err() {
         let open = sessions(shared).iter().filter(|session| !session.is_parked()).count();
-        tracing::warn!(sessions = open, "left before all streams were closed");
+        tracing::warn!(sessions = open, "exiting before all streams were closed; their clients will reconnect");
     }
     shared.uplink.stop().await;
 }

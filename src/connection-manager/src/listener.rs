@@ -62,7 +62,7 @@ impl Listener {
                 Ok((stream, peer)) => self.admit(&shared, stream, peer),
                 Err(error) if is_passing(&error) => {}
                 Err(error) => {
-                    tracing::error!(%error, "no connection can be accepted for the moment");
+                    tracing::error!(%error, "cannot accept client connections; check the limit on open files and free memory");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -83,7 +83,7 @@ impl Listener {
             match header {
                 Ok(Ok(client)) => serve(&task, stream, client.unwrap_or(peer), transport),
                 Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
-                    tracing::warn!(proxy = %peer, %error, "invalid PROXY protocol header");
+                    tracing::warn!(proxy = %peer, %error, "invalid PROXY protocol header; enable the protocol on the proxy, or remove it from clients.trusted_proxies");
                 }
                 Ok(Err(error)) => {
                     tracing::debug!(proxy = %peer, %error, "connection closed before its PROXY protocol header")

@@ -99,7 +99,7 @@ fn listeners(config: &Config) -> Result<Vec<(TransportLabel, Listener)>, StartEr
             Ok(listener) => listeners.push((transport, listener)),
             // A machine without IPv6 has no such address family; "any address" means those that there are.
             Err(error) if address.is_ipv6() && address.ip().is_unspecified() && is_without_ipv6(&error) => {
-                tracing::info!(%address, %error, "no IPv6 here");
+                tracing::info!(%address, %error, "IPv6 is unavailable; skipping this address");
             }
             Err(source) => return Err(StartError::Listen { address, source }),
         }
@@ -220,13 +220,14 @@ impl Handle {
     /// Leaves a cluster: clients are asked in waves to go on elsewhere, then all ends.
     pub async fn leave(self, leaving: Leaving) {
         self.leaving.cancel();
+        self.shared.metrics.draining.set(1);
         let deadline = Instant::now() + leaving.within;
         let left = async {
             drain::drain(&self.shared, &self.accepting, &leaving).await;
             self.shutdown().await;
         };
         if timeout_at(deadline, left).await.is_err() {
-            tracing::warn!(within = ?leaving.within, "time was over before everything had ended");
+            tracing::warn!(within = ?leaving.within, "drain timed out; raise clients.drain_timeout to move all clients gradually");
         }
     }
 

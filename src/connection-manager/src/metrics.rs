@@ -1,11 +1,64 @@
 //! What a connection manager counts. Handles are held where they are used: no label is looked up per stanza.
 
+use std::time::Duration;
+
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use vesta_xmpp::BareJid;
+use vesta_telemetry::{Histogram, Queue, Span, Trace, Value};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaType};
+
+pub(crate) static CLIENT_WINDOW: Queue =
+    Queue::new("client_window", "A client's stanzas that no router has accepted. When full, its socket is not read.");
+pub(crate) static CLIENT_OUTPUT: Queue =
+    Queue::new("client_output", "Stanzas waiting to be written to a client. When full, its stream is closed.");
+pub(crate) static LOGIN: Queue =
+    Queue::new("login", "Logins waiting for admission. Clients that would wait too long are told to retry.");
+pub(crate) static ROUTER_LINK: Queue =
+    Queue::new("router_link", "Frames waiting to be sent to a router. When full, sessions wait.");
+
+/// The connection manager's bounded queues (P7).
+pub static QUEUES: [&Queue; 4] = [&CLIENT_WINDOW, &CLIENT_OUTPUT, &LOGIN, &ROUTER_LINK];
+
+/// A message that arrives this much before it was sent shows that the nodes' clocks differ.
+const CLOCK_SKEW: Duration = Duration::from_millis(50);
+const STANZA_KINDS: [&str; 3] = ["message", "presence", "iq"];
+
+type Labels<const N: usize> = [(&'static str, &'static str); N];
+
+/// Series with labels that are resolved once, because every stanza uses them.
+#[derive(Clone, Debug)]
+struct PerStanza {
+    stanzas: Family<Labels<2>, Counter>,
+    /// In the order of [`STANZA_KINDS`].
+    read: [Counter; 3],
+    written: [Counter; 3],
+    delivery: Family<Labels<1>, Histogram>,
+    direct: Histogram,
+    room: Histogram,
+}
+
+impl Default for PerStanza {
+    fn default() -> Self {
+        let (stanzas, delivery): (Family<Labels<2>, Counter>, Family<Labels<1>, Histogram>) = Default::default();
+        let [read, written] = ["in", "out"].map(|direction| {
+            STANZA_KINDS.map(|kind| stanzas.get_or_create_owned(&[("direction", direction), ("kind", kind)]))
+        });
+        let [direct, room] = ["direct", "room"].map(|kind| delivery.get_or_create_owned(&[("kind", kind)]));
+        Self { stanzas, read, written, delivery, direct, room }
+    }
+}
+
+fn index_of(kind: StanzaType) -> usize {
+    match kind {
+        StanzaType::Message(_) => 0,
+        StanzaType::Presence(_) => 1,
+        StanzaType::Iq(_) => 2,
+    }
+}
 
 /// How a client is connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
@@ -127,12 +180,103 @@ pub struct Metrics {
     pub links: Gauge,
     /// Frames that were refused: of an older term, twice, or behind a gap.
     pub frames_refused: Counter,
+    /// Shards whose leader is unknown or not linked.
+    pub unreachable_shards: Gauge,
+    /// 1 while the manager is draining.
+    pub draining: Gauge,
+    /// The time until a router accepts a message.
+    pub(crate) ack: Histogram,
+    per_stanza: PerStanza,
+    errors: Family<Labels<1>, Counter>,
+    closed: Family<Labels<1>, Counter>,
+    logins: Family<Labels<2>, Counter>,
+    login_duration: Family<Labels<1>, Histogram>,
+    clock_skew: Counter,
 }
 
 impl Metrics {
     /// Counts a limit that was hit.
     pub(crate) fn limit(&self, limit: LimitLabel) {
         self.limits.get_or_create(&ByLimit { limit }).inc();
+        match limit {
+            LimitLabel::Outgoing => CLIENT_OUTPUT.overflowed(),
+            LimitLabel::Logins => LOGIN.overflowed(),
+            _ => {}
+        }
+    }
+
+    /// Counts a stanza from a client.
+    pub(crate) fn stanza_read(&self, kind: StanzaType) {
+        self.stanzas_in.inc();
+        self.per_stanza.read[index_of(kind)].inc();
+    }
+
+    /// Records a stanza that was queued for `recipients` clients.
+    pub(crate) fn stanza_delivered(&self, stanza: &Envelope, recipients: u64, trace: Trace) {
+        self.stanzas_out.inc_by(recipients);
+        self.per_stanza.written[index_of(stanza.kind)].inc_by(recipients);
+        let histogram = match stanza.kind {
+            kind if kind.is_error() => return self.stanza_error(stanza, recipients),
+            StanzaType::Message(MessageType::Groupchat) => &self.per_stanza.room,
+            StanzaType::Message(_) => &self.per_stanza.direct,
+            _ => return,
+        };
+        if !trace.is_some() {
+            return;
+        }
+        let age = trace.age();
+        if age.is_err_and(|early| early > CLOCK_SKEW) {
+            self.clock_skew.inc();
+        }
+        histogram.observe_trace(age.unwrap_or_default(), trace);
+        Span::child_of(trace).end("deliver", None, &[("xmpp.recipients", Value::Number(recipients))]);
+    }
+
+    fn stanza_error(&self, stanza: &Envelope, recipients: u64) {
+        let condition = stanza.error_condition().unwrap_or(Condition::UndefinedCondition);
+        self.errors.get_or_create(&[("condition", condition.name())]).inc_by(recipients);
+    }
+
+    /// Counts the end of a bound stream: `closed`, `lost`, or the condition of the stream error.
+    pub(crate) fn stream_closed(&self, reason: &'static str) {
+        self.closed.get_or_create(&[("reason", reason)]).inc();
+    }
+
+    /// Records a login and ends its trace. `outcome` is `bound`, `resumed`, or the cause of the failure.
+    pub(crate) fn login(&self, trace: Trace, mechanism: &'static str, outcome: &'static str) {
+        self.logins.get_or_create(&[("mechanism", mechanism), ("outcome", outcome)]).inc();
+        let is_ok = matches!(outcome, "bound" | "resumed");
+        if is_ok {
+            let age = trace.age().unwrap_or_default();
+            self.login_duration.get_or_create(&[("outcome", outcome)]).observe_trace(age, trace);
+        }
+        let attributes =
+            [("xmpp.sasl.mechanism", Value::Text(mechanism)), ("xmpp.login.outcome", Value::Text(outcome))];
+        Span::root(trace).end("login", (!is_ok).then_some(outcome), &attributes);
+    }
+
+    /// Starts the usual series at zero, so that their first increase is visible.
+    fn create_series(&self) {
+        for transport in [TransportLabel::Starttls, TransportLabel::DirectTls] {
+            self.connections.get_or_create_owned(&ByTransport { transport });
+            self.accepted.get_or_create_owned(&ByTransport { transport });
+        }
+        for result in [ResultLabel::Success, ResultLabel::Failure, ResultLabel::Unavailable] {
+            self.handshakes.get_or_create_owned(&ByResult { result });
+            self.authentications.get_or_create_owned(&ByResult { result });
+        }
+        for limit in [LimitLabel::Connections, LimitLabel::Banned, LimitLabel::Rate, LimitLabel::Window] {
+            self.limits.get_or_create_owned(&ByLimit { limit });
+        }
+        for condition in [Condition::InternalServerError, Condition::ResourceConstraint] {
+            self.errors.get_or_create_owned(&[("condition", condition.name())]);
+        }
+        for (outcome, reason) in [("bound", "closed"), ("resumed", "lost")] {
+            self.logins.get_or_create_owned(&[("mechanism", "SCRAM-SHA-256"), ("outcome", outcome)]);
+            self.login_duration.get_or_create_owned(&[("outcome", outcome)]);
+            self.closed.get_or_create_owned(&[("reason", reason)]);
+        }
+        self.resumptions_refused.get_or_create_owned(&ByReason { reason: "no_router" });
     }
 
     /// Logs and counts a resumption that this connection manager refuses by itself.
@@ -152,29 +296,72 @@ impl Metrics {
     }
 }
 
-/// Puts all metrics into `registry`, each with its help line.
+/// Adds all metrics to a registry.
 pub fn register(metrics: &Metrics, registry: &mut Registry) {
+    metrics.create_series();
     let m = metrics.clone();
-    registry.register("xmpp_server_active_connections", "Open client connections", m.connections);
-    registry.register("xmpp_server_accepted_connections", "Client connections accepted", m.accepted);
-    registry.register("xmpp_session_active", "Sessions bound at this connection manager", m.sessions);
-    registry.register("xmpp_server_tls_handshakes", "TLS handshakes with clients", m.handshakes);
-    registry.register("xmpp_server_authentications", "SASL authentications", m.authentications);
-    registry.register("xmpp_server_stanzas_in", "Stanzas read from clients", m.stanzas_in);
-    registry.register("xmpp_server_stanzas_out", "Stanzas queued for clients", m.stanzas_out);
-    registry.register("xmpp_server_io_in_bytes", "Bytes read from clients, decrypted", m.bytes_in);
-    registry.register("xmpp_server_io_out_bytes", "Bytes written to clients, before encryption", m.bytes_out);
-    registry.register("xmpp_server_limits", "Limits that were hit", m.limits);
-    registry.register("xmpp_server_logins_waiting", "Logins that wait for their turn", m.logins_waiting);
-    let help = "The most logins that waited for their turn within the last 10 to 20 s";
-    registry.register("xmpp_server_logins_waiting_peak", help, m.logins_waiting_peak);
-    let help = "1 while limits are shared with the other connection managers, 0 while each counts by itself";
-    registry.register("xmpp_server_limits_shared", help, m.limits_shared);
-    registry.register("xmpp_session_unaccepted", "Stanzas of clients that no router has accepted yet", m.unaccepted);
-    registry.register("xmpp_session_outgoing_bytes", "Bytes waiting for clients", m.outgoing_bytes);
-    registry.register("xmpp_session_detached", "Sessions whose connection is lost and may be resumed", m.detached);
-    let help = "Resumptions refused without a router's decision, by reason";
+    let gauges = [
+        ("xmpp_session_active", "Sessions bound at this connection manager", m.sessions),
+        ("xmpp_server_logins_waiting", "Logins waiting for admission", m.logins_waiting),
+        (
+            "xmpp_server_logins_waiting_peak",
+            "Most logins waiting for admission in the last 10 to 20 seconds",
+            m.logins_waiting_peak,
+        ),
+        (
+            "xmpp_server_limits_shared",
+            "1 while limits are shared with other connection managers through Redis, 0 if not",
+            m.limits_shared,
+        ),
+        ("xmpp_session_unaccepted", "Stanzas from clients that no router has accepted yet", m.unaccepted),
+        ("xmpp_session_outgoing_bytes", "Bytes waiting to be written to clients", m.outgoing_bytes),
+        ("xmpp_session_detached", "Sessions that have lost their connection and await resumption", m.detached),
+        ("xmpp_server_draining", "1 while this connection manager moves its clients away before it exits", m.draining),
+        ("vesta_uplink_links", "Routers that this connection manager is linked to", m.links),
+        ("vesta_uplink_unreachable_shards", "Shards whose leader is unknown or not linked", m.unreachable_shards),
+    ];
+    gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge));
+    let counters = [
+        ("xmpp_server_stanzas_in", "Stanzas read from clients", m.stanzas_in),
+        ("xmpp_server_stanzas_out", "Stanzas queued for clients", m.stanzas_out),
+        ("xmpp_server_io_in_bytes", "Bytes read from clients, after decryption", m.bytes_in),
+        ("xmpp_server_io_out_bytes", "Bytes written to clients, before encryption", m.bytes_out),
+        (
+            "vesta_uplink_frames_refused",
+            "Frames from routers refused as outdated, duplicate or out of order",
+            m.frames_refused,
+        ),
+        (
+            "vesta_uplink_clock_skew",
+            "Messages that arrived over 50 ms before they were sent, by the nodes' clocks",
+            m.clock_skew,
+        ),
+    ];
+    counters.into_iter().for_each(|(name, help, counter)| registry.register(name, help, counter));
+    let help = "Resumptions refused without asking a router, by reason";
     registry.register("xmpp_session_resumptions_refused", help, m.resumptions_refused);
-    registry.register("vesta_uplink_links", "Links to routers that are up", m.links);
-    registry.register("vesta_uplink_frames_refused", "Frames of routers that were refused", m.frames_refused);
+    let registry = registry.sub_registry_with_prefix("xmpp_server");
+    registry.register("active_connections", "Open client connections, by transport", m.connections);
+    registry.register("accepted_connections", "Client connections accepted, by transport", m.accepted);
+    registry.register(
+        "closed_streams",
+        "Bound streams that ended: closed by the client, lost, or with a stream error",
+        m.closed,
+    );
+    registry.register("tls_handshakes", "TLS handshakes with clients, by result", m.handshakes);
+    registry.register("authentications", "SASL authentications, by result", m.authentications);
+    registry.register(
+        "logins",
+        "Logins by SASL mechanism and outcome: bound, resumed, or the cause of the failure",
+        m.logins,
+    );
+    registry.register("limits", "Times that a limit refused, slowed or disconnected a client, by limit", m.limits);
+    registry.register("stanzas", "Stanzas from and to clients, by direction and kind", m.per_stanza.stanzas);
+    registry.register("stanza_errors", "Error stanzas sent to clients, by condition", m.errors);
+    let help = "Time from a client's first SASL element to its bound or resumed session";
+    registry.register("login_duration_seconds", help, m.login_duration);
+    let help = "Time from reading a message to queuing it for a connected recipient, by kind (direct, room)";
+    registry.register("delivery_duration_seconds", help, m.per_stanza.delivery);
+    let help = "Time from reading a message until it is stored or delivered and can be acknowledged";
+    registry.register("ack_duration_seconds", help, m.ack);
 }

@@ -49,7 +49,7 @@ pub(crate) async fn run(shared: Arc<Shared>, patience: Duration, stop: Cancellat
         if asked > 0 {
             tracing::warn!(
                 clients = asked,
-                "no router within reach is in charge of them: clients are asked to go on elsewhere"
+                "shard leaders are unreachable; asking their clients to reconnect. Check `vesta ctl cluster status`"
             );
         }
     }

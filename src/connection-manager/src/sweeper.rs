@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
+use vesta_telemetry::Level;
 use vesta_wire::attach::EndReason;
 use vesta_xmpp::StreamError;
 use vesta_xmpp::stream_error::StreamCondition;
@@ -10,8 +11,9 @@ use vesta_xmpp::stream_error::StreamCondition;
 use crate::clock::seconds;
 use crate::config::LivenessConfig;
 use crate::connection::Shared;
-use crate::metrics::LimitLabel;
+use crate::metrics::{CLIENT_OUTPUT, CLIENT_WINDOW, LimitLabel};
 use crate::uplink::session::{Session, Waiting};
+use crate::uplink::window;
 
 /// Looks at all sessions every now and then until `stop`.
 pub(crate) async fn run(shared: Arc<Shared>, config: LivenessConfig, stop: CancellationToken) {
@@ -22,9 +24,12 @@ pub(crate) async fn run(shared: Arc<Shared>, config: LivenessConfig, stop: Cance
 }
 
 fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
-    let mut all = Waiting::default();
+    let (mut all, mut windows, mut outputs) = (Waiting::default(), Level::default(), Level::default());
     shared.uplink.for_each_session(|session| {
         let waiting = session.waiting();
+        windows = windows.and(Level::of(waiting.unaccepted, window::STANZAS_MAX));
+        let bytes = Level { items: 0, ..Level::of(waiting.outgoing_bytes, shared.limits.outgoing_bytes) };
+        outputs = outputs.and(Level::of(waiting.outgoing_stanzas, shared.limits.outgoing_stanzas)).and(bytes);
         all.unaccepted += waiting.unaccepted;
         all.outgoing_bytes += waiting.outgoing_bytes;
         all.detached += waiting.detached;
@@ -43,7 +48,10 @@ fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
     shared.metrics.unaccepted.set(all.unaccepted as i64);
     shared.metrics.outgoing_bytes.set(all.outgoing_bytes as i64);
     shared.metrics.detached.set(all.detached as i64);
+    CLIENT_WINDOW.report(windows);
+    CLIENT_OUTPUT.report(outputs);
     shared.turns.report();
+    shared.uplink.report();
 }
 
 /// Whether the stream is ended for its silence.

@@ -19,7 +19,7 @@ pub(crate) async fn answer(engine: &Engine, question: Question, ports: &dyn Port
     match try_answer(engine, question, ports).await {
         Ok(answer) => answer,
         Err(error) => {
-            tracing::warn!(%error, "a login can't be decided");
+            tracing::warn!(%error, "credential lookup failed, so the login fails temporarily; check the database");
             Answer::Denied(SaslCondition::TemporaryAuthFailure)
         }
     }

@@ -351,7 +351,7 @@ impl Engine {
         ports: &'a dyn Ports,
     ) -> Option<Context<'a>> {
         let Some(hooks) = self.governing(account.jid.domain()) else {
-            tracing::warn!(account = %account.jid, "an event for a domain that is not served is dropped");
+            tracing::warn!(account = %account.jid, "dropped an event for a domain that is not served; give all nodes the same hosts");
             return None;
         };
         Some(Context {

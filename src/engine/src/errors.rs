@@ -12,8 +12,8 @@ impl From<StoreError> for StanzaError {
     fn from(error: StoreError) -> Self {
         match error {
             // Nobody gets this answer: see `Ports::yield_to_next`.
-            StoreError::Fenced => tracing::debug!(%error, "a stanza is left to the next leader"),
-            _ => tracing::warn!(%error, "a stanza is answered with an error"),
+            StoreError::Fenced => tracing::debug!(%error, "leadership lost; the next leader handles the stanza"),
+            _ => tracing::warn!(%error, "cannot process a stanza; its sender gets an error. Check the database"),
         }
         match error {
             StoreError::Unavailable(_) | StoreError::Fenced => StanzaError::new(Condition::ResourceConstraint),
@@ -27,7 +27,7 @@ impl From<Undecided> for StanzaError {
     /// `wait / resource-constraint`.
     fn from(error: Undecided) -> Self {
         // A router gives up only when its leadership is over, and has said why.
-        tracing::debug!(%error, "a stanza is left to the next leader");
+        tracing::debug!(%error, "leadership lost; the next leader handles the stanza");
         StanzaError::new(Condition::ResourceConstraint)
             .with_type(ErrorType::Wait)
             .with_text("the server can't do this just now")

@@ -116,7 +116,7 @@ impl Hook<SessionUnavailable> for LastActivity {
         let record = Record { at: context.ports.now(), status };
         let change = Change::DataPut { key: KEY.into(), value: record.to_bytes() };
         if let Err(error) = context.write(vec![change]).await {
-            tracing::warn!(account = %context.account.jid, %error, "last activity not recorded");
+            tracing::warn!(account = %context.account.jid, %error, "cannot record the last activity; check the database");
         }
         Flow::Continue
     }

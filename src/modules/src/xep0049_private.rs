@@ -145,7 +145,7 @@ async fn load(context: &Context<'_>) -> Result<Private, StanzaError> {
     };
     let read = Element::parse(&bytes).ok().and_then(|element| Private::parse(&element).ok());
     read.ok_or_else(|| {
-        tracing::error!(account = %context.account.jid, "stored private XML can't be read");
+        tracing::error!(account = %context.account.jid, "stored private XML is corrupt; the client has to store it again");
         Condition::InternalServerError.into()
     })
 }

@@ -13,7 +13,7 @@ use vesta_wire::administration::{
     AccountAction, AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, DatabaseStatus,
     GroupStatus, ManagerStatus, Outcome, RouterStatus, SessionRecord, UserRecord,
 };
-use vesta_wire::attach::{Leader, RouterInfo};
+use vesta_wire::attach::{Leader, RouterInfo, ToManager};
 use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor, Identity, ShardChange};
 use vesta_wire::ids::shard_of;
 use vesta_wire::{ShardId, Term};
@@ -33,6 +33,8 @@ use crate::shard::work::Work;
 const ROWS_MAX: u32 = 10_000;
 /// How long a command waits for its account's shard to be led: longer than elections take.
 const LEADER_PATIENCE: Duration = Duration::from_secs(10);
+/// The first protocol version with [`ToManager::TraceAccount`].
+const TRACE_ACCOUNT_VERSION: u32 = 6;
 /// How often it is looked who leads.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
@@ -53,6 +55,14 @@ impl Router {
     async fn administer_here(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
         let AccountCommand { account, action } = command;
         let is_asked = matches!(action, AccountAction::Ask { .. });
+        let command = match action {
+            AccountAction::Create { password } => AdminCommand::Create { password },
+            AccountAction::SetPassword { password } => AdminCommand::SetPassword { password },
+            AccountAction::Remove => AdminCommand::Remove,
+            AccountAction::CloseSessions { resource } => AdminCommand::CloseSessions { resource },
+            AccountAction::Ask { is_set, payload } => AdminCommand::Ask { is_set, payload },
+            AccountAction::Trace { seconds } => return self.trace_account(account, seconds),
+        };
         if self.hosts.serves(account.domain()) == is_asked || !self.hosts.reaches(account.domain()) {
             let text = format!("the domain {} is not served here: add it to the configuration", account.domain());
             return Err(AdministrationError::Invalid(text));
@@ -63,7 +73,7 @@ impl Router {
         let shard = shard_of(account.as_str(), self.shards());
         let leading = self.leading(shard).ok_or(AdministrationError::NoLeader)?;
         let (reply, outcome) = oneshot::channel();
-        let work = Work::Administer { command: command_of(action), reply };
+        let work = Work::Administer { command, reply };
         match leading.submit(&account, work) {
             Ok(()) => {}
             Err(Refused::Over(_)) => return Err(AdministrationError::NoLeader),
@@ -74,6 +84,17 @@ impl Router {
             Ok(Err(error)) => Err(translate(error)),
             Err(_) => Err(unavailable("the account's shard has lost its leader: it may have been done or not")),
         }
+    }
+
+    /// Tells all connection managers, where traces begin. Each of them is linked to every router.
+    fn trace_account(&self, account: BareJid, seconds: u32) -> Result<Outcome, AdministrationError> {
+        if !self.hosts.reaches(account.domain()) {
+            return Err(AdministrationError::Invalid(format!("the domain {} is not served here", account.domain())));
+        }
+        for link in self.managers.links().iter().filter(|link| link.version >= TRACE_ACCOUNT_VERSION) {
+            link.send(ToManager::TraceAccount { account: account.clone(), seconds });
+        }
+        Ok(Outcome::Done)
     }
 
     fn sessions_here(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {
@@ -139,7 +160,7 @@ impl Router {
     }
 
     /// Whether another router is reachable from this one, and why it is not ready.
-    async fn check_peer(&self, peer: &RouterInfo) -> (bool, Option<String>) {
+    pub(crate) async fn check_peer(&self, peer: &RouterInfo) -> (bool, Option<String>) {
         match self.dialers.cluster.identify(&peer.address).await {
             Ok(identity) if identity.member.is_some_and(|(_, node)| node == peer.node) => (true, identity.problem),
             Ok(identity) if identity.name == *peer.name => (false, Some("running without its Raft data".into())),
@@ -166,16 +187,6 @@ impl Router {
             });
         }
         managers
-    }
-}
-
-fn command_of(action: AccountAction) -> AdminCommand {
-    match action {
-        AccountAction::Create { password } => AdminCommand::Create { password },
-        AccountAction::SetPassword { password } => AdminCommand::SetPassword { password },
-        AccountAction::Remove => AdminCommand::Remove,
-        AccountAction::CloseSessions { resource } => AdminCommand::CloseSessions { resource },
-        AccountAction::Ask { is_set, payload } => AdminCommand::Ask { is_set, payload },
     }
 }
 

@@ -35,7 +35,7 @@ pub async fn run(router: Arc<Router>) {
         }
         match look(&router, &new).await {
             Ok(()) => done.extend(new),
-            Err(error) => tracing::warn!(%error, "rooms that have lost all occupants stay in the database for now"),
+            Err(error) => tracing::warn!(%error, "cannot delete empty temporary rooms; will retry"),
         }
     }
 }

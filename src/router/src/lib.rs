@@ -36,6 +36,6 @@ pub use router::{Acceptor, Dialers, Parts, Router};
 /// The log holds something that this version can't read. Going on would let this replica's state part from the others': the
 /// process ends.
 fn unreadable(error: &dyn std::fmt::Display) -> ! {
-    tracing::error!(%error, "this version is too old for what the cluster has agreed on: the process ends. Upgrade it.");
+    tracing::error!(%error, "cannot decode a Raft entry from a newer version; exiting. Upgrade this router");
     std::process::exit(70);
 }

@@ -38,7 +38,7 @@ async fn prune(router: &Router, domain: &str) {
                     return;
                 }
             }
-            Err(error) => return tracing::warn!(domain, %error, "old messages stay in the archives for now"),
+            Err(error) => return tracing::warn!(domain, %error, "cannot prune the archives; will retry"),
         }
         tokio::time::sleep(REST).await;
     }

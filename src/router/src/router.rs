@@ -12,6 +12,7 @@ use tokio_util::task::TaskTracker;
 
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::{Engine, Hosts, Store};
+use vesta_telemetry::{Level, Span, Trace, Value};
 use vesta_wire::attach::{Leader, RequestId, RouterInfo, ToManager};
 use vesta_wire::cluster::{ClusterDialer, ClusterId, Identity};
 use vesta_wire::link::{AttachAcceptor, ForwardAcceptor, ForwardDialer, OwnerLink, RouterLink};
@@ -26,7 +27,7 @@ use crate::links::{attach, forward, owner};
 use crate::meta::MetaMachine;
 use crate::meta::addresses::Announcements;
 use crate::meta::readiness::Readiness;
-use crate::metrics::RouterMetrics;
+use crate::metrics::{RouterMetrics, queues};
 use crate::raft::Group;
 use crate::shard::leading::{Leading, ShardMachine};
 use crate::shard::ports::ShardPorts;
@@ -408,13 +409,15 @@ impl Router {
         manager: Arc<ManagerHandle>,
         request: RequestId,
         question: Question,
+        trace: Trace,
     ) {
         let Ok(asked) = self.asked.clone().try_acquire_owned() else {
             self.metrics.authentication("overloaded");
+            queues::AUTHENTICATION.overflowed();
             let answer = Answer::Denied(SaslCondition::TemporaryAuthFailure);
             return manager.send(ToManager::Answered { request, answer });
         };
-        let router = self.clone();
+        let (router, span, step) = (self.clone(), Span::child_of(trace), question.name());
         let work = Box::pin(async move {
             // The semaphore is never closed.
             let _turn = router.asking.acquire().await;
@@ -426,12 +429,19 @@ impl Router {
                 Answer::Accepted { .. } => "accepted",
                 Answer::Denied(condition) => condition.name(),
             });
+            let error = if let Answer::Denied(condition) = &answer { Some(condition.name()) } else { None };
+            span.end("authenticate", error, &[("xmpp.sasl.step", Value::Text(step))]);
             manager.send(ToManager::Answered { request, answer });
             drop(asked);
         });
         if let Some(rest) = run_inline(work) {
             self.spawn(rest);
         }
+    }
+
+    /// The SASL steps that wait or are in progress.
+    pub fn authentication_level(&self) -> Level {
+        Level::of(ASKED_MAX - self.asked.available_permits(), ASKED_MAX)
     }
 
     /// Stops: what is on its way to other routers goes there, leaderships end, links close, tasks are waited for.

@@ -23,7 +23,7 @@ impl Router {
     /// comes back as an error.
     pub fn route(self: &Arc<Self>, arrived: Arrived) {
         let Some(to) = &arrived.stanza.to else {
-            tracing::error!(kind = ?arrived.stanza.kind, "a stanza without address was to be routed");
+            tracing::error!(kind = ?arrived.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
             return arrived.token.done();
         };
         if !self.hosts.reaches(to.domain()) {
@@ -90,6 +90,7 @@ impl Router {
     /// Gives a stanza without `to` to each of these full JIDs: once to the leader of each shard. `term`: of the room's leader, who says it.
     pub fn spread(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, token: Token) {
         self.metrics.spread(stanza);
+        self.metrics.fan_out(stanza.kind, to.len());
         let mut by_shard: HashMap<ShardId, Vec<Jid>> = HashMap::default();
         for to in to.iter().filter(|to| self.hosts.reaches(to.domain())) {
             by_shard.entry(shard_of(to.bare_str(), self.shards())).or_default().push(to.clone());
@@ -149,6 +150,7 @@ impl Router {
         if token.is_left_to_others() {
             return;
         }
+        token.fail(error.condition);
         // No client has asked: see `Router::probe`.
         if ingress.is_none() && stanza.kind == StanzaType::Presence(PresenceType::Probe) {
             return token.done();

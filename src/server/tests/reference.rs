@@ -2,15 +2,12 @@
 //!
 //! `VESTA_UPDATE=1 tests/run reference` rewrites them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use clap::CommandFactory;
-use prometheus_client::registry::Registry;
-use vesta_connection_manager::metrics::{
-    ByLimit, ByReason, ByResult, ByTransport, LimitLabel, Metrics, ResultLabel, TransportLabel,
-};
 use vesta_server::command::Command;
+use vesta_server::compose::{MetricSources, Roles, queues};
 use vesta_server::config::document;
 use vesta_server::config::renamed::RENAMED;
 
@@ -56,59 +53,57 @@ fn command_line_reference_is_current() {
     assert_current("cli.md", &format!("# Command-line reference\n{}", help_sections(&mut command)));
 }
 
-/// A table of the metrics that `register` adds.
-fn metrics_table(title: &str, register: impl FnOnce(&mut Registry)) -> String {
-    let (mut registry, mut text) = (Registry::default(), String::new());
-    register(&mut registry);
+/// The table row of each metric that a process with these roles has.
+fn metric_rows(roles: Roles) -> BTreeSet<String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
+    let (_entered, sources, mut text) = (runtime.enter(), MetricSources::default(), String::new());
+    sources.router.durable("crash", true);
+    let registry = sources.registry(roles, Path::new("/"));
     prometheus_client::encoding::text::encode(&mut text, &registry).expect("writing to a string succeeds");
     let lines_with = |prefix| -> BTreeMap<_, _> {
         text.lines().filter_map(|line| line.strip_prefix(prefix)?.split_once(' ')).collect()
     };
     let help = lines_with("# HELP ");
     // The encoder omits a labelled metric that has no series yet. Only the registry's debug output lists those.
-    let registered = format!("{registry:?}").matches("Descriptor {").count();
-    assert!(help.len() >= registered, "{title}: give each labelled metric a series in this test");
+    for descriptor in format!("{registry:?}").split("Descriptor { name: \"").skip(1) {
+        let name = descriptor.split('"').next().unwrap_or_default();
+        assert!(help.keys().any(|full| full.ends_with(name)), "start a series of {name} at zero");
+    }
     let rows = lines_with("# TYPE ").into_iter().map(|(name, kind)| {
         let suffix = if kind == "counter" { "_total" } else { "" };
-        format!("| `{name}{suffix}` | {kind} | {} |\n", help[name])
+        let sample = text.lines().find_map(|line| {
+            line.strip_prefix(&format!("{name}{suffix}{{")).or(line.strip_prefix(&format!("{name}_sum{{")))
+        });
+        let labels: Vec<_> = sample
+            .unwrap_or_default()
+            .split(',')
+            .filter_map(|pair| Some(format!("`{}`", pair.split_once('=')?.0)))
+            .collect();
+        format!("| `{name}{suffix}` | {kind} | {} | {} |\n", labels.join(", "), help[name])
     });
-    format!("\n## {title}\n\n| Name | Type | Description |\n|---|---|---|\n{}", rows.collect::<String>())
-}
-
-fn manager_metrics(registry: &mut Registry) {
-    let metrics = Metrics::default();
-    let (transport, result) =
-        (ByTransport { transport: TransportLabel::Starttls }, ByResult { result: ResultLabel::Success });
-    metrics.connections.get_or_create(&transport).inc();
-    metrics.accepted.get_or_create(&transport).inc();
-    metrics.handshakes.get_or_create(&result).inc();
-    metrics.authentications.get_or_create(&result).inc();
-    metrics.limits.get_or_create(&ByLimit { limit: LimitLabel::Idle }).inc();
-    metrics.resumptions_refused.get_or_create(&ByReason { reason: "any" }).inc();
-    vesta_connection_manager::register(&metrics, registry);
-}
-
-fn router_metrics(registry: &mut Registry) {
-    let metrics = vesta_router::RouterMetrics::default();
-    metrics.refused("any");
-    metrics.resumption_refused("any");
-    metrics.durable("any", true);
-    metrics.authentication("any");
-    metrics.register(registry);
+    rows.collect()
 }
 
 fn metrics_page() -> String {
-    let introduction =
-        "Each node serves its roles' metrics at `/metrics`. A metric with labels appears there with its first series.";
+    let (manager, router) = (metric_rows(Roles::ConnectionManager), metric_rows(Roles::SessionRouter));
     let tables = [
-        metrics_table("Every process", |registry| {
-            vesta_server::telemetry::register_process_metrics(registry);
-            registry.register_collector(Box::new(vesta_server::compose::CertificateExpiry::default()));
-        }),
-        metrics_table("Connection managers", manager_metrics),
-        metrics_table("Session routers", router_metrics),
+        ("Every process", &manager & &router),
+        ("Connection managers", &manager - &router),
+        ("Session routers", &router - &manager),
     ];
-    format!("# Metrics reference\n\n{introduction}\n{}", tables.concat())
+    let tables = tables.map(|(title, rows)| {
+        format!(
+            "\n## {title}\n\n| Name | Type | Labels | Description |\n|---|---|---|---|\n{}",
+            String::from_iter(rows)
+        )
+    });
+    let queues: String =
+        queues(Roles::All).iter().map(|it| format!("| `{}` | {} |\n", it.name(), it.description())).collect();
+    format!(
+        "# Metrics reference\n\nEach node serves its roles' metrics at `/metrics`, and exports them over OTLP under the same names. \
+         A name ends with its unit.\n{}\n## Queues\n\nThe values of the `queue` label.\n\n| Queue | Contents |\n|---|---|\n{queues}",
+        tables.concat()
+    )
 }
 
 #[test]

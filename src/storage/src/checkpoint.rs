@@ -40,7 +40,7 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
                 bring_to_disk(database.clone()).await;
             }
             // The writer does it, or fails as well and says so.
-            Err(fault) => debug!(reason = %fault, "nothing was copied from the write-ahead log"),
+            Err(fault) => debug!(reason = %fault, "write-ahead log checkpoint failed"),
         }
         stop.run_until_cancelled(sleep(PAUSE)).await;
     }
@@ -53,7 +53,7 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
 async fn bring_to_disk(database: Arc<Database>) {
     match spawn_blocking(move || database.sync()).await {
         Ok(Ok(())) => {}
-        Ok(Err(error)) => debug!(reason = %error, "the database's file was not synced beside the writer"),
-        Err(error) => debug!(reason = %error, "the sync of the database's file was not finished"),
+        Ok(Err(error)) => debug!(reason = %error, "background sync of the database file failed"),
+        Err(error) => debug!(reason = %error, "background sync of the database file was interrupted"),
     }
 }

@@ -14,6 +14,7 @@
 //! | `patience` | how long the database is waited for while it is away |
 //! | `database` | SQLite and PostgreSQL behind one face |
 //! | `fault` | what can go wrong, by what is to be done about it |
+//! | [`metrics`] | durations, errors, the connection pool and the queues |
 //! | `durability` | what the database's settings make of a commit |
 //!
 //! The tables are in `migrations/`, once for each dialect; every other statement is written once and runs on both.
@@ -31,6 +32,7 @@ mod durability;
 mod fault;
 mod fence;
 mod log;
+pub mod metrics;
 mod operation;
 mod patience;
 mod queue;
@@ -232,6 +234,16 @@ impl SqlStore {
         self.writers.iter().map(Queue::waiting).sum()
     }
 
+    /// Samples the queues and the connection pool for the metrics.
+    pub fn report_load(&self) {
+        metrics::WRITES.report(self.writers.iter().map(Queue::level).collect());
+        metrics::LOGIN_READS.report(self.verifiers.level());
+        match &*self.database {
+            Database::Postgres(server) => metrics::METRICS.pool(&server.pool),
+            Database::Sqlite { pool, .. } => metrics::METRICS.pool(pool),
+        }
+    }
+
     /// What acknowledged data survives with the database's settings as they are now.
     ///
     /// # Errors
@@ -270,7 +282,7 @@ async fn make_ready(database: Arc<Database>, announce: watch::Sender<Readiness>,
                 return;
             }
             Err(fault) => {
-                warn!(reason = %fault, "the database is not ready");
+                warn!(reason = %fault, "the database is not ready; retrying");
                 announce.send_replace(Readiness::Not(fault));
             }
         }

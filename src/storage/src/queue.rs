@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use vesta_engine::{Fence, StoreError};
+use vesta_telemetry::Level;
 use vesta_xmpp::BareJid;
 
 use crate::operation::{Answer, Operation};
@@ -119,7 +120,10 @@ impl Queue {
 
     fn put(&self, fence: Fence, account: &BareJid, operation: Operation, receiver: Receiver) {
         let reply = Reply(Some(receiver));
-        let full = || Err(StoreError::Unavailable("too many writes are waiting".into()));
+        let full = || {
+            crate::metrics::WRITES.overflowed();
+            Err(StoreError::Unavailable("too many writes are waiting".into()))
+        };
         let Some(place) = self.room.take(size_of::<Write>() + operation.size()) else { return reply.send(full()) };
         let write = Write { fence, account: account.clone(), operation, reply, _place: Some(place) };
         match self.writes.try_send(write) {
@@ -129,6 +133,12 @@ impl Queue {
                 write.reply.send(Err(StoreError::Unavailable("the store is closed".into())));
             }
         }
+    }
+
+    /// How full the queue is, by its writes or by the bytes of all queues.
+    pub(crate) fn level(&self) -> Level {
+        let bytes = Level::of(self.room.0.load(Ordering::Relaxed), WAITING_BYTES_MAX);
+        Level::of(self.waiting(), WAITING_MAX).and(Level { items: 0, ..bytes })
     }
 
     /// How many writes wait.

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use tokio::sync::watch;
+use tokio::time::Instant;
 use vesta_engine::StoreError;
 
 use crate::Readiness;
 use crate::database::{Database, Row, Value};
 use crate::fault::Fault;
+use crate::metrics::METRICS;
 use crate::patience::Patience;
 
 /// See the module's documentation. Clones read from the same database.
@@ -36,7 +38,9 @@ impl Reader {
     pub(crate) async fn rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
         let mut waiting = self.patience.waiting();
         loop {
+            let started = Instant::now();
             let rows = self.ready()?.rows(sql, values).await;
+            METRICS.operation("read", started.elapsed(), rows.is_ok());
             waiting.note(rows.as_ref().err());
             match rows {
                 Err(Fault::Away(_)) if waiting.goes_on().await => {}
@@ -54,6 +58,7 @@ impl Reader {
     pub(crate) async fn ping(&self) -> Result<(), StoreError> {
         let waiting = self.patience.waiting();
         let answer = self.ready()?.row("SELECT 1 AS one", &[]).await;
+        METRICS.up.set(answer.is_ok().into());
         waiting.note(answer.as_ref().err());
         answer?;
         Ok(())

@@ -59,11 +59,18 @@ impl Verifiers {
         (Self(sender), Gatherer { reader, asked, stop })
     }
 
+    pub(crate) fn level(&self) -> vesta_telemetry::Level {
+        vesta_telemetry::Level::of(WAITING_MAX - self.0.capacity(), WAITING_MAX)
+    }
+
     /// The verifier of an account for a hash function, if it has one.
     pub(crate) async fn of(&self, account: &BareJid, hash: Hash) -> Answer {
         let (reply, answer) = oneshot::channel();
         self.0.try_send(Asked { account: account.clone(), hash, reply }).map_err(|error| match error {
-            mpsc::error::TrySendError::Full(_) => StoreError::Unavailable("too many reads are waiting".into()),
+            mpsc::error::TrySendError::Full(_) => {
+                crate::metrics::LOGIN_READS.overflowed();
+                StoreError::Unavailable("too many reads are waiting".into())
+            }
             mpsc::error::TrySendError::Closed(_) => StoreError::Unavailable("the store is closed".into()),
         })?;
         answer.await.unwrap_or_else(|_| Err(StoreError::Unavailable("the store was closed meanwhile".into())))

@@ -12,8 +12,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
-use tracing::field::Empty;
-use tracing::{Instrument, info_span, warn};
+use tracing::warn;
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
@@ -22,6 +21,7 @@ use crate::database::{Connection, Database, OPERATION_TIMEOUT, Value};
 use crate::fault::Fault;
 use crate::fence::Fences;
 use crate::log::append::Pending;
+use crate::metrics::METRICS;
 use crate::operation::Operation;
 use crate::patience::Patience;
 use crate::queue::{Outcome, Queue, Room, Write};
@@ -138,11 +138,9 @@ impl Writer {
         let patience = self.patience.clone();
         let mut waiting = patience.waiting();
         loop {
-            let span =
-                info_span!("database transaction", db.operation.batch.size = part.len(), otel.status_code = Empty);
-            let outcome = self.attempt(part).instrument(span.clone()).await;
-            span.record("otel.status_code", if outcome.is_ok() { "OK" } else { "ERROR" });
-            drop(span);
+            let started = Instant::now();
+            let outcome = self.attempt(part).await;
+            METRICS.operation("write", started.elapsed(), outcome.is_ok());
             waiting.note(outcome.as_ref().err().map(|failure| &failure.fault));
             match outcome {
                 Err(failure) if failure.may_be_repeated(part) && waiting.goes_on().await => {}
@@ -177,6 +175,7 @@ impl Writer {
             .unwrap_or_else(|_| Err(Fault::timed_out("a commit")))
             .map_err(|fault| Failure { fault, commit_unknown: true })?;
         self.connection = Some(connection);
+        METRICS.writes.inc_by(part.len() as u64);
         self.written += part.len();
         if self.written >= checkpoint::EVERY {
             self.written = 0;
@@ -260,7 +259,7 @@ fn split(mut part: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Wri
 }
 
 fn give_up(part: Vec<Write>, fault: Fault) {
-    warn!(writes = part.len(), reason = %fault, "could not write to the database");
+    warn!(writes = part.len(), reason = %fault, "database write failed and the senders get errors; check the database");
     let error = StoreError::from(fault);
     for write in part {
         write.reply.send(Err(error.clone()));

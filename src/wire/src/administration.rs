@@ -44,6 +44,11 @@ pub enum AccountAction {
         /// What would stand in an IQ.
         payload: Element,
     },
+    /// Exports the traces of all logins and messages of the account or room.
+    Trace {
+        /// For how long. 0 stops the tracing.
+        seconds: u32,
+    },
 }
 
 impl AccountAction {
@@ -55,6 +60,7 @@ impl AccountAction {
             AccountAction::Remove => "remove an account",
             AccountAction::CloseSessions { .. } => "close sessions",
             AccountAction::Ask { .. } => "ask a service",
+            AccountAction::Trace { .. } => "trace an account",
         }
     }
 }

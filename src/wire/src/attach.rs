@@ -28,6 +28,7 @@
 
 use std::sync::Arc;
 
+use vesta_telemetry::Trace;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::management::Refusal;
 use vesta_xmpp::sasl::{Answer, Question};
@@ -46,7 +47,7 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | 3 | it does so entry by entry; generations of a shard share no session's number |
 /// | 4 | a shard that begins anew goes on with what one of its voters knew |
 /// | 5 | messages have postmarks; a shard keeps those that are in no log while no manager has them |
-/// | 6 | new archive ids are opaque |
+/// | 6 | new archive ids are opaque; frames carry trace contexts |
 pub const VERSION: u32 = 6;
 /// The oldest version that can still be talked to: that of the release before. Who says an older one is refused.
 pub const OLDEST: u32 = 1;
@@ -71,6 +72,8 @@ pub enum ToRouter {
         request: RequestId,
         /// What is asked.
         question: Question,
+        /// The login's trace.
+        trace: Trace,
     },
     /// Binds a resource (RFC 6120 §7) for a stream that has authenticated. Answered by [`ToManager::Bound`] or
     /// [`ToManager::NotLeader`].
@@ -83,6 +86,8 @@ pub enum ToRouter {
         resource: Option<String>,
         /// The stream, for the session's record.
         stream: StreamId,
+        /// The login's trace.
+        trace: Trace,
     },
     /// Resumes a session over another stream (XEP-0198 §5). Answered by [`ToManager::Resumed`] or [`ToManager::NotLeader`].
     Resume {
@@ -202,8 +207,8 @@ pub enum ToRouter {
 /// What comes from a session's client, in order.
 #[derive(Clone, Debug)]
 pub enum Inbound {
-    /// A stanza, `from` stamped.
-    Stanza(Arc<Envelope>),
+    /// A stanza, `from` stamped, and its trace if it is a message.
+    Stanza(Arc<Envelope>, Trace),
     /// What would be a stanza but for an address or attribute, and the error that answers it, if one does. It goes to the router
     /// because both are counted: what came, and what the client gets (XEP-0198).
     Rejected(Option<Arc<Envelope>>),
@@ -356,6 +361,8 @@ pub enum ToManager {
         stanza: Arc<Envelope>,
         /// Wants [`ToRouter::Taken`] by this number, which grows on each link; 0: it wants none.
         receipt: u64,
+        /// The trace of the message that caused this delivery.
+        trace: Trace,
     },
     /// Every [`ToRouter::Inbound`] of the session up to `sequence` is done with: durable where it must be.
     Accepted {
@@ -377,6 +384,13 @@ pub enum ToManager {
     },
     /// To [`ToRouter::Ping`].
     Pong,
+    /// Samples all traces that involve an account. Only managers of version 6 or later can read this frame.
+    TraceAccount {
+        /// The account or room.
+        account: BareJid,
+        /// For how long. 0 stops the tracing.
+        seconds: u32,
+    },
 }
 
 /// A session that was bound.

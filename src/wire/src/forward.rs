@@ -8,6 +8,7 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use vesta_telemetry::Trace;
 use vesta_xmpp::{Envelope, Jid, StanzaError};
 
 use crate::attach::Leader;
@@ -52,6 +53,8 @@ pub enum ToOwner {
         recipients: Vec<Jid>,
         /// Where a room says it: the term of the room's leader, the sender. By now there may be another one. Else 0.
         term: Term,
+        /// The trace of the message that caused this stanza.
+        trace: Trace,
     },
 }
 

@@ -15,6 +15,7 @@
 //! | [`link`] | bounded, ordered, two-way links of frames |
 //! | [`grpc`] | all of these over HTTP/2 |
 //! | [`tls`] | who a node is, and how it proves it |
+//! | [`metrics`] | counters of what is sent to other nodes |
 //! | `formats` | for tests: what earlier versions have written |
 
 pub mod administration;
@@ -28,6 +29,7 @@ pub mod grpc;
 pub mod heard;
 pub mod ids;
 pub mod link;
+pub mod metrics;
 pub mod postmarks;
 pub mod raft;
 pub mod tls;

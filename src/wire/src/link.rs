@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use tokio::sync::mpsc;
+use vesta_telemetry::Level;
 
 use crate::attach::{RouterInfo, ToManager, ToRouter};
 use crate::forward::{FromOwner, ToOwner};
@@ -27,6 +28,11 @@ pub type RouterLink = Link<ToManager, ToRouter>;
 pub type ForwardLink = Link<ToOwner, FromOwner>;
 /// The end of a router that is forwarded to.
 pub type OwnerLink = Link<FromOwner, ToOwner>;
+
+/// How full one direction of a link, or any other channel, is.
+pub fn level<T>(sender: &mpsc::Sender<T>) -> Level {
+    Level::of(sender.max_capacity() - sender.capacity(), sender.max_capacity())
+}
 
 /// Two ends within one process.
 pub fn pair<A, B>() -> (Link<A, B>, Link<B, A>) {

@@ -479,6 +479,12 @@ impl Envelope {
         Element::parse(&bytes)
     }
 
+    /// The defined condition of an error stanza (RFC 6120 §8.3.3). `None` for other stanzas, and if there is no `<error/>` child.
+    pub fn error_condition(&self) -> Option<crate::stanza_error::Condition> {
+        let stanza = self.kind.is_error().then(|| self.to_element())?.ok()?;
+        Some(StanzaError::from_element(stanza.child(ns::CLIENT, "error")?).condition)
+    }
+
     /// The child that [`Envelope::payload`] names, as a tree.
     ///
     /// # Errors

@@ -54,7 +54,7 @@ fn f24_limits_are_shared_through_redis_and_nobody_misses_it_while_it_is_away() {
         redis.restart().await;
         for node in &cluster.managers {
             shares(node, true).await;
-            let told = node.process.log().matches("limits are not shared").count();
+            let told = node.process.log().matches("limits apply per connection manager").count();
             assert_eq!(told, 2, "once for each time: {}", node.process.log());
         }
 

@@ -71,7 +71,7 @@ fn removal_revokes_affiliations_and_stores_no_unacked_message() {
         assert_newcomer_is_shut_out(&cluster.access, "juliet").await;
         for router in &cluster.routers {
             let log = router.process.log();
-            assert!(!log.contains("could not write") && log.matches("does not exist").count() <= 1, "{log}");
+            assert!(!log.contains("database write failed") && log.matches("does not exist").count() <= 1, "{log}");
         }
     });
 }

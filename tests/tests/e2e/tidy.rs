@@ -8,22 +8,23 @@ use serde_json::Value;
 const EDGES: &[(&str, &str)] = &[
     ("vesta-admin", "vesta-engine vesta-wire vesta-xmpp"),
     ("vesta-client", "vesta-xmpp"),
-    ("vesta-connection-manager", "vesta-wire vesta-xmpp [vesta-client]"),
+    ("vesta-connection-manager", "vesta-telemetry vesta-wire vesta-xmpp [vesta-client]"),
     ("vesta-engine", "vesta-xmpp"),
     ("vesta-loadtest", "vesta-client vesta-xmpp"),
     ("vesta-modules", "vesta-engine vesta-xmpp"),
     (
         "vesta-router",
-        "vesta-engine vesta-wire vesta-xmpp [vesta-connection-manager vesta-modules vesta-storage vesta-tests]",
+        "vesta-engine vesta-telemetry vesta-wire vesta-xmpp [vesta-connection-manager vesta-modules vesta-storage vesta-tests]",
     ),
     (
         "vesta-server",
-        "vesta-admin vesta-client vesta-connection-manager vesta-engine vesta-modules vesta-router vesta-storage vesta-wire vesta-xmpp",
+        "vesta-admin vesta-client vesta-connection-manager vesta-engine vesta-modules vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
     ),
-    ("vesta-storage", "vesta-engine vesta-xmpp"),
+    ("vesta-storage", "vesta-engine vesta-telemetry vesta-xmpp"),
+    ("vesta-telemetry", ""),
     // The harness meets the server as a process: it shares nothing with it but xmpp.
     ("vesta-tests", "vesta-client vesta-xmpp"),
-    ("vesta-wire", "vesta-xmpp"),
+    ("vesta-wire", "vesta-telemetry vesta-xmpp"),
     ("vesta-xmpp", ""),
 ];
 

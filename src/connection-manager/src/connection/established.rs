@@ -82,7 +82,12 @@ impl Established {
 
     async fn finish(self, end: End) {
         let session = self.handle.session();
-        tracing::debug!(jid = %session.jid, ?end, "a stream ends");
+        tracing::debug!(jid = %session.jid, ?end, "stream ended");
+        self.shared.metrics.stream_closed(match &end {
+            End::Closed => "closed",
+            End::Lost => "lost",
+            End::Failed(ending) => ending.error.condition.name(),
+        });
         let mut last = self.output.rest(session);
         match &end {
             End::Lost => return self.handle.end(EndReason::Lost),

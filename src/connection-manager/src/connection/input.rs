@@ -10,12 +10,13 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::{Instant, Sleep};
+use vesta_telemetry::Trace;
 use vesta_wire::attach::{EndReason, Inbound};
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::management::Command;
 use vesta_xmpp::scan::{Item, Rejected, Scanner};
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{Envelope, Jid, StreamError, ns};
+use vesta_xmpp::{Envelope, Jid, StanzaType, StreamError, ns};
 
 use super::Shared;
 use super::limits::Bucket;
@@ -155,7 +156,7 @@ impl Input {
 fn handle(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<End> {
     match item {
         Item::Stanza(mut stanza) => {
-            shared.metrics.stanzas_in.inc();
+            shared.metrics.stanza_read(stanza.kind);
             // In its own name a client may say when something was said (XEP-0045 §7.9).
             let is_ours = |entity: &Jid| shared.is_ours(entity) && *entity != *session.jid;
             if let Err(error) = stanza.take_out_asserted(is_ours) {
@@ -163,7 +164,8 @@ fn handle(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<End> {
             }
             // RFC 6120 §8.1.2.1: whatever the client wrote there (T21).
             stanza.from = Some(session.jid.clone().into());
-            session.submit(Inbound::Stanza(Arc::new(stanza)));
+            let trace = begin_trace(&stanza, &session.jid);
+            session.submit(Inbound::Stanza(Arc::new(stanza), trace));
             None
         }
         Item::Rejected(rejected) => {
@@ -187,6 +189,15 @@ fn handle(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<End> {
         },
         Item::Open(_) => Some(End::failed(StreamCondition::UnsupportedStanzaType)),
     }
+}
+
+/// Only messages are traced.
+fn begin_trace(stanza: &Envelope, sender: &Jid) -> Trace {
+    if !matches!(stanza.kind, StanzaType::Message(_)) || stanza.kind.is_error() {
+        return Trace::NONE;
+    }
+    let trace = Trace::begin().involving(sender.bare_str());
+    stanza.to.as_ref().map_or(trace, |to| trace.involving(to.bare_str()))
 }
 
 /// The error that answers what would be a stanza but for an address or attribute; errors and results get none.

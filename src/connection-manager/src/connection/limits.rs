@@ -225,7 +225,7 @@ impl Admitted {
         let Admission { limits, watch, .. } = &*self.admission;
         let Failures { of_address, .. } = watch.failed(self.network, account).await;
         if !self.is_exempt && of_address >= limits.failures_max && !watch.is_banned(self.network, Instant::now()) {
-            tracing::warn!(address = %self.network, failures = of_address, lasts = ?limits.ban, "an address is banned");
+            tracing::warn!(address = %self.network, failures = of_address, lasts = ?limits.ban, "address banned after repeated login failures; lift the ban with `vesta ctl ban` if it is a shared address");
             watch.ban(self.network, limits.ban).await;
         }
     }

@@ -11,8 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep};
 use tokio_rustls::StartHandshake;
-use tracing::field::Empty;
-use tracing::{Instrument, Span, info_span};
+use vesta_telemetry::{Sampling, Span, Trace};
 use vesta_wire::StreamId;
 use vesta_xmpp::management::Refusal;
 use vesta_xmpp::negotiation::receiving::{Action, Event, Receiving, Resumed};
@@ -65,8 +64,18 @@ pub(super) struct Negotiation {
     has_entered: bool,
     bound: Option<BoundHandle>,
     stream: StreamId,
-    /// For the traces: from the client's first element of SASL to a bound resource.
-    login: Span,
+    login: Login,
+}
+
+/// The telemetry of a login, from the client's first SASL element to its session.
+#[derive(Debug, Default)]
+struct Login {
+    trace: Trace,
+    /// The last mechanism that the client tried.
+    mechanism: &'static str,
+    /// Why the last authentication failed.
+    denied: Option<SaslCondition>,
+    is_resumed: bool,
 }
 
 /// How far a step has come.
@@ -110,7 +119,7 @@ impl Negotiation {
             has_entered: false,
             bound: None,
             stream: uplink::next_stream(),
-            login: Span::none(),
+            login: Login::default(),
             shared,
         }
     }
@@ -355,15 +364,17 @@ impl Negotiation {
                 sleep(delay).await;
             }
         }
-        let kind = question.name();
-        let span = info_span!(parent: &self.login, "ask a router", xmpp.sasl.question = kind);
+        if self.login.trace.sampling != Sampling::OnDemand {
+            self.login.trace = self.login.trace.involving(account.as_str());
+        }
         let answer = match self.enter(Step::Authenticate).await {
             Ok(()) => {
-                self.shared.turns.work(Step::Authenticate, self.shared.uplink.ask(question).instrument(span)).await
+                self.shared.turns.work(Step::Authenticate, self.shared.uplink.ask(question, self.login.trace)).await
             }
             Err(crowded) => Err(crowded),
         };
         let answer = answer.unwrap_or(Answer::Denied(SaslCondition::TemporaryAuthFailure));
+        self.login.denied = if let Answer::Denied(condition) = answer { Some(condition) } else { None };
         let result = match &answer {
             Answer::Salt { .. } => return Ok(answer),
             Answer::Accepted { .. } => {
@@ -383,8 +394,7 @@ impl Negotiation {
 
     async fn bind(&mut self, account: BareJid, resource: Option<String>) -> Result<Event, Over> {
         self.flush().await?;
-        let span = info_span!(parent: &self.login, "bind a resource");
-        let bound = self.shared.uplink.bind(account, resource, self.stream).instrument(span);
+        let bound = self.shared.uplink.bind(account, resource, self.stream, self.login.trace);
         let bound = self.unless_gone(self.shared.turns.work(Step::Bind, bound)).await?;
         let bound = bound.map_err(|Crowded| Over::Failed(crowded()))?;
         Ok(Event::Bound(bound.map(|handle| {
@@ -396,9 +406,11 @@ impl Negotiation {
 
     async fn resume(&mut self, account: BareJid, previous: &str, handled: u32) -> Result<Event, Over> {
         self.flush().await?;
-        let span = info_span!(parent: &self.login, "resume a session");
-        let resumed = self.shared.uplink.resume(account.clone(), previous, handled, self.stream).instrument(span);
+        let span = Span::child_of(self.login.trace);
+        let resumed = self.shared.uplink.resume(account.clone(), previous, handled, self.stream);
         let resumed = self.unless_gone(self.shared.turns.work(Step::Resume, resumed)).await?;
+        self.login.is_resumed = matches!(resumed, Ok(Ok(_)));
+        span.end("resume", (!self.login.is_resumed).then_some("refused"), &[]);
         // Told by `<failed/>`, the client would give its session up.
         let resumed = match resumed {
             Err(Crowded) => {
@@ -428,34 +440,31 @@ impl Negotiation {
         }
     }
 
-    /// Begins the login's span. A client may try several mechanisms: the last one is told.
+    /// Begins the login's trace at the first SASL element.
     fn trace_login(&mut self, event: &Event) {
         let Event::Item(Item::Element(auth)) = event else { return };
         if !auth.is(ns::SASL, "auth") {
             return;
         }
-        if self.login.is_none() {
-            self.login = info_span!(
-                "login",
-                network.protocol.name = "xmpp",
-                xmpp.sasl.mechanism = Empty,
-                xmpp.login.outcome = Empty,
-                otel.status_code = Empty,
-            );
+        if !self.login.trace.is_some() {
+            self.login.trace = Trace::begin();
         }
         let mechanism = auth.attribute("mechanism").and_then(Mechanism::from_name);
-        self.login.record("xmpp.sasl.mechanism", mechanism.map_or("unknown", Mechanism::name));
+        self.login.mechanism = mechanism.map_or("unknown", Mechanism::name);
     }
 
     fn trace_outcome(&self, outcome: &Result<(), Over>) {
-        let (outcome, status) = match outcome {
-            Ok(()) => ("bound", "OK"),
-            Err(Over::Lost) => ("connection lost", "ERROR"),
-            Err(Over::Said) => ("refused", "ERROR"),
-            Err(Over::Failed(error)) => (error.condition.name(), "ERROR"),
+        let Login { trace, mechanism, denied, is_resumed } = self.login;
+        let outcome = match (outcome, denied) {
+            (Ok(()), _) if is_resumed => "resumed",
+            (Ok(()), _) => "bound",
+            (Err(_), Some(condition)) => condition.name(),
+            (Err(Over::Lost | Over::Said), None) => "abandoned",
+            (Err(Over::Failed(error)), None) => error.condition.name(),
         };
-        self.login.record("xmpp.login.outcome", outcome);
-        self.login.record("otel.status_code", status);
+        if trace.is_some() {
+            self.shared.metrics.login(trace, mechanism, outcome);
+        }
     }
 
     async fn register(&mut self, stanza: Envelope) -> Result<Envelope, Over> {
@@ -494,7 +503,7 @@ async fn in_time<T>(shared: &Shared, part: impl Future<Output = io::Result<T>>) 
     match tokio::time::timeout(shared.limits.handshake_timeout, part).await {
         Ok(Ok(done)) => Ok(done),
         Ok(Err(error)) => {
-            tracing::debug!(%error, "a TLS handshake failed");
+            tracing::debug!(%error, "TLS handshake failed");
             shared.metrics.handshake(ResultLabel::Failure);
             Err(Over::Lost)
         }

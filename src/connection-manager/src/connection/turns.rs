@@ -201,7 +201,15 @@ impl Turns {
         let mut state = self.state.lock();
         let waiting = state.waiting();
         let peak = std::mem::replace(&mut state.peak, waiting);
+        let longest = state
+            .waiting
+            .iter()
+            .filter(|line| line.waiting.len() >= self.limits.logins_at_once)
+            .map(Line::expected)
+            .max();
         drop(state);
+        let utilization = longest.unwrap_or_default().as_secs_f64() / self.limits.login_wait.as_secs_f64().max(0.001);
+        crate::metrics::LOGIN.report(vesta_telemetry::Level { items: waiting, utilization });
         self.metrics.logins_waiting.set(waiting as i64);
         self.metrics.logins_waiting_peak.set(peak as i64);
     }

@@ -77,7 +77,7 @@ impl Watch {
             Err(reason) => {
                 self.elsewhere.lock().clear();
                 if before != Some(false) {
-                    tracing::warn!(%reason, "limits are not shared: each connection manager counts by itself until Redis answers");
+                    tracing::warn!(%reason, "Redis is unavailable; limits apply per connection manager until it is back");
                 }
             }
         }

@@ -357,7 +357,7 @@ fn a_stanza_to_no_jid_is_answered_and_the_next_one_goes_through() {
         router.deliver(7, 1, 1, answer).await;
         let error = juliet.expect("</message>").await;
         assert!(error.contains("<jid-malformed ") && error.contains("id='m1'"), "{error}");
-        let (2, Inbound::Stanza(presence)) = router.inbound(7).await else { panic!("no presence") };
+        let (2, Inbound::Stanza(presence, _)) = router.inbound(7).await else { panic!("no presence") };
         assert_eq!(presence.id.as_deref(), Some("p"));
     });
 }

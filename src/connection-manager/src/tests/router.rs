@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use vesta_telemetry::Trace;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -109,7 +110,9 @@ impl Router {
 
     /// Accepts one password.
     pub(super) async fn authenticate(&mut self) {
-        let ToRouter::Ask { request, question: Question::Password { password, .. } } = self.next().await else {
+        let ToRouter::Ask { request, question: Question::Password { password, .. }, trace: Trace::NONE } =
+            self.next().await
+        else {
             panic!("no password")
         };
         assert!(password.matches(b"r0m30"));
@@ -139,8 +142,15 @@ impl Router {
     /// As [`Router::deliver`], to the session in its epoch `epoch`.
     pub(super) async fn deliver_in(&self, epoch: u32, number: u64, term: u64, sequence: u64, stanza: Arc<Envelope>) {
         let target = Target { session: number, epoch: Epoch(epoch), sequence: Sequence(sequence) };
-        self.send(ToManager::Deliver { shard: SHARD, term: Term(term), targets: vec![target], stanza, receipt: 0 })
-            .await;
+        self.send(ToManager::Deliver {
+            shard: SHARD,
+            term: Term(term),
+            targets: vec![target],
+            stanza,
+            receipt: 0,
+            trace: Trace::NONE,
+        })
+        .await;
     }
 
     pub(super) async fn accept(&self, number: u64, sequence: u64) {
@@ -159,7 +169,7 @@ impl Router {
     /// The next frame is a stanza of session `number`: its place and itself.
     pub(super) async fn stanza(&mut self, number: u64) -> (u64, Arc<Envelope>) {
         match self.inbound(number).await {
-            (sequence, Inbound::Stanza(stanza)) => (sequence, stanza),
+            (sequence, Inbound::Stanza(stanza, _)) => (sequence, stanza),
             other => panic!("no stanza of {number}: {other:?}"),
         }
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::time::Duration;
+use vesta_telemetry::Trace;
 
 use tokio::net::TcpStream;
 use vesta_wire::attach::{Announced, EndReason, Inbound, Leader, OLDEST, RouterInfo, Target, ToManager, ToRouter};
@@ -166,11 +167,27 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
         router.deliver(7, 4, 1, chat("of term 4")).await;
         let old = Target { session: 7, epoch: Epoch(1), sequence: Sequence(2) };
         let stanza = chat("of term 3");
-        router.send(ToManager::Deliver { shard: SHARD, term: Term(3), targets: vec![old], stanza, receipt: 8 }).await;
+        router
+            .send(ToManager::Deliver {
+                shard: SHARD,
+                term: Term(3),
+                targets: vec![old],
+                stanza,
+                receipt: 8,
+                trace: Trace::NONE,
+            })
+            .await;
         let target = Target { session: 7, epoch: Epoch(9), sequence: Sequence(2) };
         let stanza = chat("of epoch 9");
         router
-            .send(ToManager::Deliver { shard: SHARD, term: Term(4), targets: vec![target], stanza, receipt: 9 })
+            .send(ToManager::Deliver {
+                shard: SHARD,
+                term: Term(4),
+                targets: vec![target],
+                stanza,
+                receipt: 9,
+                trace: Trace::NONE,
+            })
             .await;
         router.deliver(7, 4, 2, chat("of term 4 again")).await;
         let all = juliet.expect("of term 4 again").await;
@@ -207,7 +224,9 @@ fn a_frame_that_finds_only_sessions_that_have_ended_is_not_taken() {
         for (receipt, sessions) in frames {
             let target = |session: &u64| Target { session: *session, epoch: Epoch(1), sequence: Sequence(1) };
             let (targets, stanza) = (sessions.iter().map(target).collect(), chat("late"));
-            router.send(ToManager::Deliver { shard: SHARD, term: Term(1), targets, stanza, receipt }).await;
+            router
+                .send(ToManager::Deliver { shard: SHARD, term: Term(1), targets, stanza, receipt, trace: Trace::NONE })
+                .await;
         }
         nurse.expect("late</body></message>").await;
         assert_eq!(receipts(&mut router, 2).await, (2, vec![1]));
@@ -267,7 +286,7 @@ fn p3_a_new_leader_gets_what_was_not_accepted_in_order_and_exactly_once() {
         let mut inbound = Vec::new();
         while inbound.len() < 3 {
             match padua.next().await {
-                ToRouter::Inbound { sequence, event: Inbound::Stanza(stanza), .. } => {
+                ToRouter::Inbound { sequence, event: Inbound::Stanza(stanza, _), .. } => {
                     inbound.push((sequence.0, stanza.id.as_deref().map(str::to_owned)));
                 }
                 ToRouter::Delivered { sequence: Sequence(1), .. } => {}

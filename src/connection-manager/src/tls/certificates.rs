@@ -102,7 +102,9 @@ impl Certificates {
                     self.loaded[at].store(Arc::new(host));
                     tracing::info!(host = files.host, "certificate reloaded");
                 }
-                Err(error) => tracing::error!(host = files.host, %error, "kept the old certificate"),
+                Err(error) => {
+                    tracing::error!(host = files.host, %error, "cannot reload the certificate; keeping the old one. Fix its files")
+                }
             }
         }
     }
@@ -197,15 +199,15 @@ fn inspect(leaf: &CertificateDer<'_>, files: &HostCertificate) -> Result<Option<
     let path = files.certificate.display();
     match certificate.validity().time_to_expiration() {
         None => {
-            tracing::warn!(host = files.host, %path, "the certificate is not valid now: it has expired or begins later")
+            tracing::warn!(host = files.host, %path, "the certificate has expired or is not valid yet; replace it")
         }
         Some(left) if left.unsigned_abs() < EXPIRES_SOON => {
-            tracing::warn!(host = files.host, %path, days = left.whole_days(), "the certificate expires soon");
+            tracing::warn!(host = files.host, %path, days = left.whole_days(), "the certificate expires soon; renew it");
         }
         Some(_) => {}
     }
     if !names(&certificate).any(|name| covers(&name, &server_name(&files.host))) {
-        tracing::warn!(host = files.host, %path, "the certificate does not name the host");
+        tracing::warn!(host = files.host, %path, "the certificate does not cover this domain, so clients will reject it; replace it");
     }
     Ok(end_point_digest(&certificate).map(|algorithm| digest::digest(algorithm, leaf).as_ref().to_vec()))
 }

@@ -29,7 +29,7 @@ pub(crate) fn ensure(data: &Path, host: &str) -> Result<HostCertificate, TlsErro
     // The key first: a certificate without its key would be taken for complete by nobody.
     write(&files.key, &key, 0o600)?;
     write(&files.certificate, &certificate, 0o644)?;
-    tracing::warn!(host, certificate = %files.certificate.display(), "no certificate is configured: made a self-signed one");
+    tracing::warn!(host, certificate = %files.certificate.display(), "no certificate is configured; created a self-signed one. Set hosts.certificate for production");
     Ok(files)
 }
 

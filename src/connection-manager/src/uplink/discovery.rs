@@ -26,11 +26,13 @@ impl Uplink {
                 match self.link_once(&info).await {
                     Ok(()) => {
                         backoff.reset();
-                        tracing::warn!(router = %info.address, "lost the link to a router");
+                        tracing::warn!(router = %info.address, "lost the link to a router; reconnecting");
                         // From now on it is dialled by its own address.
                         self.add_peers();
                     }
-                    Err(error) => tracing::warn!(%name, %error, "no router is found"),
+                    Err(error) => {
+                        tracing::warn!(%name, %error, "cannot resolve the routers' address; retrying. Check cluster.join and DNS")
+                    }
                 }
             }
             tokio::time::sleep(backoff.next()).await;

@@ -1,7 +1,9 @@
 //! What routers send. Nothing here waits: a link is never held up by one connection.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use vesta_telemetry::{Trace, trace_account};
 use vesta_wire::attach::{Announced, Leader, Target, ToManager};
 use vesta_wire::heard::RoomEntry;
 use vesta_wire::{Epoch, SessionId, ShardId, Term};
@@ -50,13 +52,13 @@ impl Uplink {
                 link.take_pending(request);
             }
             ToManager::Announced { session, epoch, outcome } => self.announced(link, session, epoch, outcome),
-            ToManager::Deliver { shard, term, targets, stanza, receipt } => {
-                let is_taken = self.deliver(link, shard, term, &targets, &stanza);
+            ToManager::Deliver { shard, term, targets, stanza, receipt, trace } => {
+                let is_taken = self.deliver(link, shard, term, &targets, &stanza, trace);
                 link.came(receipt, is_taken);
             }
             ToManager::Accepted { session, epoch, sequence } => {
                 if let Some(session) = self.sessions.find(session)
-                    && session.accept(epoch, sequence, link)
+                    && session.accept(epoch, sequence, link, &self.metrics.ack)
                 {
                     self.sessions.remove(&session);
                 }
@@ -68,6 +70,10 @@ impl Uplink {
                     session.closed(error);
                     self.sessions.remove(&session);
                 }
+            }
+            ToManager::TraceAccount { account, seconds } => {
+                tracing::info!(%account, seconds, "tracing an account on request");
+                trace_account(account.as_str(), Duration::from_secs(seconds.into()));
             }
             ToManager::Pong => {}
         }
@@ -81,7 +87,7 @@ impl Uplink {
         {
             return; // Of an earlier leadership: the session is announced to the next one.
         }
-        if session.announced(epoch, outcome, link) {
+        if session.announced(epoch, outcome, link, &self.metrics.ack) {
             self.sessions.remove(&session);
         }
         if let Announced::NotLeader(leader) = outcome {
@@ -99,17 +105,19 @@ impl Uplink {
         term: Term,
         targets: &[Target],
         stanza: &Arc<Envelope>,
+        trace: Trace,
     ) -> bool {
         let known = self.routes.read().term(shard);
         if term < known {
             self.metrics.frames_refused.inc_by(targets.len() as u64);
-            tracing::debug!(%shard, node = %link.node, "refused a frame of an older term");
+            tracing::debug!(%shard, node = %link.node, "refused a frame from a former shard leader");
             return false;
         }
         if term > known {
             self.observe([Leader { shard, term, node: Some(link.node) }]);
         }
         let (mut xml, mut is_refused, mut is_seen_to) = (Shared::new(stanza, targets.len()), false, false);
+        let mut recipients = 0;
         for target in targets {
             let id = SessionId { shard, number: target.session };
             let Some(session) = self.sessions.find(id) else {
@@ -118,11 +126,16 @@ impl Uplink {
                 is_seen_to = true;
                 continue;
             };
-            match self.deliver_to(&session, (link, term), target, &mut xml) {
+            let delivery = self.deliver_to(&session, (link, term), target, &mut xml);
+            recipients += u64::from(delivery == Delivery::Taken);
+            match delivery {
                 Delivery::Taken | Delivery::Ignored | Delivery::Overflow { is_kept: true } => is_seen_to = true,
                 Delivery::Refused | Delivery::Gap => is_refused = true,
                 Delivery::Over | Delivery::Overflow { is_kept: false } => {}
             }
+        }
+        if recipients > 0 {
+            self.metrics.stanza_delivered(stanza, recipients, trace);
         }
         is_seen_to && !is_refused
     }
@@ -137,9 +150,7 @@ impl Uplink {
         let delivery = session
             .deliver(leader, target, (xml.stanza, xml.entry), self.outgoing_limits, |out| xml.write(out, session));
         match delivery {
-            Delivery::Taken => {
-                self.metrics.stanzas_out.inc();
-            }
+            Delivery::Taken => {}
             Delivery::Ignored => {
                 self.metrics.frames_refused.inc();
                 session.pump();

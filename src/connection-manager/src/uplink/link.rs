@@ -70,6 +70,11 @@ impl RouterLink {
         })
     }
 
+    /// The frames that wait to be sent.
+    pub(super) fn level(&self) -> vesta_telemetry::Level {
+        vesta_wire::link::level(&self.sender)
+    }
+
     /// Room for one frame, at once or not at all.
     pub(super) fn try_reserve(&self) -> Result<mpsc::Permit<'_, ToRouter>, NoPermit> {
         self.sender.try_reserve().map_err(|error| match error {
@@ -179,6 +184,7 @@ impl Drop for Forget<'_> {
 
 #[cfg(test)]
 mod tests {
+    use vesta_telemetry::Trace;
     use vesta_wire::attach::BoundSession;
     use vesta_wire::{ShardId, Term};
     use vesta_xmpp::{Envelope, FullJid, MessageType, StanzaType};
@@ -199,7 +205,7 @@ mod tests {
         for session in &sessions {
             for _ in 0..5 {
                 let stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
-                session.submit(Inbound::Stanza(Arc::new(stanza)));
+                session.submit(Inbound::Stanza(Arc::new(stanza), Trace::NONE));
             }
         }
         let mut seen = [Vec::new(), Vec::new()];

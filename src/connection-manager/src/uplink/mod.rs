@@ -128,6 +128,13 @@ impl Uplink {
         self.routes.read().unled()
     }
 
+    /// Samples the links and the reachability of the shards for the metrics.
+    pub(crate) fn report(&self) {
+        let routes = self.routes.read();
+        crate::metrics::ROUTER_LINK.report(routes.level());
+        self.metrics.unreachable_shards.set(routes.unled().len() as i64);
+    }
+
     /// These shards were out of reach for long, and no others: who wishes to log in there is told soon to try elsewhere.
     pub(crate) fn give_up(&self, shards: HashSet<ShardId>) {
         *self.given_up.write() = shards;

@@ -36,7 +36,7 @@ pub(super) struct Outgoing {
 impl Outgoing {
     /// Whether another stanza may wait. One is let in below the limit, however long it is.
     pub(super) fn has_room(&self, limits: OutgoingLimits) -> bool {
-        self.bytes() < limits.bytes && ((self.waiting_stanzas + self.writing_stanzas) as usize) < limits.stanzas
+        self.bytes() < limits.bytes && self.stanzas() < limits.stanzas
     }
 
     /// Appends a stanza that `write` writes.
@@ -76,6 +76,11 @@ impl Outgoing {
     pub(super) fn written(&mut self) {
         self.writing_bytes = 0;
         self.writing_stanzas = 0;
+    }
+
+    /// Stanzas that wait or are being written.
+    pub(super) fn stanzas(&self) -> usize {
+        (self.waiting_stanzas + self.writing_stanzas) as usize
     }
 
     /// Bytes that wait or are being written.

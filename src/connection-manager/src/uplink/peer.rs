@@ -42,13 +42,13 @@ impl Uplink {
             match self.link_once(&info).await {
                 Ok(()) => {
                     backoff.reset();
-                    tracing::warn!(router = %info.address, "lost the link to a router");
+                    tracing::warn!(router = %info.address, "lost the link to a router; reconnecting");
                 }
-                Err(error) => tracing::warn!(router = %info.address, %error, "no link to a router"),
+                Err(error) => tracing::warn!(router = %info.address, %error, "cannot connect to a router; retrying"),
             }
             tokio::time::sleep(backoff.next()).await;
         }
-        tracing::info!(router = %info.address, "no router has this address any more");
+        tracing::info!(router = %info.address, "no router has this address any more; no longer connecting to it");
         self.addresses.lock().remove(&info.address);
     }
 

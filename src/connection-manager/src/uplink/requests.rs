@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vesta_telemetry::Trace;
 use vesta_wire::StreamId;
 use vesta_wire::attach::{RequestId, ToManager, ToRouter};
 use vesta_xmpp::management::{Counters, Refusal};
@@ -25,10 +26,10 @@ const GIVEN_UP_PATIENCE: Duration = Duration::from_secs(2);
 
 impl Uplink {
     /// Has a step of SASL answered. Where no router does in time: `temporary-auth-failure` (RFC 6120 §6.5.11).
-    pub(crate) async fn ask(&self, question: Question) -> Answer {
+    pub(crate) async fn ask(&self, question: Question, trace: Trace) -> Answer {
         let account = question.account().clone();
         let patience = if self.is_given_up(&account) { GIVEN_UP_PATIENCE } else { self.request_timeout };
-        let ask = |request| ToRouter::Ask { request, question: question.clone() };
+        let ask = |request| ToRouter::Ask { request, question: question.clone(), trace };
         match self.request_within(patience, &account, ask).await.map(|reply| reply.frame) {
             Some(ToManager::Answered { answer, .. }) => answer,
             _ => Answer::Denied(SaslCondition::TemporaryAuthFailure),
@@ -44,6 +45,7 @@ impl Uplink {
         account: BareJid,
         resource: Option<String>,
         stream: StreamId,
+        trace: Trace,
     ) -> Result<BoundHandle, StanzaError> {
         let reply = self
             .request(&account, |request| ToRouter::Bind {
@@ -51,6 +53,7 @@ impl Uplink {
                 account: account.clone(),
                 resource: resource.clone(),
                 stream,
+                trace,
             })
             .await;
         match reply {

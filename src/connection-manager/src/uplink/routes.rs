@@ -73,6 +73,11 @@ impl Routes {
         true
     }
 
+    /// The frames that wait on all links.
+    pub(super) fn level(&self) -> vesta_telemetry::Level {
+        self.links.values().map(|link| link.level()).collect()
+    }
+
     /// Whether there is a link to any router.
     pub(super) fn has_links(&self) -> bool {
         !self.links.is_empty()

@@ -3,9 +3,11 @@
 
 use std::collections::VecDeque;
 
+use vesta_telemetry::{Histogram, Span, Trace, Value};
 use vesta_wire::Sequence;
 use vesta_wire::attach::Inbound;
-use vesta_xmpp::{IqType, Jid, PresenceType, StanzaType, ns};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
 /// The most events in flight to the router. With that many unaccepted, the client's socket is read no further.
 pub(crate) const STANZAS_MAX: usize = 256;
@@ -103,6 +105,30 @@ impl Window {
             && (!is_request(next) || in_flight().filter(|event| is_request(event)).count() < REQUESTS_MAX)
     }
 
+    /// Records the latency, and ends the traces, of the messages that [`Window::accept`] is about to remove.
+    pub(super) fn end_traces(&self, sequence: Sequence, latency: &Histogram) {
+        for event in self.events.iter().take(sequence.0.saturating_sub(self.accepted.0) as usize) {
+            if let Inbound::Stanza(stanza, trace) = event
+                && trace.is_some()
+            {
+                latency.observe_trace(trace.age().unwrap_or_default(), *trace);
+                end_trace(stanza, *trace, None);
+            }
+        }
+    }
+
+    /// Ends the trace of the message that `error` answers, as failed.
+    pub(super) fn fail_trace(&mut self, error: &Envelope) {
+        let answered = self.events.iter_mut().take(self.released.into()).find_map(|event| match event {
+            Inbound::Stanza(stanza, trace) if trace.is_some() && stanza.id == error.id => Some((stanza, trace)),
+            _ => None,
+        });
+        if let Some((stanza, trace)) = answered {
+            let condition = error.error_condition().unwrap_or(Condition::UndefinedCondition);
+            end_trace(stanza, std::mem::take(trace), Some(condition.name()));
+        }
+    }
+
     /// Forgets everything up to `sequence`; what comes twice or too early changes nothing.
     pub(super) fn accept(&mut self, sequence: Sequence) {
         let done = (sequence.0.saturating_sub(self.accepted.0) as usize).min(self.events.len());
@@ -128,17 +154,23 @@ impl Window {
     }
 }
 
+fn end_trace(stanza: &Envelope, trace: Trace, error: Option<&'static str>) {
+    let name = if stanza.kind == StanzaType::Message(MessageType::Groupchat) { "room message" } else { "message" };
+    let size = ("messaging.message.envelope.size", Value::Number(stanza.weight() as u64));
+    Span::root(trace).end(name, error, &[("messaging.system", Value::Text("xmpp")), size]);
+}
+
 /// A stanza's bytes; the scanner lets none of 4 GiB through.
 fn weight(event: &Inbound) -> u32 {
     match event {
-        Inbound::Stanza(stanza) | Inbound::Rejected(Some(stanza)) => stanza.weight() as u32,
+        Inbound::Stanza(stanza, _) | Inbound::Rejected(Some(stanza)) => stanza.weight() as u32,
         Inbound::Rejected(None) | Inbound::Ended(_) | Inbound::Resumable(_) => 0,
     }
 }
 
 /// Whether the server itself answers the event, possibly with far more bytes than it has.
 fn is_request(event: &Inbound) -> bool {
-    let Inbound::Stanza(stanza) = event else { return false };
+    let Inbound::Stanza(stanza, _) = event else { return false };
     let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace);
     match stanza.kind {
         // A room passes a vCard request for an occupant to that occupant's account.
@@ -155,12 +187,11 @@ mod tests {
     use std::sync::Arc;
 
     use vesta_wire::attach::EndReason;
-    use vesta_xmpp::{Envelope, MessageType, StanzaType};
 
     use super::*;
 
     fn stanza() -> Inbound {
-        Inbound::Stanza(Arc::new(Envelope::new(StanzaType::Message(MessageType::Chat))))
+        Inbound::Stanza(Arc::new(Envelope::new(StanzaType::Message(MessageType::Chat))), Trace::NONE)
     }
 
     fn sent(window: &mut Window) -> Vec<u64> {
@@ -186,7 +217,7 @@ mod tests {
     fn only_a_few_requests_are_in_flight_and_other_stanzas_keep_their_place() {
         let mut window = Window::default();
         for _ in 0..REQUESTS_MAX + 1 {
-            window.push(Inbound::Stanza(Arc::new(Envelope::iq(IqType::Get, "1", None))));
+            window.push(Inbound::Stanza(Arc::new(Envelope::iq(IqType::Get, "1", None)), Trace::NONE));
             window.push(stanza());
         }
         assert_eq!(released(&mut window), 2 * REQUESTS_MAX);
@@ -206,7 +237,7 @@ mod tests {
             ..Envelope::new(StanzaType::Message(MessageType::Chat))
         };
         let mut window = Window::default();
-        (0..10).for_each(|_| window.push(Inbound::Stanza(Arc::new(large.clone()))));
+        (0..10).for_each(|_| window.push(Inbound::Stanza(Arc::new(large.clone()), Trace::NONE)));
         assert_eq!(released(&mut window), 4);
     }
 

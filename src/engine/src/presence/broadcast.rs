@@ -62,7 +62,7 @@ pub(crate) async fn refresh(context: &mut Context<'_>, session: &Arc<Session>) {
     if session.available.is_some()
         && let Err(error) = tell_presence(context, session).await
     {
-        tracing::warn!(session = %session.jid, ?error, "presence that was missed can't be told anew");
+        tracing::warn!(session = %session.jid, ?error, "cannot resend missed presence; the client may show outdated presence. Check the database");
     }
 }
 
@@ -105,7 +105,7 @@ pub(crate) async fn ended(context: &mut Context<'_>, session: &Arc<Session>) {
         return;
     }
     if let Err(error) = context.account.roster(context.ports).await {
-        tracing::warn!(session = %session.jid, %error, "a session's end is told by the roster as last known");
+        tracing::warn!(session = %session.jid, %error, "cannot load the roster; sending unavailable presence to the cached contacts");
     }
     let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
     tell_directed(context, session, &stanza);

@@ -58,7 +58,7 @@ pub(crate) async fn notice_error(context: &mut Context<'_>, stanza: &Envelope, t
         return;
     }
     if let Err(error) = forget(context, session, from).await {
-        tracing::debug!(%error, "directed presence stays remembered");
+        tracing::debug!(%error, "cannot remove a directed presence record");
     }
 }
 

@@ -14,7 +14,7 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
     let visible = match context.presence_is_visible_to(from).await {
         Ok(visible) => visible,
         Err(error) => {
-            tracing::warn!(%account, %error, "a probe is not answered");
+            tracing::warn!(%account, %error, "cannot answer a presence probe; check the database");
             return;
         }
     };

@@ -139,7 +139,7 @@ async fn asked(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -
         return Ok(());
     }
     if !item.listed && full {
-        tracing::info!(account = %context.account.jid, "a subscription request is dropped: too many wait for an answer");
+        tracing::info!(account = %context.account.jid, "dropped a subscription request: the account has too many pending requests");
         return Ok(());
     }
     let stanza = between(stanza, contact, context.account.jid.clone());

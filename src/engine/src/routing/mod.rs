@@ -188,6 +188,6 @@ pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
             context.ports.answer(&context.account.jid, session.key, Arc::new(answer));
         }
         (_, Some(_)) => context.ports.route(Arc::new(answer)),
-        (_, None) => tracing::debug!("an answer to nobody is dropped"),
+        (_, None) => tracing::debug!("dropped a response that has no recipient"),
     }
 }

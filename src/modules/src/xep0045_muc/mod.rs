@@ -191,7 +191,10 @@ impl Module for Rooms {
                 hooks.server.item(DiscoItem { jid: address.clone().into(), node: None, name: Some("Rooms".into()) });
                 hooks.service(address.domain().to_owned(), self);
             }
-            _ => tracing::error!(domain, "there are no rooms: modules.muc.subdomain makes no domain"),
+            _ => tracing::error!(
+                domain,
+                "rooms are disabled because modules.muc.subdomain does not form a valid domain; correct it"
+            ),
         }
     }
 }

@@ -348,7 +348,7 @@ async fn say(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) 
     if let Some(retraction) = taken_back
         && let Err(error) = bury(context, &mut room, &retraction).await
     {
-        tracing::warn!(room = %room.jid, ?error, "a message that was taken back is still in the archive");
+        tracing::warn!(room = %room.jid, ?error, "cannot remove a retracted message from the archive; check the database, then retract it again");
     }
     context.account.cache(room);
     Ok(())

@@ -267,7 +267,7 @@ async fn page(context: &Context<'_>, question: LogQuery) -> Result<(Vec<LoggedMe
 fn read(message: &LoggedMessage, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {
     let stanza = message.read(owner, ids);
     if stanza.is_none() {
-        tracing::error!(account = %owner, id = %message.id, "a message of the archive can't be read");
+        tracing::error!(account = %owner, id = %message.id, "skipping a corrupt archived message; check the database");
     }
     stanza
 }

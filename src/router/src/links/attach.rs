@@ -30,15 +30,15 @@ const BATCH: usize = 256;
 /// Serves one manager's link until it is gone.
 pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<String>) {
     let Some(ToRouter::Hello { manager, version }) = link.receiver.recv().await else {
-        tracing::warn!(?peer, "a connection manager's link did not begin with hello");
+        tracing::warn!(?peer, "closing a connection manager's link that did not begin with a hello frame");
         return;
     };
     if peer.as_deref().is_some_and(|peer| *peer != *manager.name) {
-        tracing::error!(?peer, %manager, "a connection manager's name is not the one in its certificate: link refused");
+        tracing::error!(?peer, %manager, "refused a connection manager whose name differs from its certificate's; change its name or reissue the certificate");
         return;
     }
     if version < OLDEST {
-        tracing::error!(%manager, version, "a connection manager is too old for this router, link refused: upgrade it");
+        tracing::error!(%manager, version, "refused a connection manager whose version is too old; upgrade it");
         return;
     }
     let span = tracing::info_span!("attach a connection manager", vesta.manager = %manager);
@@ -51,7 +51,7 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
         tracing::info!(%manager, version, "connection manager attached");
         // Where nobody else can lead, a manager in this process dies with it.
         let wants_receipts = !router.config.is_alone();
-        let handle = ManagerHandle::new(manager, link.sender, wants_receipts).counting(router.metrics.copies());
+        let handle = ManagerHandle::new(manager, link.sender, wants_receipts).with(version, router.metrics.copies());
         Attached::new(&router, Arc::new(handle))
     });
     drop(span);
@@ -106,7 +106,7 @@ impl Drop for Attached<'_> {
         if sessions == 0 || self.router.cancel.is_cancelled() {
             tracing::info!(%manager, "connection manager detached");
         } else {
-            tracing::warn!(%manager, sessions, "connection manager lost: its sessions end if it does not come back soon");
+            tracing::warn!(%manager, sessions, "connection manager lost; its sessions are detached or ended unless it returns within cluster.manager_timeout");
         }
     }
 }
@@ -149,14 +149,17 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
                 leading.delivery.confirm(session.number, epoch, sequence);
             }
         }
-        ToRouter::Ask { request, question } => {
+        ToRouter::Ask { request, question, trace } => {
             if let Some(leading) = leading_of(router, handle, request, question.account()) {
-                router.authenticate(leading, handle.clone(), request, question);
+                router.authenticate(leading, handle.clone(), request, question, trace);
             }
         }
-        ToRouter::Bind { request, account, resource, stream } => {
+        ToRouter::Bind { request, account, resource, stream, trace } => {
             if let Some(leading) = leading_of(router, handle, request, &account) {
-                leading.submit_or_refuse(&account, Work::Bind { manager: handle.clone(), request, resource, stream });
+                leading.submit_or_refuse(
+                    &account,
+                    Work::Bind { manager: handle.clone(), request, resource, stream, trace },
+                );
             }
         }
         ToRouter::Resume { request, account, session, digest, handled, stream } => {
@@ -209,7 +212,9 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
             }
         }
         ToRouter::Ping => handle.send(ToManager::Pong),
-        ToRouter::Hello { .. } => tracing::warn!(manager = %handle.name, "a second hello on one link is ignored"),
+        ToRouter::Hello { .. } => {
+            tracing::warn!(manager = %handle.name, "ignoring a second hello frame from a connection manager")
+        }
     }
 }
 
@@ -265,11 +270,12 @@ fn inbound(
     let ingress = IngressId { session, epoch, sequence, part: 0 };
     let token = || Token::of_session(&leading, ingress);
     let work = match event {
-        Inbound::Stanza(mut stanza) => {
+        Inbound::Stanza(mut stanza, trace) => {
             if arrived == Some(Arrival::Repeated) {
                 Arc::make_mut(&mut stanza).flags.set(Flags::REPEATED);
             }
-            Work::Outbound { ingress, stanza: postmarked(router, stanza, ingress), token: token() }
+            let token = Token::of_traced_session(&leading, ingress, trace);
+            Work::Outbound { ingress, stanza: postmarked(router, stanza, ingress), token }
         }
         Inbound::Rejected(answer) => Work::Rejected { session: key, answer, token: token() },
         Inbound::Resumable(resumable) => {

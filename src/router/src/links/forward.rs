@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use tokio::sync::{Notify, mpsc};
+use vesta_telemetry::Level;
 use vesta_wire::attach::VERSION;
 use vesta_wire::forward::{FromOwner, ToOwner};
 use vesta_wire::{NodeId, ShardId, Term};
@@ -21,7 +22,7 @@ use vesta_xmpp::{Jid, StanzaError};
 use super::lane::{Lane, Place};
 use super::parcel::{self, Parcel, Pending};
 use crate::clock;
-use crate::metrics::Copies;
+use crate::metrics::{Copies, queues};
 use crate::router::Router;
 use crate::shard::leading::Leading;
 use crate::shard::work::{Arrived, Token};
@@ -99,6 +100,11 @@ impl Lanes {
         self.lanes.read().get(shard.0 as usize).is_none_or(|way| way.pending.load(Ordering::SeqCst) == 0)
     }
 
+    /// The pending stanzas, and the deferred presence probes.
+    pub fn levels(&self) -> (Level, Level) {
+        (Level::of(self.total.load(Ordering::Relaxed), PENDING_MAX), Level::of(self.questions.lock().len(), CROWD))
+    }
+
     /// Whether so much is pending that what can wait has to.
     pub fn is_crowded(&self) -> bool {
         self.total.load(Ordering::Relaxed) > CROWD
@@ -114,6 +120,8 @@ impl Lanes {
         let mut questions = self.questions.lock();
         if questions.len() < CROWD {
             questions.insert((from, to));
+        } else {
+            queues::PRESENCE_PROBE.overflowed();
         }
     }
 
@@ -132,6 +140,7 @@ impl Lanes {
     /// It comes back: too many are pending.
     pub fn push(&self, shard: ShardId, parcel: Parcel) -> Result<(), Parcel> {
         if self.total.load(Ordering::SeqCst) >= PENDING_MAX {
+            queues::FORWARD.overflowed();
             return Err(parcel);
         }
         self.with(shard, |lane| lane.push(Pending::new(parcel)));
@@ -170,7 +179,7 @@ impl Lanes {
     fn send_own(self: &Arc<Self>, leading: &Leading, lane: &mut Lane<Pending>, pending: Pending) -> Parcel {
         let number = OWN_NUMBERS + self.sent_own.fetch_add(1, Ordering::Relaxed);
         let (lanes, shard, is_let_go) = (Arc::downgrade(self), leading.shard, AtomicBool::new(false));
-        let token = Token::of_lane(Own { lanes, shard, number, is_let_go });
+        let token = Token::of_lane(Own { lanes, shard, number, is_let_go }, pending.parcel.token().trace());
         let parcel = pending.for_leader(token);
         lane.sent(own_place(leading), number, pending.leaves());
         parcel
@@ -223,7 +232,8 @@ fn own_place(leading: &Leading) -> Place {
 pub struct Own {
     /// Weak: what it brings forth may be in these lanes too.
     lanes: Weak<Lanes>,
-    shard: ShardId,
+    /// The recipient's shard.
+    pub shard: ShardId,
     number: u64,
     is_let_go: AtomicBool,
 }
@@ -366,7 +376,8 @@ impl Task {
             };
             let Ok(permit) = sender.try_reserve() else { return false };
             peer.copies.sent(&stanza);
-            permit.send(ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term });
+            let trace = pending.parcel.token().trace();
+            permit.send(ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace });
             if let Some(pending) = lane.take_next() {
                 lane.sent(place, number, pending.leaves());
             }
@@ -512,8 +523,10 @@ impl Task {
                 }
                 Err(error) => {
                     match is_missed {
-                        false => tracing::warn!(%error, router = %info.name, "no link to another router"),
-                        true => tracing::debug!(%error, router = %info.name, "still no link to another router"),
+                        false => {
+                            tracing::warn!(%error, router = %info.name, "cannot connect to another router; retrying")
+                        }
+                        true => tracing::debug!(%error, router = %info.name, "still cannot connect to another router"),
                     }
                     tokio::time::sleep(TICK).await;
                 }

@@ -13,12 +13,13 @@ use parking_lot::Mutex;
 use smallvec::SmallVec;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
-use vesta_wire::attach::{Target, ToManager};
+use vesta_telemetry::Level;
+use vesta_wire::attach::{Target, ToManager, VERSION};
 use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 use vesta_xmpp::hash::HashMap;
 
-use crate::metrics::Copies;
+use crate::metrics::{Copies, queues};
 use crate::shard::message_id::MessageId;
 use crate::shard::work::Token;
 
@@ -32,6 +33,8 @@ const ON_THE_WAY_MAX: usize = 65_536;
 pub struct ManagerHandle {
     /// Whose.
     pub name: ManagerName,
+    /// The manager's protocol version.
+    pub version: u32,
     sender: mpsc::Sender<ToManager>,
     waiting: Mutex<Waiting>,
     wake: Notify,
@@ -97,6 +100,7 @@ impl ManagerHandle {
         Self {
             on_the_way: wants_receipts.then(Mutex::default),
             name,
+            version: VERSION,
             sender,
             waiting: Mutex::default(),
             wake: Notify::new(),
@@ -108,9 +112,21 @@ impl ManagerHandle {
         }
     }
 
-    /// The same, with a count of what many get.
-    pub fn counting(self, copies: Copies) -> Self {
-        Self { copies, ..self }
+    /// Sets the manager's protocol version, and the counter of room messages sent over the link.
+    pub fn with(self, version: u32, copies: Copies) -> Self {
+        Self { version, copies, ..self }
+    }
+
+    /// The frames that await sending or a receipt.
+    pub fn level(&self) -> Level {
+        let unconfirmed = self.on_the_way.as_ref().map_or(0, |it| it.lock().stanzas.len());
+        let unsent = self.waiting.lock().control.len() + vesta_wire::link::level(&self.sender).items;
+        Level::of(unconfirmed, ON_THE_WAY_MAX).and(Level::of(unsent, CONTROL_MAX))
+    }
+
+    fn overflow(&self) {
+        queues::MANAGER_LINK.overflowed();
+        self.broken.cancel();
     }
 
     /// The link is gone. Said before the sessions behind it are looked for, so that none is put behind it unseen. Returns what was on its
@@ -209,7 +225,7 @@ impl ManagerHandle {
         } else if waiting.control.len() < CONTROL_MAX {
             waiting.control.push_back(frame);
         } else {
-            self.broken.cancel();
+            self.overflow();
         }
         drop(waiting);
         self.wake.notify_one();
@@ -228,10 +244,11 @@ impl ManagerHandle {
 
     /// Sends a stanza, and keeps its token until the manager has it. `false`: the link is gone.
     pub fn deliver(&self, permit: mpsc::Permit<'_, ToManager>, mut frame: ToManager, token: &Token) -> bool {
-        if let ToManager::Deliver { stanza, .. } = &frame {
+        if let ToManager::Deliver { stanza, trace, .. } = &mut frame {
+            *trace = token.trace();
             self.copies.sent(stanza);
         }
-        if let (Some(on_the_way), ToManager::Deliver { shard, term, targets, stanza, receipt }) =
+        if let (Some(on_the_way), ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) =
             (&self.on_the_way, &mut frame)
         {
             let mut on_the_way = on_the_way.lock();
@@ -247,7 +264,7 @@ impl ManagerHandle {
                 let stanza = OnItsWay { shard, term, stanza, targets, token };
                 on_the_way.stanzas.push_back((*receipt, stanza));
                 if on_the_way.stanzas.len() > ON_THE_WAY_MAX {
-                    self.broken.cancel();
+                    self.overflow();
                 }
             }
         }
@@ -424,6 +441,7 @@ impl Managers {
 
 #[cfg(test)]
 mod tests {
+    use vesta_telemetry::Trace;
     use vesta_xmpp::{MessageType, StanzaType};
 
     use super::*;
@@ -516,6 +534,7 @@ mod tests {
             targets: Vec::new(),
             stanza: Arc::new(stanza),
             receipt: 0,
+            trace: Trace::NONE,
         }
     }
 

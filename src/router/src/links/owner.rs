@@ -102,11 +102,11 @@ impl std::fmt::Debug for Answers {
 /// Serves the link of another router that forwards to this one.
 pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String>) {
     let Some(ToOwner::Hello { node, version }) = link.receiver.recv().await else {
-        tracing::warn!(?peer, "a router's link did not begin with hello");
+        tracing::warn!(?peer, "closing a router's link that did not begin with a hello frame");
         return;
     };
     if version < OLDEST {
-        tracing::error!(%node, ?peer, version, "a router is too old for this one, link refused: upgrade it");
+        tracing::error!(%node, ?peer, version, "refused a router whose version is too old; upgrade it");
         return;
     }
     tracing::info!(%node, ?peer, version, "router linked");
@@ -136,13 +136,13 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
 
 /// Takes one stanza from a router. A frame whose token is dropped undone is refused.
 fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwner) {
-    let ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term } = frame else { return };
+    let ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace } = frame else { return };
     let failed = |error: StanzaError| answers.send(FromOwner::Failed { number, error });
     let to = stanza.to.clone();
     if to.is_none() && recipients.is_empty() {
         return failed(Condition::BadRequest.into());
     }
-    let token = Token::of_router(answers, number, shard);
+    let token = Token::of_router(answers, number, shard, trace);
     if !answers.takes(shard, restarts) {
         return;
     }
@@ -163,6 +163,7 @@ fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwn
             router.metrics.refused("stanza");
             failed(overloaded());
             if let Work::Inbound(arrived) = *work {
+                arrived.token.fail(Condition::ResourceConstraint);
                 arrived.token.done();
             }
         }

@@ -108,7 +108,8 @@ impl Parcel {
         }
     }
 
-    fn token(&self) -> &Token {
+    /// The ack guard of the frame that caused it.
+    pub fn token(&self) -> &Token {
         match self {
             Parcel::One(arrived) => &arrived.token,
             Parcel::Spread(spread) => &spread.token,
@@ -133,7 +134,7 @@ impl Parcel {
         match self {
             Parcel::One(arrived) => router.fail(arrived, error),
             Parcel::Spread(spread) => {
-                tracing::warn!(%error, recipients = spread.recipients.len(), "what a room says is lost to some");
+                tracing::warn!(%error, recipients = spread.recipients.len(), "room broadcast dropped for some occupants; check `vesta ctl cluster status`");
                 spread.token.done();
             }
         }

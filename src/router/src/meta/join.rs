@@ -98,10 +98,10 @@ pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> 
         let (name, address) = (router.config.name.as_str().into(), router.config.address.as_str().into());
         // Refused where it has been done before.
         if let Err(error) = meta.initialize(&[RouterInfo { node, name, address }]).await {
-            tracing::error!(%error, "meta can't be founded");
+            tracing::error!(%error, "cannot bootstrap the meta group; check the data directory");
         }
     }
-    tracing::info!(%node, cluster = format!("{:016x}", cluster.0), "router is in the cluster");
+    tracing::info!(%node, cluster = format!("{:016x}", cluster.0), "router joined the cluster");
     router.enter(meta);
     if !router.config.is_alone() {
         router.spawn(stay(router.clone(), host.clone(), disk, is_noted));
@@ -285,11 +285,13 @@ async fn stay(router: Arc<Router>, host: RaftHost, disk: u64, mut is_noted: bool
         addresses.sort();
         addresses.dedup();
         match ask_all(&router, &addresses, disk, &Secret::new([]), Some(member)).await {
-            Ok(Asked::Later(reason)) => tracing::debug!(%reason, "nobody has taken note of this router yet"),
+            Ok(Asked::Later(reason)) => {
+                tracing::debug!(%reason, "the cluster has not recorded this router's address and version yet")
+            }
             Ok(Asked::Admitted(_)) => is_noted = true,
             Err(JoinError::LetGo(_)) => return shards::leave(&router, &host).await,
             Err(error) => {
-                tracing::error!(%error, "the router ends");
+                tracing::error!(%error, "cannot take part in the cluster; exiting");
                 return router.cancel.cancel();
             }
         }
@@ -345,7 +347,7 @@ async fn ask(router: &Router, request: &AdmitRequest, first: &str) -> Result<Opt
             Ok(Admission::Refused(reason)) => return Err(JoinError::Refused(reason)),
             Ok(Admission::LetGo) => return Err(JoinError::LetGo(request.member.map_or(NodeId(0), |(_, node)| node))),
             Err(error) => {
-                tracing::debug!(%error, "a router could not be asked for admission");
+                tracing::debug!(%error, "admission request failed");
                 return Ok(None);
             }
         }
@@ -404,7 +406,7 @@ impl Router {
         if let Ok(MetaOutcome::NameTaken(node)) = outcome
             && self.is_lost(node)
         {
-            tracing::info!(name = request.name, lost = %node, "a router has lost its disk and begins anew");
+            tracing::info!(name = request.name, lost = %node, "a router has lost its Raft data and rejoins as a new member");
             admit = MetaCommand::Admit { entry, instead_of: Some(node) };
             outcome = propose(meta, &admit).await;
         }

@@ -65,7 +65,7 @@ pub async fn propose(
 ) -> Result<MetaOutcome, crate::raft::ProposeError> {
     let reply = meta.propose(command.encode()).await?;
     MetaOutcome::decode(&reply).map_err(|error| {
-        tracing::error!(%error, "the reply of meta can't be read");
+        tracing::error!(%error, "cannot decode the meta group's reply; report this bug");
         crate::raft::ProposeError::Undecided
     })
 }

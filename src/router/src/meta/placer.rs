@@ -46,7 +46,7 @@ pub async fn keep(router: Arc<Router>, cluster: ClusterId, disk: u64) {
             true => Ok(()),
         };
         if let Err(reason) = begun {
-            tracing::debug!(reason, "the cluster can't be led yet");
+            tracing::debug!(reason, "cannot lead the meta group yet");
             tokio::time::sleep(TRY_AGAIN).await;
             continue;
         }
@@ -85,7 +85,11 @@ async fn tell_version(router: &Router, meta: &Group<MetaMachine>) -> Result<(), 
     }
     let admit = MetaCommand::Admit { entry: RouterEntry { version: VERSION, ..entry }, instead_of: None };
     if let MetaOutcome::TooOld(level) = propose(meta, &admit).await.map_err(|error| error.to_string())? {
-        tracing::error!(level, known = VERSION, "a newer release has written this data: run that one, or a newer one");
+        tracing::error!(
+            level,
+            known = VERSION,
+            "a newer release has written this data; run that release or a later one"
+        );
         router.cancel.cancel();
     }
     Ok(())
@@ -135,7 +139,7 @@ impl Placer {
             self.note_silence(&state);
             self.keep_members(&state);
             if let Err(reason) = self.take_steps(&state).await {
-                tracing::debug!(reason, "a step of the placement is tried again");
+                tracing::debug!(reason, "shard placement step failed; retrying");
                 tokio::time::sleep(TRY_AGAIN).await;
             }
             tokio::select! {
@@ -170,7 +174,7 @@ impl Placer {
         self.busy.insert(duty);
         self.tasks.spawn(async move {
             if let Err(reason) = task.await {
-                tracing::debug!(?duty, reason, "a step of the placement is tried again");
+                tracing::debug!(?duty, reason, "shard placement step failed; retrying");
                 tokio::time::sleep(TRY_AGAIN).await;
             }
             duty
@@ -215,7 +219,7 @@ impl Placer {
             match step {
                 step if !self.has_rested(step.shard()) => {}
                 Step::Move { shard, to } => {
-                    tracing::info!(%shard, voters = ?to, "a shard moves");
+                    tracing::info!(%shard, voters = ?to, "moving a shard to other voters");
                     self.propose(&MetaCommand::Move { shard, to }).await?;
                 }
                 Step::HandOver { shard, to } => self.hand_over(state, shard, to),
@@ -224,7 +228,7 @@ impl Placer {
         for node in state.entries().map(|entry| entry.info.node) {
             let votes = self.meta.membership().voters.iter().any(|voters| voters.contains(&node));
             if !state.stays(node) && !state.holds(node) && !votes && node != self.meta.node() {
-                tracing::info!(%node, name = state.router(node).map(|router| &*router.name), "a router is let go");
+                tracing::info!(%node, name = state.router(node).map(|router| &*router.name), "removing a router from the cluster");
                 self.propose(&MetaCommand::Release(node)).await?;
             }
         }
@@ -316,7 +320,7 @@ impl Placer {
             let Some(on) = able.map(|member| member.node).min_by_key(|node| (!knows(*node), loads(*node))) else {
                 return Ok(());
             };
-            tracing::error!(%shard, %on, generation, "nobody leads the shard any more: it begins anew with what is left");
+            tracing::error!(%shard, %on, generation, "the shard has lost its quorum permanently; recovering it from a surviving replica. Replace the lost routers");
             self.router.metrics.reopened();
             self.propose(&MetaCommand::Reopen { shard, generation, on }).await?;
             self.unled.remove(&shard);
@@ -360,7 +364,7 @@ async fn ask_leader(router: &Arc<Router>, holders: &[RouterInfo], change: ShardC
             Ok(Ok(_)) => return Ok(()),
             Ok(Err(AdministrationError::NoLeader)) => {}
             Ok(Err(error)) => return Err(error.to_string()),
-            Err(error) => tracing::debug!(%error, "a router could not be asked to change a shard"),
+            Err(error) => tracing::debug!(%error, "shard change request failed"),
         }
     }
     Err("none of the shard's voters leads it".into())

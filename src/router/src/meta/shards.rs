@@ -54,7 +54,7 @@ pub async fn keep(router: Arc<Router>, host: RaftHost) {
         let closing = open.extract_if(.., |shard, open| wanted.get(shard).is_none_or(|it| it.group != open.group));
         let mut left = BTreeMap::new();
         for (shard, placement) in closing.collect::<Vec<_>>() {
-            tracing::info!(%shard, node = %own, "a shard's replica is closed");
+            tracing::info!(%shard, node = %own, "closed a shard replica");
             let replica = router.group(shard);
             router.release(shard);
             // What it knows stays on the disk: if the replica is opened again, it has forgotten no vote (D1).
@@ -86,7 +86,7 @@ pub(super) async fn leave(router: &Router, host: &RaftHost) {
     tracing::info!("this router has been removed from the cluster; exiting");
     // The next start finds it here, also where nobody can be asked.
     if let Err(error) = host.remember(LET_GO, Bytes::from_static(&[1])).await {
-        tracing::error!(%error, "the disk was not told");
+        tracing::error!(%error, "cannot record this router's removal on disk; delete its Raft directory before restarting it");
     }
     router.leave();
 }
@@ -116,7 +116,7 @@ async fn open_shard(
     let group = match opened {
         Ok(group) => group,
         Err(error) => {
-            tracing::error!(%shard, %error, "a shard's replica can't be opened: the router ends");
+            tracing::error!(%shard, %error, "cannot open a shard replica; exiting. Check the data directory");
             router.cancel.cancel();
             return false;
         }
@@ -128,7 +128,7 @@ async fn open_shard(
         && *only == own.node
         && let Err(error) = group.initialize(&[own]).await
     {
-        tracing::error!(%shard, %error, "a shard's group can't be founded");
+        tracing::error!(%shard, %error, "cannot bootstrap a shard's Raft group; check the data directory");
     }
     true
 }
@@ -164,7 +164,7 @@ async fn follow(
         }
         match router.holding(shard) {
             Some(led) if led.fence.term != now.term.0 => {
-                tracing::info!(%shard, term = led.fence.term, "leads no longer");
+                tracing::info!(%shard, term = led.fence.term, "shard leadership ended");
                 tell(&router, shard, generation, Leadership { leading: false, ..now });
                 end(&router, &led).await;
                 // Looks again: this node may lead in the new term.
@@ -172,7 +172,8 @@ async fn follow(
             }
             Some(led) => set_acting(&router, &led, now.leading),
             None if now.leading => {
-                taking_over.in_scope(|| tracing::info!(%shard, term = now.term.0, "leads"));
+                taking_over.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
+                router.metrics.leaderships.inc();
                 let fence = Fence { shard: shard.0, generation, term: now.term.0 };
                 let leading = Arc::new(Leading::new(router.clone(), fence, group.clone()));
                 owing::begin(&leading);
@@ -208,13 +209,17 @@ pub(crate) fn set_acting(router: &Router, led: &Arc<Leading>, acts: bool) {
         return;
     }
     if acts {
-        tracing::info!(shard = %led.shard, term = led.fence.term, "leads again");
+        tracing::info!(shard = %led.shard, term = led.fence.term, "shard quorum restored; resuming as its leader");
         led.resume();
     } else {
         led.hold();
         match led.is_in_doubt() {
-            true => tracing::warn!(shard = %led.shard, term = led.fence.term, "waits: no majority answers"),
-            false => tracing::info!(shard = %led.shard, term = led.fence.term, "waits: another router is to take over"),
+            true => {
+                tracing::warn!(shard = %led.shard, term = led.fence.term, "no quorum responds; suspending the shard's leadership. Check the other routers")
+            }
+            false => {
+                tracing::info!(shard = %led.shard, term = led.fence.term, "suspending the shard's leadership for a transfer")
+            }
         }
     }
 }
@@ -285,7 +290,9 @@ pub(crate) async fn hand_over_one(own: NodeId, leading: &Arc<Leading>) {
         let span = info_span!("hand over a shard", vesta.shard = leading.shard.0, vesta.heir = heir.0);
         match leading.group.transfer_leadership(heir, all_taken(leading)).instrument(span).await {
             Ok(()) | Err(ChangeError::NotLeader(_)) => return leading.handed_on().await,
-            Err(error) => tracing::warn!(shard = %leading.shard, %heir, %error, "a shard could not be handed over"),
+            Err(error) => {
+                tracing::warn!(shard = %leading.shard, %heir, %error, "shard leadership transfer failed; this router stays the leader or an election follows")
+            }
         }
     }
 }
@@ -298,7 +305,7 @@ async fn all_taken(leading: &Arc<Leading>) {
     let links = leading.router.managers.links();
     let taken = futures_util::future::join_all(links.iter().map(|link| link.all_taken()));
     if tokio::time::timeout(TAKEN_PATIENCE, taken).await.is_err() {
-        tracing::warn!(shard = %leading.shard, "a connection manager is slow to take what it was sent before the shard is handed over");
+        tracing::warn!(shard = %leading.shard, "a connection manager has not confirmed all deliveries; transferring the shard's leadership anyway");
     }
 }
 
@@ -307,7 +314,7 @@ async fn hand_over_meta(meta: &Group<MetaMachine>) {
     if let Some(heir) = meta.heard_last(others)
         && let Err(error) = meta.transfer_leadership(heir, std::future::ready(())).await
     {
-        tracing::debug!(%heir, %error, "the leadership of meta was not handed over");
+        tracing::debug!(%heir, %error, "meta leadership transfer failed");
     }
 }
 

@@ -17,6 +17,7 @@ use openraft::storage::IOFlushed;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tracing::error;
+use vesta_telemetry::Level;
 use vesta_wire::raft::GroupId;
 
 use super::codec;
@@ -24,6 +25,8 @@ use super::database::{Changes, Database, Record, Recovered};
 use super::host::{FailureHandler, OpenError};
 use super::marks::{self, Mark};
 use super::types::{Entry, LogId, Snapshot, Types, Vote};
+use crate::metrics::queues;
+use crate::metrics::raft::RAFT;
 
 #[cfg(test)]
 pub(crate) mod simulated;
@@ -89,7 +92,7 @@ impl Disk {
             thread.map(JoinHandle::join)
         });
         if matches!(ended.await, Err(_) | Ok(Some(Err(_)))) {
-            error!("the thread that writes the Raft log did not end in order");
+            error!("the Raft log's writer thread did not stop cleanly; report this bug");
         }
     }
 
@@ -220,9 +223,10 @@ struct Writer {
 impl Writer {
     fn run(mut self, mut queue: mpsc::Receiver<Order>, on_failure: &FailureHandler) {
         loop {
+            queues::RAFT_DISK.report(Level::of(queue.len(), QUEUE));
             let (writes, stop) = gather(&mut queue);
             if let Err(error) = self.write(&writes, stop) {
-                error!(%error, "the Raft log can't be written");
+                error!(%error, "cannot write the Raft log; check the disk's free space and health");
                 on_failure(&format!("the Raft log can't be written: {error}"));
                 writes.into_iter().for_each(|write| write.done.fail(&error));
                 return;
@@ -240,8 +244,10 @@ impl Writer {
         let sync = stop || writes.iter().any(|write| !matches!(write.done, Done::Nobody));
         self.mark.round += 1;
         self.mark.digest ^= self.database.effect(&changes)?;
+        let started = tokio::time::Instant::now();
         self.database.write(changes, self.mark, sync)?;
         if sync {
+            RAFT.sync.observe(started.elapsed());
             self.mark.durable = self.mark.round;
         }
         Ok(())

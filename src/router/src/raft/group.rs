@@ -218,6 +218,11 @@ impl<M: Machine> Group<M> {
         self.leads_now() || self.inner.catch_up_to.get().is_some_and(|target| applied >= Some(*target))
     }
 
+    /// The commands that wait to be proposed.
+    pub fn proposal_level(&self) -> vesta_telemetry::Level {
+        vesta_wire::link::level(&self.inner.proposals)
+    }
+
     /// How the replica is.
     pub fn status(&self) -> GroupStatus {
         let metrics = self.metrics();
@@ -239,7 +244,7 @@ impl<M: Machine> Group<M> {
     pub async fn stop(&self) {
         self.inner.stop.cancel();
         if let Err(error) = self.inner.raft.shutdown().await {
-            warn!(group = self.inner.id.0, %error, "the replica did not stop in order");
+            warn!(group = self.inner.id.0, %error, "a Raft replica did not stop cleanly; it recovers from its log at the next start");
         }
         self.inner.tasks.wait().await;
     }
@@ -254,7 +259,7 @@ async fn elect_if_alone<M: Machine>(raft: &Raft<Types, StateMachine<M>>, node: N
     if raft.voter_ids().eq([node.0])
         && let Err(error) = raft.trigger().elect(false).await
     {
-        warn!(%error, "the only voter could not be elected");
+        warn!(%error, "cannot start an election in a single-voter group; waiting for the election timeout");
     }
 }
 
@@ -338,7 +343,7 @@ impl<M: Machine> RaftAcceptor for Group<M> {
     async fn transfer(&self, request: TransferRequest) -> Result<(), RaftRefusal> {
         let request = convert::transfer_from_wire(request);
         if let Err(error) = self.inner.raft.handle_transfer_leader(request).await.map_err(stopped)? {
-            warn!(group = self.inner.id.0, %error, "the leadership was not taken over");
+            warn!(group = self.inner.id.0, %error, "cannot accept a leadership transfer; an election will follow");
         }
         Ok(())
     }
@@ -351,7 +356,7 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         let handing_over = TransferLeaderRequest::new(self.metrics().vote, leader.0, None);
         match self.inner.raft.handle_transfer_leader(handing_over).await {
             Ok(_) => self.inner.heard.nobody(),
-            Err(error) => warn!(group = self.inner.id.0, %error, "the replica has stopped"),
+            Err(error) => warn!(group = self.inner.id.0, %error, "refused a request to a stopped Raft replica"),
         }
     }
 }

@@ -31,7 +31,7 @@ pub type FailureHandler = Arc<dyn Fn(&str) + Send + Sync>;
 /// this process believes to be on the disk can be trusted (D7); a restart reads what really is there.
 pub fn abort() -> FailureHandler {
     Arc::new(|reason| {
-        error!(reason, "Raft's data can't be trusted any more: the process ends");
+        error!(reason, "the Raft data is damaged or unwritable; exiting. Check the disk");
         std::process::abort();
     })
 }
@@ -264,7 +264,7 @@ impl RaftHost {
         let Some(replica) = self.inner.replicas.write().get_mut(&group).and_then(Option::take) else { return };
         replica.stop().await;
         if let Err(error) = self.inner.storage.sync().await {
-            error!(group = group.0, %error, "the last writes of a closed group are lost");
+            error!(group = group.0, %error, "cannot flush the last writes of a closed Raft group; check the disk");
         }
         self.inner.replicas.write().remove(&group);
     }
@@ -341,7 +341,7 @@ impl RaftAcceptor for RaftHost {
         if let Some(first) = followers.first()
             && first.has_ended(leader).await
         {
-            info!(%leader, groups = followers.len(), "a leader's process has ended: the others stand for election");
+            info!(%leader, groups = followers.len(), "a leader's process has exited; starting elections");
             join_all(followers.iter().map(|follower| follower.link_lost(leader))).await;
         }
     }

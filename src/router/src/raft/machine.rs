@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use super::codec;
 use super::disk::{Change, GroupDisk};
 use super::types::{Batch, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
+use crate::metrics::raft::RAFT;
 
 /// The deterministic state of a group: the same commands in the same order give the same state and the same replies on every
 /// replica and in every release that may take part. No clock, no chance, no I/O. How commands, replies and snapshots are encoded
@@ -168,7 +169,10 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
+        let started = tokio::time::Instant::now();
         let taken = self.replica.snapshot();
+        RAFT.snapshot.observe(started.elapsed());
+        RAFT.snapshot_bytes.inc_by(taken.snapshot.len() as u64);
         SnapshotBuilder { taken, snapshots: self.snapshots.clone() }
     }
 

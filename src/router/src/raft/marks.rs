@@ -106,7 +106,7 @@ pub(crate) fn refuse_condemned(directory: &Path) -> Result<(), OpenError> {
 pub(crate) fn condemn(directory: &Path, reason: &str) {
     // If even this can't be written, this start is refused all the same.
     if let Err(error) = std::fs::write(directory.join(CONDEMNED), reason) {
-        tracing::error!(%error, "the damaged Raft log could not be marked as such");
+        tracing::error!(%error, "cannot mark the Raft log as damaged; delete its directory before restarting this router");
     }
 }
 

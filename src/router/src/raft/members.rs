@@ -162,7 +162,7 @@ impl<M: Machine> Group<M> {
         self.inner.raft.trigger().heartbeat().await.map_err(refused)?;
         let has_answered = |metrics: &Metrics| silence(metrics, to).is_some_and(|it| it < clock::instant() - begun);
         self.wait_until(patience, |metrics| has_answered(metrics) && has_all_but_newest(metrics, to)).await?;
-        info!(group = self.inner.id.0, %to, "handing over the leadership");
+        info!(group = self.inner.id.0, %to, "transferring Raft leadership");
         self.inner.handing_over.begin(metrics.current_term);
         last_things.await;
         self.inner.raft.trigger().transfer_leader(to.0).await.map_err(refused)?;

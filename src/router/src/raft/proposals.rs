@@ -14,6 +14,7 @@ use vesta_wire::NodeId;
 use super::codec;
 use super::machine::{Machine, StateMachine};
 use super::types::Types;
+use crate::metrics::raft::RAFT;
 
 /// Why a proposal has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -42,11 +43,16 @@ pub(crate) async fn run<M: Machine>(
     while let Some(first) = queue.recv().await {
         let (commands, waiting) = gather(first, &mut queue, M::COMMANDS_PER_ENTRY);
         let entry = codec::encode_batch(&commands);
+        let started = tokio::time::Instant::now();
         let outcome = match tokio::time::timeout(timeout, raft.client_write(entry)).await {
             Ok(Ok(response)) => Ok(response.data),
             Ok(Err(error)) => Err(explain(error)),
             Err(_) => Err(ProposeError::Undecided),
         };
+        match outcome {
+            Ok(_) => RAFT.commit.observe(started.elapsed()),
+            Err(_) => _ = RAFT.failed.inc(),
+        }
         settle(waiting, outcome);
     }
 }
@@ -85,11 +91,11 @@ fn explain(error: RaftError<Types, ClientWriteError<Types>>) -> ProposeError {
             ProposeError::NotLeader(forward.leader_id.map(NodeId))
         }
         RaftError::APIError(error) => {
-            warn!(%error, "a proposal was cut off");
+            warn!(%error, "a Raft proposal was interrupted; it will be retried");
             ProposeError::Undecided
         }
         RaftError::Fatal(error) => {
-            warn!(%error, "a proposal met a replica that has stopped");
+            warn!(%error, "a Raft proposal reached a stopped replica; it will be retried");
             ProposeError::Undecided
         }
     }

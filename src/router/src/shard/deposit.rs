@@ -69,7 +69,9 @@ pub fn inherit(leading: &Arc<Leading>) {
         for message in messages {
             match stanza_from_bytes(message) {
                 Some(stanza) => drop(leading.deliver(&[key], &again(stanza), &Token::none())),
-                None => tracing::error!(shard = %leading.shard, session = key.number, "a deposit can't be read"),
+                None => {
+                    tracing::error!(shard = %leading.shard, session = key.number, "cannot decode a session's replicated unacked stanzas; they are lost. Report this bug")
+                }
             }
         }
     }

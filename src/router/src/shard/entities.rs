@@ -46,6 +46,11 @@ impl Entities {
         }
     }
 
+    /// The number of entities, and of their records.
+    pub fn counts(&self) -> (usize, usize) {
+        (self.0.len(), self.0.values().map(BTreeMap::len).sum())
+    }
+
     /// Whether an entity has a record.
     pub fn contains(&self, entity: &BareJid) -> bool {
         self.0.contains_key(entity)

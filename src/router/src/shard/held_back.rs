@@ -21,6 +21,11 @@ pub struct HeldBack {
 }
 
 impl HeldBack {
+    /// How full the buffer is.
+    pub fn level(&self) -> vesta_telemetry::Level {
+        vesta_telemetry::Level::of(self.stanzas.len(), HELD_BACK_MAX)
+    }
+
     /// Nothing yet. `missed`: an earlier leader may have held something back.
     pub fn new(missed: bool) -> Self {
         Self { stanzas: Vec::new(), missed }

@@ -299,6 +299,11 @@ impl Leading {
         }
     }
 
+    /// The events that wait in the accounts' queues.
+    pub fn queue_level(&self) -> vesta_telemetry::Level {
+        self.queues.level()
+    }
+
     fn start(self: &Arc<Self>, caches: Box<Account>, first: Option<Turn>) {
         if let Some(rest) = run_inline(Box::pin(run(self.clone(), caches, first))) {
             self.spawn(rest);
@@ -333,11 +338,11 @@ impl Leading {
             return Err(Undecided);
         }
         let reply = self.group.propose(command.encode()).await.map_err(|error| {
-            tracing::warn!(shard = %self.shard, %error, "the shard could not agree");
+            tracing::warn!(shard = %self.shard, %error, "cannot commit a shard command; if this persists, check `vesta ctl cluster status`");
             Undecided
         })?;
         Outcome::decode(&reply).map_err(|error| {
-            tracing::error!(shard = %self.shard, %error, "the shard's reply can't be read");
+            tracing::error!(shard = %self.shard, %error, "cannot decode the shard's reply; report this bug");
             Undecided
         })
     }

@@ -13,6 +13,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use vesta_engine::store::Change;
 use vesta_engine::{Account, Logged, StoreError};
+use vesta_telemetry::Span;
 use vesta_wire::forward::IngressId;
 use vesta_xmpp::BareJid;
 
@@ -63,7 +64,15 @@ impl Leading {
         // Weak: the store must not keep a leadership alive that has ended.
         let (sender, leading, runtime) = (sender.clone(), Arc::downgrade(self), Handle::current());
         let (owner, token) = (account.clone(), token.clone());
-        let done = move |outcome| {
+        // Without changes, the store only keeps the order of earlier writes.
+        let span = if changes.is_empty() { Span::default() } else { Span::child_of(token.trace()) };
+        let done = move |outcome: Result<(), StoreError>| {
+            let error = outcome.as_ref().err().map(|error| match error {
+                StoreError::Fenced => "fenced",
+                StoreError::Unavailable(_) => "unavailable",
+                StoreError::Broken(_) => "refused",
+            });
+            span.end("database write", error, &[]);
             let durable = Box::new(Durable { logged, outcome, ingress, token });
             if let Err(mpsc::error::SendError((_, durable))) = sender.send((owner, durable))
                 && let Some(leading) = leading.upgrade()

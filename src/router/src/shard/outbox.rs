@@ -124,6 +124,11 @@ pub struct Outbox {
 }
 
 impl Outbox {
+    /// How full the outbox is.
+    pub fn level(&self) -> vesta_telemetry::Level {
+        vesta_telemetry::Level::of(self.stanzas.len(), STANZAS_MAX)
+    }
+
     /// The outbox of a session that was bound just now: the first stanza gets number 1.
     pub fn fresh() -> Self {
         Self { first: Some(1), ..Self::default() }

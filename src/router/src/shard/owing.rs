@@ -112,7 +112,7 @@ pub async fn repay(leading: &Arc<Leading>, account: &mut vesta_engine::Account, 
     let Some(key) = leading.group.read(|machine| machine.0.of_number(session).map(|it| it.session.key)) else { return };
     let (owed, ports) = (owed_to(leading, key), ShardPorts::new(leading));
     if let Err(error) = leading.router.engine.send_again(account, key, &owed, &ports).await {
-        tracing::warn!(account = %account.jid, %error, "what a session is owed can't be read yet");
+        tracing::warn!(account = %account.jid, %error, "cannot load messages for redelivery; retrying");
         leading.retry(&account.jid, Work::Repay { session });
     }
 }

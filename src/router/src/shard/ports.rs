@@ -94,6 +94,11 @@ impl<'a> ShardPorts<'a> {
         }
     }
 
+    /// How many stanzas the event has routed.
+    pub fn routed(&self) -> usize {
+        self.parts.load(Ordering::Relaxed) as usize
+    }
+
     /// The event is over. Whether it was to some effect: if not, the leadership had ended, and the event is the next leader's.
     pub fn finish(self) -> bool {
         self.token.done();
@@ -223,6 +228,7 @@ impl Ports for ShardPorts<'_> {
     }
 
     fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>) {
+        self.token.note_answer(&answer);
         if !self.token.answer(session, &answer) {
             self.deliver(account, &[session], answer);
         }
@@ -238,6 +244,7 @@ impl Ports for ShardPorts<'_> {
         if self.has_successor.load(Ordering::Relaxed) {
             return;
         }
+        self.token.note_answer(&stanza);
         let ingress = self.next_part();
         self.leading.router.route(Arrived { stanza, ingress, token: self.token.for_another() });
     }
@@ -301,7 +308,7 @@ impl Ports for ShardPorts<'_> {
         match self.leading.over.run_until_cancelled(self.leading.router.administer(command)).await {
             Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(()),
             Some(Err(error)) => {
-                tracing::warn!(%entity, %error, "an internal request to a room failed");
+                tracing::warn!(%entity, %error, "an internal request to a room failed; will retry");
                 Err(Undecided)
             }
             None => Err(Undecided),
@@ -323,7 +330,7 @@ impl Ports for ShardPorts<'_> {
     async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) {
         // An error means that the work panicked or the runtime ends; the caller finds no result either way.
         if let Err(error) = tokio::task::spawn_blocking(work).await {
-            tracing::error!(%error, "work on a blocking thread did not end well");
+            tracing::error!(%error, "a blocking task panicked or was cancelled; report this bug");
         }
     }
 

@@ -6,6 +6,7 @@ use vesta_engine::engine::Undelivered;
 use vesta_engine::ports::Undecided;
 use vesta_engine::recent::Name;
 use vesta_engine::{Account, Ports, Session, SessionKey};
+use vesta_telemetry::{Span, Value};
 use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
@@ -52,8 +53,12 @@ async fn process_other(leading: &Arc<Leading>, account: &mut Account, work: Work
         }
         // The manager has asked again over another link, and may have its answer.
         Work::Bind { manager, .. } if !leading.router.managers.is_newest(&manager) => {}
-        Work::Bind { manager, request, resource, stream } => {
-            manager.send(match bind(leading, account, &manager, resource, stream).await.transpose() {
+        Work::Bind { manager, request, resource, stream, trace } => {
+            let span = Span::child_of(trace);
+            let bound = bind(leading, account, &manager, resource, stream).await;
+            let shard = ("vesta.shard", Value::Number(leading.shard.0.into()));
+            span.end("bind", bound.as_ref().err().map(|error| error.condition.name()), &[shard]);
+            manager.send(match bound.transpose() {
                 Some(result) => ToManager::Bound { request, result },
                 // It may be bound yet. The manager asks again, here or elsewhere, and its stream gets the session that it has.
                 None => ToManager::NotLeader { request, leader: leading.router.leader(leading.shard) },
@@ -135,7 +140,11 @@ async fn outbound(
     // A session that has ended meanwhile has nothing to say any more.
     let Some(session) = leading.session(key) else { return token.done() };
     let ports = ShardPorts::of_frame(leading, &token, ingress);
+    let (kind, is_broadcast) = (stanza.kind, stanza.to.is_none() && matches!(stanza.kind, StanzaType::Presence(_)));
     leading.router.engine.outbound(account, &session, stanza, &ports).await;
+    if is_broadcast {
+        leading.router.metrics.fan_out(kind, ports.routed());
+    }
     if ports.finish() {
         token.done();
     }

@@ -17,6 +17,7 @@ use std::task::{Context, Poll, Waker};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use vesta_engine::Account;
+use vesta_telemetry::Level;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Jid};
 
@@ -183,6 +184,11 @@ impl Queues {
         inner.slots.get(account).is_none_or(Slot::is_idle)
     }
 
+    /// The events that wait.
+    pub fn level(&self) -> Level {
+        self.inner.lock().slots.values().map(|slot| Level::of(slot.waiting.len(), WAITING_MAX)).collect()
+    }
+
     /// What happens to events now.
     pub fn phase(&self) -> Phase {
         self.inner.lock().phase
@@ -284,7 +290,11 @@ pub fn contain<T>(what: &'static str, event: impl Future<Output = T>) -> impl Fu
         Ok(value) => Some(value),
         Err(panic) => {
             let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-            tracing::error!(what, panic = text.unwrap_or("no text"), "a handler has a bug; its event is given up");
+            tracing::error!(
+                what,
+                panic = text.unwrap_or("no text"),
+                "a handler panicked and its event was dropped; report this bug"
+            );
             None
         }
     })

@@ -248,6 +248,9 @@ fn take_over(
     (settled, delivered): (Settled, Sequence),
 ) {
     let Some(jid) = leading.session(key).map(|session| session.jid.clone()) else { return };
+    let now = clock::instant();
+    let left = leading.waits_until(key, resumption, now).saturating_duration_since(now);
+    leading.router.metrics.detached_for.observe(Duration::from_secs(resumption.seconds.into()).saturating_sub(left));
     leading.attached_again(&jid.to_bare(), key);
     leading.depositors.lock().insert(key.number);
     leading.router.metrics.resumed();

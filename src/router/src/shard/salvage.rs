@@ -44,7 +44,7 @@ pub fn left_in(replica: &Group<ShardMachine>) -> Option<ShardState> {
 /// The same, as its disk has it. `None` also where that can't be read.
 pub fn left_on_disk(host: &RaftHost, group: GroupId) -> Option<ShardState> {
     let unreadable = |error: &dyn std::fmt::Display| {
-        tracing::error!(group = group.0, %error, "what is left of a lost group can't be read");
+        tracing::error!(group = group.0, %error, "cannot read the surviving replica of a lost shard; recovering it without sessions");
     };
     let remains = host.remains(group).inspect_err(|error| unreadable(error)).ok()??;
     let state = match remains.snapshot {
@@ -59,7 +59,7 @@ fn with(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -> ShardSta
         match Command::decode(&command) {
             Ok(command) => drop(state.apply(command)),
             Err(error) => {
-                tracing::error!(group = group.0, %error, "the end of a lost group's log is left out");
+                tracing::error!(group = group.0, %error, "cannot decode the last entries of a lost shard's log; recovering it without them");
                 break;
             }
         }
@@ -81,11 +81,11 @@ pub async fn inherit(shard: ShardId, group: &Group<ShardMachine>, left: &ShardSt
     let (sessions, entities) = (left.len(), left.entities().all().count());
     for command in bequest(left) {
         if let Err(error) = group.propose(command.encode()).await {
-            tracing::warn!(%shard, %error, "what was left of the shard is not there yet: it is tried again");
+            tracing::warn!(%shard, %error, "cannot commit a recovered shard's state; retrying");
             return false;
         }
     }
-    tracing::warn!(%shard, sessions, entities, "the shard goes on with what this router knew of it");
+    tracing::warn!(%shard, sessions, entities, "recovered the shard from this router's replica; its most recent sessions may have to log in again");
     true
 }
 

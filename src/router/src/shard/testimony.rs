@@ -141,7 +141,7 @@ fn hear_frames(leading: &Leading, key: SessionKey, frames: impl IntoIterator<Ite
             }
             Some(_) => {}
             None => {
-                tracing::error!(shard = %leading.shard, session = key.number, "what is remembered of a session can't be read")
+                tracing::error!(shard = %leading.shard, session = key.number, "cannot decode a stream management checkpoint, so the session cannot resume; report this bug")
             }
         }
     }

@@ -48,7 +48,7 @@ pub fn failed(leading: &Arc<Leading>, account: &BareJid, error: &StoreError) {
     };
     // Each message that comes to the account has it tried again.
     if is_news {
-        tracing::warn!(%account, %error, "offline messages stay in the store for now");
+        tracing::warn!(%account, %error, "offline message delivery failed; will retry");
     }
     // One task sees to all of them.
     if is_first {
@@ -98,14 +98,14 @@ async fn go_on(leading: &Arc<Leading>, takers: &[BareJid]) {
                 Ok(waited_for) => break waited_for,
                 Err(error) => {
                     if !std::mem::replace(&mut is_away, true) {
-                        tracing::warn!(%shard, %error, "it can't be read yet for whom messages wait");
+                        tracing::warn!(%shard, %error, "offline message lookup failed; retrying");
                     }
                     tokio::time::sleep(RETRY_AFTER).await;
                 }
             }
         };
         if std::mem::take(&mut is_away) {
-            tracing::info!(%shard, "it can be read again for whom messages wait");
+            tracing::info!(%shard, "offline message lookup recovered");
         }
         for account in waited_for {
             leading.submit_or_refuse(&account, Work::HandOn);

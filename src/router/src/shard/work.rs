@@ -7,10 +7,12 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use vesta_engine::engine::{AdminCommand, AdminError};
 use vesta_engine::{Session, SessionKey};
+use vesta_telemetry::{Span, Trace, Value};
 use vesta_wire::attach::{EndReason, RequestId, Resumable};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, ShardId, StreamId};
-use vesta_xmpp::{Element, Envelope, StanzaError, StanzaType, StreamError};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, MessageType, StanzaError, StanzaType, StreamError};
 
 use super::leading::Leading;
 use super::logging::Durable;
@@ -55,6 +57,8 @@ pub enum Work {
         resource: Option<String>,
         /// The stream.
         stream: StreamId,
+        /// The login's trace.
+        trace: Trace,
     },
     /// A session's client has asked to be able to resume it.
     MakeResumable {
@@ -223,6 +227,10 @@ struct Frame {
     origin: Origin,
     /// What the session is told when it is done.
     answer: OnceLock<Arc<Envelope>>,
+    /// Covers all the work that a message causes from here on.
+    span: Span,
+    /// The error that the message was answered with.
+    error: OnceLock<Condition>,
 }
 
 /// Nothing was dropped yet.
@@ -247,21 +255,50 @@ enum Origin {
 impl Token {
     /// The token of a client's frame that came in at `leading`.
     pub fn of_session(leading: &Arc<Leading>, ingress: IngressId) -> Self {
-        Self::of(Origin::Session { leading: Arc::downgrade(leading), ingress })
+        Self::of_traced_session(leading, ingress, Trace::NONE)
+    }
+
+    /// As [`Token::of_session`], with a span in the stanza's trace.
+    pub fn of_traced_session(leading: &Arc<Leading>, ingress: IngressId, trace: Trace) -> Self {
+        Self::of(Origin::Session { leading: Arc::downgrade(leading), ingress }, trace)
     }
 
     /// The token of a stanza that another router has sent as its frame `number`.
-    pub fn of_router(answers: &Arc<Answers>, number: u64, shard: ShardId) -> Self {
-        Self::of(Origin::Router { answers: answers.clone(), number, shard })
+    pub fn of_router(answers: &Arc<Answers>, number: u64, shard: ShardId, trace: Trace) -> Self {
+        Self::of(Origin::Router { answers: answers.clone(), number, shard }, trace)
     }
 
     /// The token of a stanza that this router has sent to a leadership of its own.
-    pub fn of_lane(own: Own) -> Self {
-        Self::of(Origin::Lane(own))
+    pub fn of_lane(own: Own, trace: Trace) -> Self {
+        Self::of(Origin::Lane(own), trace)
     }
 
-    fn of(origin: Origin) -> Self {
-        Self(Some(Arc::new(Frame { outcome: AtomicU8::new(GOING_WELL), origin, answer: OnceLock::new() })))
+    fn of(origin: Origin, trace: Trace) -> Self {
+        let (outcome, span) = (AtomicU8::new(GOING_WELL), Span::child_of(trace));
+        Self(Some(Arc::new(Frame { outcome, origin, answer: OnceLock::new(), span, error: OnceLock::new() })))
+    }
+
+    /// The trace context for work that this frame causes.
+    pub fn trace(&self) -> Trace {
+        match self.0.as_deref() {
+            Some(Frame { origin: Origin::Several(all), .. }) => all.first().map_or(Trace::NONE, Token::trace),
+            Some(frame) => frame.span.trace(),
+            None => Trace::NONE,
+        }
+    }
+
+    /// Marks the frame's span as failed.
+    pub fn fail(&self, condition: Condition) {
+        if let Some(frame) = &self.0 {
+            frame.error.get_or_init(|| condition);
+        }
+    }
+
+    /// Marks the frame's span as failed if the frame is answered with this stanza and it is an error.
+    pub fn note_answer(&self, stanza: &Envelope) {
+        if stanza.kind == StanzaType::Message(MessageType::Error) {
+            self.fail(stanza.error_condition().unwrap_or(Condition::UndefinedCondition));
+        }
     }
 
     /// The token of something that nobody waits for.
@@ -284,7 +321,7 @@ impl Token {
         match self.0.as_mut().and_then(Arc::get_mut) {
             // Not one inside the other: thousands would be dropped by as deep a recursion.
             Some(Frame { origin: Origin::Several(all), .. }) => all.push(other.clone()),
-            _ => *self = Self::of(Origin::Several(vec![std::mem::take(self), other.clone()])),
+            _ => *self = Self::of(Origin::Several(vec![std::mem::take(self), other.clone()]), Trace::NONE),
         }
     }
 
@@ -383,9 +420,26 @@ impl Drop for Token {
     }
 }
 
+impl Frame {
+    fn end_span(&self, done: bool) {
+        if !self.span.trace().is_some() {
+            return;
+        }
+        let (name, shard) = match &self.origin {
+            Origin::Session { ingress, .. } => ("sender's shard", ingress.session.shard),
+            Origin::Router { shard, .. } | Origin::Lane(Own { shard, .. }) => ("recipient's shard", *shard),
+            Origin::Several(_) => return,
+        };
+        let outcome = Value::Text(if done { "done" } else { "retried" });
+        let attributes = [("vesta.shard", Value::Number(shard.0.into())), ("vesta.outcome", outcome)];
+        self.span.end(name, self.error.get().map(|condition| condition.name()), &attributes);
+    }
+}
+
 impl Drop for Frame {
     fn drop(&mut self) {
         let done = *self.outcome.get_mut() != UNDONE;
+        self.end_span(done);
         match &mut self.origin {
             Origin::Several(all) if done => all.iter_mut().for_each(|token| std::mem::take(token).done()),
             // Dropped undone, each tells for itself.
@@ -436,6 +490,6 @@ impl std::fmt::Debug for Frame {
 
 /// What a refused event is answered with.
 pub fn overloaded() -> StanzaError {
-    StanzaError::new(vesta_xmpp::stanza_error::Condition::ResourceConstraint)
+    StanzaError::new(Condition::ResourceConstraint)
         .with_text("This account has too much to do just now. Try again later.")
 }

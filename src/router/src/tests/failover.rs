@@ -1,6 +1,7 @@
 //! Leaders that are killed, hand over, or are left without a majority.
 
 use std::time::Duration;
+use vesta_telemetry::Trace;
 
 use vesta_wire::attach::{Digest, ToManager, ToRouter};
 use vesta_wire::cluster::ShardChange;
@@ -192,10 +193,16 @@ async fn without_a_majority_everything_waits_and_goes_on_when_it_is_back() {
     })
     .await;
 
-    let bind = |request| ToRouter::Bind { request, account: sender.clone(), resource: None, stream: StreamId(1000) };
+    let bind = |request| ToRouter::Bind {
+        request,
+        account: sender.clone(),
+        resource: None,
+        stream: StreamId(1000),
+        trace: Trace::NONE,
+    };
     assert!(matches!(manager.ask_once(&sender, bind).await, Some(ToManager::NotLeader { .. })));
     let question = Question::Password { account: sender.clone(), password: Secret::from("secret") };
-    let ask = |request| ToRouter::Ask { request, question: question.clone() };
+    let ask = |request| ToRouter::Ask { request, question: question.clone(), trace: Trace::NONE };
     assert!(matches!(manager.ask_once(&sender, ask).await, Some(ToManager::NotLeader { .. })));
     manager.says(sending, &chat(&recipient, "waiting"));
     manager.nothing_more(receiving).await;

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use vesta_telemetry::Trace;
 
 use vesta_wire::NodeId;
 use vesta_wire::attach::VERSION;
@@ -40,7 +41,7 @@ impl Sender {
         let ingress = Some(IngressId { session, epoch: Epoch(1), sequence, part: 0 });
         let shard = shard(&self.recipient);
         let (stanza, recipients, term) = (Arc::new(stanza), Vec::new(), Term(0));
-        let frame = ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term };
+        let frame = ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace: Trace::NONE };
         self.link.sender.send(frame).await.expect("the link is up");
     }
 
@@ -62,6 +63,7 @@ impl Sender {
                 stanza: Arc::new(stanza),
                 recipients: vec![recipient.clone().into()],
                 term: Term(term),
+                trace: Trace::NONE,
             };
             self.link.sender.send(frame).await.expect("the link is up");
         }

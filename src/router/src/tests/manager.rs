@@ -6,6 +6,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use vesta_telemetry::Trace;
 
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -299,7 +300,13 @@ impl Manager {
         stream: StreamId,
     ) -> SessionId {
         let resource = resource.map(str::to_owned);
-        let bind = |request| ToRouter::Bind { request, account: account.clone(), resource: resource.clone(), stream };
+        let bind = |request| ToRouter::Bind {
+            request,
+            account: account.clone(),
+            resource: resource.clone(),
+            stream,
+            trace: Trace::NONE,
+        };
         let reply = self.ask(account, bind).await;
         let ToManager::Bound { result: Ok(bound), .. } = reply else { panic!("not bound: {reply:?}") };
         let id = bound.session;
@@ -428,7 +435,7 @@ impl Manager {
     pub(super) fn says(&mut self, id: SessionId, xml: &str) {
         let mut stanza = read(xml);
         stanza.from = Some(self.jid(id).clone().into());
-        self.submit(id, Inbound::Stanza(Arc::new(stanza)));
+        self.submit(id, Inbound::Stanza(Arc::new(stanza), Trace::NONE));
     }
 
     /// A session's client leaves.

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 use std::time::Duration;
+use vesta_telemetry::Trace;
 
 use vesta_modules::xep0045_muc::Rooms;
 use vesta_wire::attach::VERSION;
@@ -67,6 +68,7 @@ impl Scene {
             stanza: Arc::new(stanza),
             recipients: Vec::new(),
             term: Term(0),
+            trace: Trace::NONE,
         };
         self.link.sender.send(frame).await.expect("the link is up");
         self.manager.take_frames_for(QUIET).await;

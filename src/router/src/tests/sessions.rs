@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::time::Duration;
+use vesta_telemetry::Trace;
 
 use vesta_engine::SessionKey;
 use vesta_wire::administration::{AccountAction, AccountCommand, Administration, Outcome};
@@ -74,7 +75,9 @@ async fn a_login_is_answered_by_the_leader_of_the_account() {
         [(juliet(), "secret", true), (juliet(), "secrets", false), (romeo(), "secret", false)]
     {
         let question = Question::Password { account: account.clone(), password: Secret::from(password) };
-        let reply = manager.ask(&account, |request| ToRouter::Ask { request, question: question.clone() }).await;
+        let reply = manager
+            .ask(&account, |request| ToRouter::Ask { request, question: question.clone(), trace: Trace::NONE })
+            .await;
         let ToManager::Answered { answer, .. } = reply else { panic!("{reply:?}") };
         match answer {
             Answer::Accepted { .. } => assert!(right),

@@ -37,6 +37,9 @@ impl ConfigAction {
                 secrets::storage(&settings)?;
                 secrets::redis(&settings)?;
                 secrets::otlp_headers(&settings)?;
+                for warning in crate::telemetry::Export::resolve(&settings.telemetry, environment())?.warnings {
+                    eprintln!("vesta: warning: {warning}");
+                }
                 match file {
                     Some(file) => output::line(format_args!("{} is good.", file.display())),
                     None => output::line("No file was given. The defaults and VESTA_… variables are good."),

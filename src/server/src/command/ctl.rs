@@ -53,6 +53,14 @@ enum Subject {
     /// Inspect and resize the cluster.
     #[command(subcommand)]
     Cluster(cluster::Action),
+    /// Export a trace of every login and message of an account or room, for a limited time.
+    Trace {
+        /// user@domain, or a room's address.
+        account: String,
+        /// How long to trace, at most one day. 0s stops the tracing.
+        #[arg(long = "for", value_name = "DURATION", default_value = "10m", value_parser = humantime::parse_duration)]
+        duration: Duration,
+    },
     /// Manage banned addresses.
     Ban(Ban),
     /// Check the service as a client: log in with two temporary accounts, chat, and resume a session.
@@ -111,6 +119,7 @@ impl Ctl {
                 }
                 Subject::Cluster(action) => cluster::run(&self.connect().await?, action).await,
                 Subject::SmokeTest(test) => Box::pin(test.run(&self.connect().await?)).await,
+                Subject::Trace { account, duration } => trace(&self, account, *duration).await,
                 Subject::Ban(ban) => ban.run().await,
             }
         })
@@ -197,6 +206,22 @@ async fn user(ctl: &Ctl, action: &UserAction) -> Result<(), Failure> {
             output::line(format_args!("{account} was removed."));
         }
         UserAction::List { domain } => list_users(&ctl.connect().await?, domain).await?,
+    }
+    Ok(())
+}
+
+async fn trace(ctl: &Ctl, account: &str, duration: Duration) -> Result<(), Failure> {
+    if duration > Duration::from_secs(24 * 3600) {
+        return Err(Failure::Usage("--for must be one day or less".into()));
+    }
+    let (account, seconds) = (account_of(account)?, duration.as_secs_f64().ceil() as u32);
+    carry_out(&ctl.connect().await?, account.clone(), AccountAction::Trace { seconds }).await?;
+    match seconds {
+        0 => output::line(format_args!("Stopped tracing {account}.")),
+        _ => output::line(format_args!(
+            "Tracing {account} for {}, if traces are exported. Search for spans with vesta.sampling.reason = on_demand.",
+            humantime::format_duration(duration)
+        )),
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 
 use super::{DEFAULT_DATA, Failure, RunArguments, runtime};
 use crate::compose::{Node, Roles};
-use crate::config::live::keys_that_need_a_restart;
+use crate::config::live::{count_reload, keys_that_need_a_restart};
 use crate::config::{LiveSettings, Settings, environment, load};
 use crate::{signals, telemetry};
 
@@ -29,7 +29,7 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
     reloading.spawn(telemetry.follow(&live));
     reloading.spawn(reload_on(hangups, arguments.config.clone(), live.clone()));
     let fresh = !arguments.data.exists();
-    tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %arguments.data.display(), "Vesta starts");
+    tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %arguments.data.display(), "Vesta is starting");
     // Routers may have to wait for each other: whoever stops the process meanwhile is not kept waiting.
     let started = tokio::select! {
         started = Box::pin(Node::start(live, &arguments.data, roles)) => started.map(Some),
@@ -54,7 +54,9 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
 async fn reload_on(mut hangups: Signal, file: Option<std::path::PathBuf>, live: LiveSettings) {
     let running = live.get();
     while hangups.recv().await.is_some() {
-        match load(file.as_deref(), environment()) {
+        let loaded = load(file.as_deref(), environment());
+        count_reload(loaded.is_ok());
+        match loaded {
             Ok(settings) => {
                 tracing::info!("received SIGHUP; reloading the configuration");
                 let keys = keys_that_need_a_restart(&running, &settings);
@@ -77,7 +79,7 @@ async fn until_stopped(node: Node) -> Result<(), Failure> {
         () = failed.cancelled() => if node.has_left() { Ok(()) } else { Err(Failure::Ended) },
     };
     tokio::select! {
-        () = node.stop() => tracing::info!("Vesta has ended"),
+        () = node.stop() => tracing::info!("Vesta has stopped"),
         () = signals::stop() => {
             tracing::warn!("second signal; exiting immediately");
             return Err(Failure::Interrupted);

@@ -71,7 +71,7 @@ pub async fn zone(settings: &Settings) -> Result<String, ComposeError> {
     match &settings.kubernetes.node {
         Some(node) if settings.cluster.zone.is_empty() => {
             Ok(Api::of_pod()?.zone_of(node).await?.unwrap_or_else(|| {
-                tracing::warn!(node, "the Kubernetes node has no label topology.kubernetes.io/zone");
+                tracing::warn!(node, "the Kubernetes node has no label topology.kubernetes.io/zone; add it, or replicas will not be spread over zones");
                 String::new()
             }))
         }

@@ -4,6 +4,7 @@ mod expiry;
 mod identity;
 mod in_process;
 mod manager;
+mod metrics;
 mod node;
 mod open_files;
 mod readiness;
@@ -18,6 +19,7 @@ pub use self::redis::RedisReputation;
 pub use expiry::CertificateExpiry;
 pub use identity::{node_name, node_tls_files};
 pub use manager::host_certificates;
+pub use metrics::{MetricSources, queues};
 pub use node::{Node, SOCKET};
 pub use router::{forget_cluster, migrate};
 

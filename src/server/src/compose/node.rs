@@ -20,7 +20,9 @@ use vesta_wire::tls::Security;
 use super::in_process::{Alone, LocalDialer};
 use super::router::{self, RouterParts, make_directory};
 use super::scaling::{self, StatefulSet};
-use super::{CertificateExpiry, ComposeError, Roles, identity, manager, open_files, readiness, recovery};
+use super::{
+    CertificateExpiry, ComposeError, MetricSources, Roles, identity, manager, open_files, readiness, recovery,
+};
 use crate::config::{LiveSettings, Settings, secrets};
 use crate::kubernetes::Api;
 
@@ -63,15 +65,10 @@ impl Node {
     }
 
     async fn try_start(live: LiveSettings, data: &Path, roles: Roles) -> Result<Self, ComposeError> {
-        let (mut registry, expiry) = (Registry::default(), CertificateExpiry::default());
-        crate::telemetry::register_process_metrics(&mut registry);
-        registry.register_collector(Box::new(expiry.clone()));
-        let (manager_metrics, router_metrics) = (Metrics::default(), Arc::new(RouterMetrics::default()));
-        if roles != Roles::SessionRouter {
-            vesta_connection_manager::register(&manager_metrics, &mut registry);
-        }
+        let sources = MetricSources::default();
+        let registry = sources.registry(roles, data);
+        let MetricSources { manager: manager_metrics, router: router_metrics, expiry, health } = sources;
         if roles != Roles::ConnectionManager {
-            router_metrics.register(&mut registry);
             make_directory(data)?;
         }
         let mut node = Self {
@@ -81,7 +78,7 @@ impl Node {
             manager: None,
             router: None,
             statefulset: None,
-            health: Health::default(),
+            health,
             registry: Arc::new(registry),
             expiry,
             stop: CancellationToken::new(),
@@ -182,6 +179,7 @@ impl Node {
     fn adopt_router(&mut self, parts: &RouterParts) -> Result<(), ComposeError> {
         self.router = Some(parts.clone());
         readiness::watch_router(&self.health, parts);
+        parts.router.spawn(vesta_router::metrics::sampler::run(parts.router.clone()));
         let (store, current) = (parts.store.clone(), secrets::storage(&self.settings)?);
         self.spawn(self.live.clone().follow("database credentials", current, secrets::storage, move |new| {
             store.set_postgres_url(&new.url, new.password.as_deref())
@@ -245,7 +243,7 @@ impl Node {
         let (health, registry, stop) = (self.health.clone(), self.registry.clone(), self.stop.clone());
         self.tasks.spawn(async move {
             if let Err(error) = vesta_admin::serve(listener, health, registry, stop).await {
-                tracing::error!(%error, "the health and metrics listener failed");
+                tracing::error!(%error, "the health and metrics listener failed; restart this node");
             }
         });
         Ok(())
@@ -271,7 +269,7 @@ impl Node {
         let (administration, stop) = (parts.administration.clone(), self.stop.clone());
         self.tasks.spawn(async move {
             if let Err(error) = serve_socket(listener, administration, stop).await {
-                tracing::error!(%error, "the administration socket failed");
+                tracing::error!(%error, "the administration socket failed; restart this node to use `vesta ctl` here");
             }
             // The next start replaces a file that is left behind.
             let _ = std::fs::remove_file(path);

@@ -14,7 +14,7 @@ pub fn raise_limit() {
     if current.is_some_and(|current| current < wanted)
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum })
     {
-        tracing::warn!(%error, limit = current, "cannot raise the limit on open files");
+        tracing::warn!(%error, limit = current, "cannot raise the limit on open files; raise it in the service's settings");
     }
 }
 

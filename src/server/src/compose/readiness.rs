@@ -34,6 +34,7 @@ pub fn watch_router(health: &Health, parts: &RouterParts) {
     let (store, latest) = (parts.store.clone(), problem.clone());
     parts.router.spawn(async move {
         loop {
+            store.report_load();
             let outcome = store.ping().await;
             *latest.lock() = outcome.err().map(|error| error.to_string());
             tokio::time::sleep(DATABASE_CHECK_INTERVAL).await;

@@ -190,9 +190,12 @@ async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<String>>, metri
             metrics.durable("failover", failover);
             if *note.read() != text {
                 if crash {
-                    tracing::info!(durability = text, "what the database promises");
+                    tracing::info!(durability = text, "checked the database's durability settings");
                 } else {
-                    tracing::warn!(durability = text, "the database may forget what it has acknowledged");
+                    tracing::warn!(
+                        durability = text,
+                        "the database may lose acknowledged writes; review its fsync and replication settings"
+                    );
                 }
                 *note.write() = text;
             }

@@ -25,6 +25,18 @@ impl Headers {
         Ok(Self([self.0.clone(), Self::try_from(given)?.0].concat()))
     }
 
+    /// Parses `name=value,name=value` with percent-encoded values, as in `OTEL_EXPORTER_OTLP_HEADERS`.
+    pub fn from_variable(text: &str) -> Option<Self> {
+        let header = |pair: &str| {
+            let (name, value) = pair.split_once('=')?;
+            let value = percent_encoding::percent_decode_str(value.trim()).decode_utf8().ok()?;
+            Some((name.trim().to_owned(), toml::Value::from(&*value)))
+        };
+        let given: Option<BTreeMap<_, _>> =
+            text.split(',').filter(|pair| !pair.trim().is_empty()).map(header).collect();
+        Self::try_from(given?).ok()
+    }
+
     /// Adds the headers to a request's.
     pub fn add_to(&self, metadata: &mut MetadataMap) {
         for (name, value) in &self.0 {

@@ -1,15 +1,25 @@
 //! The configuration as SIGHUP reloads it, and the loop that applies reloadable values.
 
 use std::fmt::Display;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
 use tokio::sync::watch;
 
 use super::{ConfigError, Settings};
 
 /// How often files with secrets are checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Counts reloads of the configuration and of secrets, by result.
+pub static RELOADS: LazyLock<Family<[(&str, &str); 1], Counter>> = LazyLock::new(Family::default);
+
+/// Counts one reload.
+pub fn count_reload(is_ok: bool) {
+    RELOADS.get_or_create(&[("result", if is_ok { "success" } else { "failure" })]).inc();
+}
 
 /// The latest configuration. Clones see the same updates.
 #[derive(Clone)]
@@ -56,6 +66,7 @@ impl LiveSettings {
                 if value != current {
                     apply(&value).map_err(|error| error.to_string())?;
                     tracing::info!("reloaded the {what}");
+                    count_reload(true);
                     current = value;
                 }
                 Ok(())
@@ -63,6 +74,7 @@ impl LiveSettings {
             let error = outcome.err();
             if let Some(error) = error.as_ref().filter(|error| last_error.as_ref() != Some(*error)) {
                 tracing::error!(%error, "cannot reload the {what}; keeping the old value");
+                count_reload(false);
             }
             last_error = error;
         }

@@ -187,6 +187,9 @@ fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
     if settings.hosts.is_empty() {
         return invalid("hosts", "at least one virtual host is needed".into());
     }
+    if settings.telemetry.trace_ratio.is_nan() {
+        return invalid("telemetry.trace_ratio", "set a number from 0.0 to 1.0".into());
+    }
     if settings.storage.url.eq_ignore_ascii_case("sqlite") {
         settings.storage.url.make_ascii_lowercase();
     }

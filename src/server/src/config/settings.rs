@@ -387,8 +387,11 @@ pub struct Telemetry {
     pub log: String,
     /// Log format: `human`, or `json` for one object per line.
     pub format: LogFormat,
-    /// OTLP/gRPC endpoint for traces, metrics and logs, such as `http://127.0.0.1:4317`. With `https://`, the system's CAs are trusted.
+    /// OTLP endpoint for traces, metrics and logs, such as `http://127.0.0.1:4317`. With `https://`, the system's CAs are trusted.
+    /// The standard `OTEL_*` variables override this key and those below.
     pub otlp: Option<String>,
+    /// OTLP protocol: `grpc` or `http/protobuf`. By default `http/protobuf` for port 4318, and otherwise `grpc`.
+    pub protocol: Option<OtlpProtocol>,
     /// Headers for every OTLP request, such as `{ x-api-key = "…" }`. Their values are never logged or printed.
     #[schemars(with = "BTreeMap<String, String>")]
     pub headers: Headers,
@@ -396,8 +399,23 @@ pub struct Telemetry {
     pub headers_file: Option<PathBuf>,
     /// How often metrics are exported, at most once per second.
     pub metrics_interval: Period,
-    /// Fraction of traces that are exported, from 0.0 to 1.0.
+    /// Fraction of messages and logins that are traced, from 0.0 to 1.0. Slow and failed ones are traced regardless.
     pub trace_ratio: f64,
+    /// A message or login that takes this long counts as slow.
+    pub trace_slow_after: Period,
+    /// Limit per node and second on each of: sampled traces, on-demand traces, spans of slow traces, and failed spans.
+    pub traces_per_second: u32,
+}
+
+/// The transport of OTLP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum OtlpProtocol {
+    /// gRPC.
+    #[serde(rename = "grpc")]
+    Grpc,
+    /// Protocol Buffers over HTTP.
+    #[serde(rename = "http/protobuf")]
+    Http,
 }
 
 /// The format of log lines.
@@ -417,10 +435,13 @@ impl Default for Telemetry {
             log: "info,openraft=error,rustls=error".into(),
             format: LogFormat::Human,
             otlp: None,
+            protocol: None,
             headers: Headers::default(),
             headers_file: None,
             metrics_interval: Period::seconds(15),
-            trace_ratio: 1.0,
+            trace_ratio: 0.001,
+            trace_slow_after: Period::seconds(1),
+            traces_per_second: 100,
         }
     }
 }

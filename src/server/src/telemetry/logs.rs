@@ -22,8 +22,14 @@ use crate::config::settings::LogFormat;
 /// The directives of `telemetry.log`, without the exporter's own complaints: each attempt would make one, where
 /// [`super::signal`] says once what an operator must know.
 pub(super) fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
-    let quiet = "opentelemetry=off".parse().expect("a directive");
-    Ok(EnvFilter::builder().parse(directives)?.add_directive(quiet))
+    let mut filter = EnvFilter::builder().parse(directives)?.add_directive("opentelemetry=off".parse()?);
+    // The Raft log's storage engine reports routine work at the info level. Naming it in the directives shows that.
+    if filter.max_level_hint().is_none_or(|level| level > LevelFilter::WARN) {
+        for library in ["fjall", "lsm_tree", "sfa"].into_iter().filter(|library| !directives.contains(library)) {
+            filter = filter.add_directive(format!("{library}=warn").parse()?);
+        }
+    }
+    Ok(filter)
 }
 
 /// Replaces the directives of a filter that is in use.

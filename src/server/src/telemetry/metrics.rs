@@ -8,12 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
-use opentelemetry_proto::tonic::collector::metrics::v1::metrics_service_client::MetricsServiceClient;
 use opentelemetry_proto::tonic::common::v1::{AnyValue, InstrumentationScope, KeyValue, any_value};
 use opentelemetry_proto::tonic::metrics::v1::metric::Data;
 use opentelemetry_proto::tonic::metrics::v1::{
-    AggregationTemporality, Gauge, Histogram, HistogramDataPoint, Metric, NumberDataPoint, ResourceMetrics,
-    ScopeMetrics, Sum, number_data_point,
+    AggregationTemporality, Exemplar, Gauge, Histogram, HistogramDataPoint, Metric, NumberDataPoint, ResourceMetrics,
+    ScopeMetrics, Sum, exemplar, number_data_point,
 };
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_proto::transform::common::tonic::ResourceAttributesWithSchema;
@@ -22,17 +21,14 @@ use prometheus_client::encoding::prometheus_protobuf::prometheus_data_model as p
 use prometheus_client::registry::Registry;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
-use tonic::Request;
-use tonic::transport::Channel;
 
-use super::otlp::SharedHeaders;
 use super::signal::Signal;
+use super::transport::Connection;
 use crate::clock;
 
 /// What sends the metrics.
 pub(super) struct MetricsExport {
-    client: MetricsServiceClient<Channel>,
-    headers: SharedHeaders,
+    connection: Connection,
     resource: ResourceAttributesWithSchema,
     registry: Arc<Registry>,
     signal: Arc<Signal>,
@@ -48,20 +44,17 @@ struct Interval {
 }
 
 impl MetricsExport {
-    /// The export of a registry over a channel, each request with these headers.
     pub(super) fn new(
-        channel: Channel,
-        headers: SharedHeaders,
+        connection: Connection,
         resource: &opentelemetry_sdk::Resource,
         registry: Arc<Registry>,
         signal: Arc<Signal>,
     ) -> Self {
-        let (client, resource) = (MetricsServiceClient::new(channel), resource.into());
-        Self { client, headers, resource, registry, signal, start: now() }
+        Self { connection, resource: resource.into(), registry, signal, start: now() }
     }
 
     /// Sends at once, then `every` so often, and a last time when told to stop.
-    pub(super) async fn run(mut self, every: Duration, stop: CancellationToken) {
+    pub(super) async fn run(self, every: Duration, stop: CancellationToken) {
         let mut timer = tokio::time::interval(every);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -76,17 +69,15 @@ impl MetricsExport {
         }
     }
 
-    async fn send(&mut self) {
+    async fn send(&self) {
         // Only a metric's own encoder can fail, and then `/metrics` says so too.
         let Ok(families) = encode(&self.registry) else {
-            return self.signal.settle(0, Some("the metrics can't be read"));
+            return self.signal.settle(0, Some("cannot encode the metrics"));
         };
         let points = families.iter().map(|family| family.metric.len()).sum();
         let interval = Interval { start: self.start, end: now() };
         let metrics = families.into_iter().map(|family| metric(family, interval)).collect();
-        let mut request = Request::new(self.request(metrics));
-        self.headers.add_to(&mut request);
-        let sent = self.client.export(request).await;
+        let sent = self.connection.export_metrics(self.request(metrics)).await;
         self.signal.settle(points, sent.err());
     }
 
@@ -122,9 +113,9 @@ fn metric(family: prometheus::MetricFamily, interval: Interval) -> Metric {
         _ => Data::Gauge(Gauge { data_points: metrics.filter_map(|metric| point(metric, interval)).collect() }),
     };
     Metric {
+        unit: unit_of(&family.name).into(),
         name: family.name,
         description: family.help,
-        unit: ucum(&family.unit).into(),
         metadata: Vec::new(),
         data: Some(data),
     }
@@ -162,6 +153,7 @@ fn histogram_point(metric: prometheus::Metric, interval: Interval) -> Option<His
         sum: Some(histogram.sample_sum),
         bucket_counts,
         explicit_bounds,
+        exemplars: histogram.bucket.iter().filter_map(|bucket| exemplar(bucket.exemplar.as_ref()?)).collect(),
         ..HistogramDataPoint::default()
     })
 }
@@ -175,14 +167,25 @@ fn attributes(labels: Vec<prometheus::LabelPair>) -> Vec<KeyValue> {
     labels.into_iter().map(attribute).collect()
 }
 
-/// OpenMetrics' unit as OTLP writes it (UCUM).
-fn ucum(unit: &str) -> &str {
-    match unit {
-        "seconds" => "s",
-        "bytes" => "By",
-        "ratios" | "ratio" => "1",
-        other => other,
+/// The UCUM unit that a metric's name ends with.
+fn unit_of(name: &str) -> &'static str {
+    match name.trim_end_matches("_total").rsplit('_').next() {
+        Some("seconds") => "s",
+        Some("bytes") => "By",
+        Some("ratio") => "1",
+        _ => "",
     }
+}
+
+fn exemplar(exemplar: &prometheus::Exemplar) -> Option<Exemplar> {
+    let trace_id = exemplar.label.iter().find(|label| label.name == "trace_id")?;
+    let time = exemplar.timestamp?;
+    Some(Exemplar {
+        trace_id: u128::from_str_radix(&trace_id.value, 16).ok()?.to_be_bytes().into(),
+        time_unix_nano: time.seconds as u64 * 1_000_000_000 + time.nanos as u64,
+        value: Some(exemplar::Value::AsDouble(exemplar.value)),
+        ..Exemplar::default()
+    })
 }
 
 fn now() -> u64 {

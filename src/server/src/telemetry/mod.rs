@@ -1,26 +1,30 @@
-//! Logs to stderr, and, when `telemetry.otlp` is set, the export of traces, metrics and logs over OTLP (gRPC).
+//! Logging to stderr, and the export of traces, metrics and logs over OTLP.
 //!
 //! | module | subject |
 //! |---|---|
-//! | `logs` | what is logged, and lines that no peer can forge |
-//! | `stderr` | lines on their way there |
-//! | `otlp` | the receiver, and the pipelines that lead to it |
-//! | `signal` | how the export of one signal goes: bounded, counted, told once |
-//! | `metrics` | the registry that `/metrics` shows, as OTLP data points |
-//! | `process` | what every process tells about itself |
+//! | `logs` | log filters, and escaping of peers' text |
+//! | `stderr` | the buffer in front of stderr |
+//! | `environment` | the export's settings, from the file and the `OTEL_*` variables |
+//! | `transport` | gRPC and HTTP connections to the receiver |
+//! | `otlp` | the pipelines of the three signals |
+//! | `signal` | one signal's queue and counters |
+//! | `spans` | spans of messages and logins, converted for the SDK |
+//! | `metrics` | the registry behind `/metrics`, as OTLP data points |
+//! | `process` | process and runtime metrics |
 //!
-//! The server never waits for any of it, except for an error to be written, and at its end, then for 6 s at most.
+//! The server waits for telemetry only to write a line at the error level, and for at most 6 s when it exits.
 
+mod environment;
 mod logs;
 mod metrics;
 mod otlp;
 mod process;
 mod signal;
+mod spans;
 mod stderr;
 #[cfg(test)]
 mod tests;
-#[cfg(test)]
-mod traces;
+mod transport;
 
 use std::io::IsTerminal;
 use std::sync::Arc;
@@ -36,9 +40,11 @@ use tracing_subscriber::{Layer, Registry as Spans};
 
 use crate::compose::Roles;
 use crate::config::{ConfigError, LiveSettings, Settings, secrets};
+pub use environment::Export;
 use otlp::Otlp;
 use process::Process;
 use signal::ExportMetrics;
+pub use signal::QUEUES;
 
 /// Why telemetry can't be started.
 #[derive(Debug, thiserror::Error)]
@@ -47,13 +53,14 @@ pub enum TelemetryError {
     #[error("telemetry.log: {0}")]
     Filter(#[from] tracing_subscriber::filter::ParseError),
     /// `telemetry.otlp` is not an address.
-    #[error("telemetry.otlp: {receiver:?} is not an address like http://127.0.0.1:4317: {reason}")]
+    #[error("telemetry.otlp: {receiver:?} is not an address like http://127.0.0.1:4317")]
     Receiver {
         /// What was given.
         receiver: String,
-        /// What is wrong with it.
-        reason: String,
     },
+    /// The receiver's address or TLS files are unusable.
+    #[error("cannot set up the connection to the OTLP receiver: {0}")]
+    Connection(String),
     /// `telemetry.headers_file` is unusable.
     #[error(transparent)]
     Headers(#[from] ConfigError),
@@ -81,9 +88,11 @@ pub struct Telemetry {
 pub fn start(settings: &Settings, roles: Roles) -> Result<Telemetry, TelemetryError> {
     let colours = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     let (writer, guard) = stderr::writer(signal::METRICS.dropped("stderr"));
-    let (dispatch, telemetry) = build(settings, roles, writer, colours, &signal::METRICS)?;
+    let export = Export::resolve(&settings.telemetry, crate::config::environment())?;
+    let (dispatch, telemetry) = build(settings, &export, roles, writer, colours, &signal::METRICS)?;
     // Only a second call in one process (tests) finds a subscriber; the first one stays.
     drop(dispatch.try_init());
+    export.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     Ok(Telemetry { _stderr: Some(guard), ..telemetry })
 }
 
@@ -97,6 +106,7 @@ pub fn register_process_metrics(registry: &mut Registry) {
 /// Everything that [`start`] makes, not yet made the process's own.
 fn build<W>(
     settings: &Settings,
+    export: &Export,
     roles: Roles,
     writer: W,
     colours: bool,
@@ -105,16 +115,18 @@ fn build<W>(
 where
     W: for<'writer> MakeWriter<'writer> + Send + Sync + 'static,
 {
-    let otlp = Otlp::new(settings, roles, metrics)?;
+    let otlp = Otlp::new(settings, export, roles, metrics)?;
     let settings = &settings.telemetry;
     let stderr = logs::layer(settings.format, writer, colours);
     // Each layer has a filter of its own: what is logged says nothing of what is traced.
     let (filter, handle) = logs::events(&settings.log, |_| true)?;
     let (mut layers, mut log_filters): (Vec<BoxedLayer>, _) = (vec![stderr.with_filter(filter).boxed()], vec![handle]);
     if let Some(otlp) = &otlp {
-        let (log_layer, handle) = otlp.log_layer(&settings.log)?;
-        layers.extend([log_layer, otlp.span_layer()]);
-        log_filters.push(handle);
+        layers.extend(otlp.span_layer());
+        if let Some((layer, handle)) = otlp.log_layer(&settings.log)? {
+            layers.push(layer);
+            log_filters.push(handle);
+        }
     }
     Ok((Dispatch::new(tracing_subscriber::registry().with(layers)), Telemetry { otlp, log_filters, _stderr: None }))
 }
@@ -131,7 +143,7 @@ impl Telemetry {
             })
         });
         let headers = self.otlp.as_ref().map(|otlp| {
-            let (shared, current) = (otlp.headers.0.clone(), otlp.headers.0.read().clone());
+            let (shared, current) = (otlp.headers.clone(), otlp.headers.read().clone());
             live.clone().follow("OTLP headers", current, secrets::otlp_headers, move |new| {
                 *shared.write() = new.clone();
                 Ok::<_, std::convert::Infallible>(())

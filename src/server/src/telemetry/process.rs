@@ -38,17 +38,17 @@ impl Collector for Process {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let encoder = &mut encoder;
         let resident = read("/proc/self/status").and_then(|text| resident_bytes(&text));
-        gauge(encoder, "process_resident_memory_bytes", "Memory that is in use", resident)?;
+        gauge(encoder, "process_resident_memory_bytes", "Resident memory.", resident)?;
         let open = fs::read_dir("/proc/self/fd").ok().map(|files| files.count() as u64);
-        gauge(encoder, "process_open_fds", "Files and sockets that are open", open)?;
+        gauge(encoder, "process_open_fds", "Open files and sockets.", open)?;
         let limit = read("/proc/self/limits").and_then(|text| files_limit(&text));
-        gauge(encoder, "process_max_fds", "Files and sockets that may be open", limit)?;
+        gauge(encoder, "process_max_fds", "Limit on open files and sockets.", limit)?;
         if let Some(stat) = read("/proc/self/stat").and_then(|text| stat(&text)) {
-            counter(encoder, "process_cpu_seconds", "Processor time used", stat.processor_time)?;
+            counter(encoder, "process_cpu_seconds", "CPU time used.", stat.processor_time)?;
             let booted = read("/proc/stat").and_then(|text| boot_time(&text)).map(|booted| booted + stat.started);
-            gauge(encoder, "process_start_time_seconds", "When the process started, since 1970", booted)?;
+            gauge(encoder, "process_start_time_seconds", "Start time of the process, in seconds since 1970.", booted)?;
             let age = read("/proc/uptime").and_then(|text| first_number(&text)).map(|uptime| uptime - stat.started);
-            gauge(encoder, "process_uptime_seconds", "Time since the process started", age)?;
+            gauge(encoder, "process_uptime_seconds", "Time since the process started.", age)?;
         }
         self.runtime.as_ref().map_or(Ok(()), |runtime| encode_runtime(encoder, runtime))
     }
@@ -56,12 +56,14 @@ impl Collector for Process {
 
 fn encode_runtime(encoder: &mut DescriptorEncoder<'_>, runtime: &RuntimeMetrics) -> fmt::Result {
     let workers = runtime.num_workers();
-    gauge(encoder, "tokio_workers", "Threads that run tasks", Some(workers as u64))?;
-    gauge(encoder, "tokio_tasks", "Tasks that are alive", Some(runtime.num_alive_tasks() as u64))?;
+    gauge(encoder, "tokio_workers", "Worker threads.", Some(workers as u64))?;
+    gauge(encoder, "tokio_tasks", "Live tasks.", Some(runtime.num_alive_tasks() as u64))?;
     let queue = runtime.global_queue_depth() as u64;
-    gauge(encoder, "tokio_global_queue_tasks", "Tasks that wait in the queue of all workers", Some(queue))?;
+    gauge(encoder, "tokio_global_queue_tasks", "Tasks in the runtime's global queue.", Some(queue))?;
+    let parks: u64 = (0..workers).map(|worker| runtime.worker_park_count(worker)).sum();
+    counter(encoder, "tokio_parks", "Times that a worker went idle.", parks as f64)?;
     let busy = (0..workers).map(|worker| runtime.worker_total_busy_duration(worker).as_secs_f64()).sum();
-    counter(encoder, "tokio_busy_seconds", "Time that the workers spent on tasks, together", busy)
+    counter(encoder, "tokio_busy_seconds", "Time that all workers spent running tasks.", busy)
 }
 
 fn gauge(

@@ -1,7 +1,4 @@
-//! How the export of one signal (traces, metrics or logs) goes.
-//!
-//! A receiver that is away or slow costs the server nothing: at most [`QUEUE`] items wait, more are dropped and
-//! counted. An operator is told once when a receiver stops taking a signal, and once when it takes it again.
+//! The state of one signal's export: its bounded queue, its counters, and one log line when the receiver fails or recovers.
 
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -17,9 +14,14 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
+use vesta_telemetry::{Level, Queue};
 
-/// Spans, and log records, that wait for the receiver or are on their way to it.
-pub(super) const QUEUE: usize = 2_048;
+static SPANS: Queue = Queue::new("telemetry_spans", "Spans waiting for export. When full, further spans are dropped.");
+static LOGS: Queue =
+    Queue::new("telemetry_logs", "Log records waiting for export. When full, further records are dropped.");
+
+/// The export's bounded queues.
+pub static QUEUES: [&Queue; 2] = [&SPANS, &LOGS];
 
 /// The counts of this process: like its logs, its telemetry is one for the whole process.
 pub(super) static METRICS: LazyLock<ExportMetrics> = LazyLock::new(ExportMetrics::default);
@@ -46,9 +48,9 @@ impl ExportMetrics {
             self.dropped(signal);
         }
         let registry = registry.sub_registry_with_prefix("vesta_telemetry");
-        let exported = "Spans, metric points and log records that the OTLP receiver has taken";
+        let exported = "Spans, metric points and log records accepted by the OTLP receiver";
         registry.register("exported", exported, self.exported.clone());
-        let dropped = "Spans, metric points and log records that it has not, and lines for which stderr was too slow";
+        let dropped = "Spans, metric points and log records that could not be exported, and log lines dropped while stderr was blocked";
         registry.register("dropped", dropped, self.dropped.clone());
     }
 
@@ -64,6 +66,9 @@ pub(super) struct Signal {
     name: &'static str,
     /// Where it goes, for the operator.
     receiver: String,
+    /// How many items may wait.
+    pub(super) limit: usize,
+    queue: &'static Queue,
     waiting: AtomicUsize,
     away: AtomicBool,
     exported: Counter,
@@ -72,10 +77,12 @@ pub(super) struct Signal {
 
 impl Signal {
     /// The signal `name`, on its way to `receiver`, counted in `metrics`.
-    pub(super) fn new(name: &'static str, receiver: &str, metrics: &ExportMetrics) -> Arc<Self> {
+    pub(super) fn new(name: &'static str, receiver: &str, limit: usize, metrics: &ExportMetrics) -> Arc<Self> {
         Arc::new(Self {
             name,
             receiver: receiver.into(),
+            limit,
+            queue: if name == "traces" { &SPANS } else { &LOGS },
             waiting: AtomicUsize::new(0),
             away: AtomicBool::new(false),
             exported: metrics.exported.get_or_create_owned(&BySignal { signal: name }),
@@ -85,17 +92,20 @@ impl Signal {
 
     /// Whether one more item may wait. If not, it counts as dropped.
     fn admit(&self) -> bool {
-        let admitted = self.waiting.fetch_add(1, Ordering::Relaxed) < QUEUE;
-        if !admitted {
+        let waiting = self.waiting.fetch_add(1, Ordering::Relaxed) + 1;
+        if waiting > self.limit {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
             self.dropped.inc();
+            self.queue.overflowed();
+            return false;
         }
-        admitted
+        self.queue.report(Level::of(waiting, self.limit));
+        true
     }
 
     /// Items that waited have been sent, or given up.
     fn settle_waiting(&self, items: usize, result: &OTelSdkResult) {
-        self.waiting.fetch_sub(items, Ordering::Relaxed);
+        self.queue.report(Level::of(self.waiting.fetch_sub(items, Ordering::Relaxed) - items, self.limit));
         self.settle(items, result.as_ref().err());
     }
 
@@ -106,13 +116,13 @@ impl Signal {
             None => {
                 self.exported.inc_by(items as u64);
                 if self.away.swap(false, Ordering::Relaxed) {
-                    tracing::info!(signal = name, receiver, "the telemetry receiver is back");
+                    tracing::info!(signal = name, receiver, "telemetry export has recovered");
                 }
             }
             Some(error) => {
                 self.dropped.inc_by(items as u64);
                 if !self.away.swap(true, Ordering::Relaxed) {
-                    tracing::warn!(signal = name, receiver, %error, "telemetry is dropped until its receiver takes it");
+                    tracing::warn!(signal = name, receiver, %error, "telemetry export failed; dropping data until the OTLP receiver accepts it");
                 }
             }
         }
@@ -220,9 +230,11 @@ mod tests {
     use crate::telemetry::logs;
     use crate::telemetry::tests::Lines;
 
+    const QUEUE: usize = 2_048;
+
     #[test]
     fn a_receiver_that_is_away_is_told_once_and_so_is_its_return() {
-        let signal = Signal::new("logs", "http://sink", &ExportMetrics::default());
+        let signal = Signal::new("logs", "http://sink", QUEUE, &ExportMetrics::default());
         let lines = Lines::default();
         let layer = logs::layer(LogFormat::Human, lines.clone(), false);
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
@@ -234,13 +246,13 @@ mod tests {
         let output = lines.text();
         let [away, back] = *output.lines().collect::<Vec<_>>() else { panic!("{output}") };
         assert!(away.contains("WARN") && away.contains("http://sink") && away.contains("error=refused"), "{away}");
-        assert!(back.contains("INFO") && back.contains("is back"), "{back}");
+        assert!(back.contains("INFO") && back.contains("recovered"), "{back}");
         assert_eq!((signal.exported.get(), signal.dropped.get()), (5, 5));
     }
 
     #[test]
     fn what_waits_is_bounded_and_what_does_not_fit_is_counted() {
-        let signal = Signal::new("traces", "http://sink", &ExportMetrics::default());
+        let signal = Signal::new("traces", "http://sink", QUEUE, &ExportMetrics::default());
         let admitted = (0..QUEUE + 3).filter(|_| signal.admit()).count();
         assert_eq!((admitted, signal.dropped.get()), (QUEUE, 3));
         signal.settle_waiting(512, &Ok(()));

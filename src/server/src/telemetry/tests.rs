@@ -173,8 +173,9 @@ pub(super) fn settings(receiver: &str) -> Settings {
 /// Telemetry that says nothing on stderr, with a span and some events of the server and of its libraries.
 fn telemetry_of_some_work(receiver: &str, metrics: &ExportMetrics) -> Telemetry {
     let settings = settings(receiver);
+    let export = Export::resolve(&settings.telemetry, []).expect("a valid address");
     let (dispatch, telemetry) =
-        build(&settings, Roles::SessionRouter, std::io::sink, false, metrics).expect("telemetry");
+        build(&settings, &export, Roles::SessionRouter, std::io::sink, false, metrics).expect("telemetry");
     tracing::dispatcher::with_default(&dispatch, || {
         let _working = tracing::info_span!("take over a shard", shard = 3).entered();
         tracing::info!(shard = 3, "leads");
@@ -253,11 +254,11 @@ async fn a_receiver_that_never_answers_keeps_nobody_from_ending() {
     otlp.end(Duration::from_millis(50)).await;
 }
 
-#[tokio::test]
-async fn an_address_that_makes_no_sense_is_refused_with_the_key() {
-    for wrong in ["127.0.0.1:4317", "collector", "ftp://collector:4317", "http://"] {
-        let error = Otlp::new(&settings(wrong), Roles::All, &ExportMetrics::default()).expect_err(wrong);
-        let said = error.to_string();
-        assert!(said.starts_with("telemetry.otlp: ") && said.contains(wrong), "{said}");
-    }
+#[test]
+fn spans_are_disabled_without_a_receiver() {
+    let settings = Settings::default();
+    let export = Export::resolve(&settings.telemetry, []).unwrap();
+    let (dispatch, _) = build(&settings, &export, Roles::All, std::io::sink, false, &ExportMetrics::default()).unwrap();
+    let span = tracing::info_span!("a span");
+    assert!(dispatch.register_callsite(span.metadata().unwrap()).is_never());
 }

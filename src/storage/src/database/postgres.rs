@@ -34,7 +34,7 @@ pub(crate) const PLANNER: [(&str, &str); 7] = [
 
 /// A PostgreSQL server. The pool also holds the current connection options.
 pub(crate) struct Server {
-    pub(super) pool: PgPool,
+    pub(crate) pool: PgPool,
     connect_timeout: Duration,
 }
 

@@ -67,7 +67,10 @@ impl<'a> Pending<'a> {
         let is_new = |(_, entry): &(&BareJid, &LogEntry)| entry.archived && !self.is_again;
         let (new, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.entries).into_iter().partition(is_new);
         write(connection, &APPEND, &new).await?;
-        write(connection, &APPEND_MISSING, &others).await
+        write(connection, &APPEND_MISSING, &others).await?;
+        let count = |is: fn(&LogEntry) -> bool| new.iter().chain(&others).filter(|(_, entry)| is(entry)).count();
+        crate::metrics::METRICS.messages(count(|entry| entry.archived), count(|entry| entry.waiting));
+        Ok(())
     }
 }
 

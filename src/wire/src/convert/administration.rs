@@ -28,6 +28,7 @@ impl From<AccountCommand> for proto::AccountCommand {
             AccountAction::Ask { is_set, payload } => {
                 Action::Ask(account_command::Ask { is_set, payload: payload.to_bytes("") })
             }
+            AccountAction::Trace { seconds } => Action::Trace(account_command::TraceAll { seconds }),
         };
         Self { account: command.account.to_string(), action: Some(action) }
     }
@@ -40,6 +41,7 @@ impl TryFrom<proto::AccountCommand> for AccountCommand {
         let action = match command.action.ok_or(Malformed("command.action"))? {
             Action::Create(create) => AccountAction::Create { password: Secret::new(create.password) },
             Action::SetPassword(set) => AccountAction::SetPassword { password: Secret::new(set.password) },
+            Action::Trace(trace) => AccountAction::Trace { seconds: trace.seconds },
             Action::Remove(_) => AccountAction::Remove,
             Action::CloseSessions(close) => AccountAction::CloseSessions { resource: close.resource },
             Action::Ask(ask) => {

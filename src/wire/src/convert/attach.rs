@@ -2,13 +2,14 @@
 
 use bytes::Bytes;
 use prost::Message;
+use vesta_telemetry::Trace;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::management::{Refusal, TooMany};
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::{Malformed, bare_jid, full_jid, required};
+use super::{Malformed, bare_jid, full_jid, required, trace};
 use crate::attach::{
     Announced, BoundSession, Digest, EndReason, Inbound, RequestId, Resumable, ResumedSession, Target, ToManager,
     ToRouter,
@@ -38,12 +39,14 @@ impl From<ToRouter> for proto::ToRouter {
                 incarnation: manager.incarnation,
                 version,
             }),
-            ToRouter::Ask { request, question } => Frame::Ask(to_router::Ask {
+            ToRouter::Ask { request, question, trace } => Frame::Ask(to_router::Ask {
+                trace: trace::encode(trace),
                 request: request.0,
                 account: question.account().to_string(),
                 question: Some(question.into()),
             }),
-            ToRouter::Bind { request, account, resource, stream } => Frame::Bind(to_router::Bind {
+            ToRouter::Bind { request, account, resource, stream, trace } => Frame::Bind(to_router::Bind {
+                trace: trace::encode(trace),
                 request: request.0,
                 account: account.to_string(),
                 resource,
@@ -86,6 +89,7 @@ impl From<ToRouter> for proto::ToRouter {
                 session: Some(session.into()),
                 epoch: epoch.0,
                 sequence: sequence.0,
+                trace: if let Inbound::Stanza(_, trace) = event { trace::encode(trace) } else { None },
                 event: Some(event.into()),
             }),
             ToRouter::Delivered { session, epoch, sequence } => Frame::Delivered(to_router::Delivered {
@@ -138,12 +142,14 @@ impl TryFrom<proto::ToRouter> for ToRouter {
             Frame::Ask(ask) => ToRouter::Ask {
                 request: RequestId(ask.request),
                 question: question(bare_jid(&ask.account, "ask.account")?, ask.question)?,
+                trace: trace::decode(ask.trace),
             },
             Frame::Bind(bind) => ToRouter::Bind {
                 request: RequestId(bind.request),
                 account: bare_jid(&bind.account, "bind.account")?,
                 resource: bind.resource,
                 stream: StreamId(bind.stream),
+                trace: trace::decode(bind.trace),
             },
             Frame::Register(register) => ToRouter::Register {
                 request: RequestId(register.request),
@@ -169,7 +175,10 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 session: required(inbound.session, "inbound.session")?,
                 epoch: Epoch(inbound.epoch),
                 sequence: Sequence(inbound.sequence),
-                event: required(inbound.event, "inbound.event")?,
+                event: match required(inbound.event, "inbound.event")? {
+                    Inbound::Stanza(stanza, _) => Inbound::Stanza(stanza, trace::decode(inbound.trace)),
+                    other => other,
+                },
             },
             Frame::Delivered(delivered) => ToRouter::Delivered {
                 session: required(delivered.session, "delivered.session")?,
@@ -257,7 +266,7 @@ fn hash_from_proto(hash: proto::ScramHash) -> Result<Hash, Malformed> {
 impl From<Inbound> for to_router::inbound::Event {
     fn from(event: Inbound) -> Self {
         match event {
-            Inbound::Stanza(stanza) => Self::Stanza(stanza.into()),
+            Inbound::Stanza(stanza, _) => Self::Stanza(stanza.into()),
             Inbound::Rejected(answer) => {
                 Self::Rejected(to_router::inbound::Rejected { answer: answer.map(Into::into) })
             }
@@ -279,7 +288,7 @@ impl TryFrom<to_router::inbound::Event> for Inbound {
     fn try_from(event: to_router::inbound::Event) -> Result<Self, Malformed> {
         use to_router::inbound::Event;
         match event {
-            Event::Stanza(stanza) => Ok(Inbound::Stanza(stanza.try_into()?)),
+            Event::Stanza(stanza) => Ok(Inbound::Stanza(stanza.try_into()?, Trace::NONE)),
             Event::Rejected(rejected) => Ok(Inbound::Rejected(rejected.answer.map(TryInto::try_into).transpose()?)),
             Event::Ended(reason) => end_reason_from_proto(reason).map(Inbound::Ended),
             Event::Resumable(resumable) => Ok(Inbound::Resumable(Resumable {
@@ -356,13 +365,16 @@ impl From<ToManager> for proto::ToManager {
                 epoch: epoch.0,
                 outcome: Some(outcome.into()),
             }),
-            ToManager::Deliver { shard, term, targets, stanza, receipt } => Frame::Deliver(to_manager::Deliver {
-                receipt,
-                shard: shard.0,
-                term: term.0,
-                targets: targets.into_iter().map(Into::into).collect(),
-                stanza: Some(stanza.into()),
-            }),
+            ToManager::Deliver { shard, term, targets, stanza, receipt, trace } => {
+                Frame::Deliver(to_manager::Deliver {
+                    trace: trace::encode(trace),
+                    receipt,
+                    shard: shard.0,
+                    term: term.0,
+                    targets: targets.into_iter().map(Into::into).collect(),
+                    stanza: Some(stanza.into()),
+                })
+            }
             ToManager::Accepted { session, epoch, sequence } => Frame::Accepted(to_manager::Accepted {
                 session: Some(session.into()),
                 epoch: epoch.0,
@@ -373,6 +385,9 @@ impl From<ToManager> for proto::ToManager {
                 epoch: epoch.0,
                 error: Some(error.into()),
             }),
+            ToManager::TraceAccount { account, seconds } => {
+                Frame::TraceAccount(to_manager::TraceAccount { account: account.to_string(), seconds })
+            }
             ToManager::Pong => Frame::Pong(to_manager::Pong {}),
         };
         Self { frame: Some(frame) }
@@ -423,6 +438,7 @@ impl TryFrom<proto::ToManager> for ToManager {
             },
             Frame::Deliver(deliver) => ToManager::Deliver {
                 receipt: deliver.receipt,
+                trace: trace::decode(deliver.trace),
                 shard: ShardId(deliver.shard),
                 term: Term(deliver.term),
                 targets: deliver.targets.into_iter().map(Into::into).collect(),
@@ -437,6 +453,10 @@ impl TryFrom<proto::ToManager> for ToManager {
                 session: required(close.session, "close.session")?,
                 epoch: Epoch(close.epoch),
                 error: required(close.error, "close.error")?,
+            },
+            Frame::TraceAccount(order) => ToManager::TraceAccount {
+                account: bare_jid(&order.account, "trace_account.account")?,
+                seconds: order.seconds,
             },
             Frame::Pong(_) => ToManager::Pong,
         })

@@ -3,6 +3,7 @@
 
 use std::fmt::Debug;
 use std::sync::Arc;
+use vesta_telemetry::Trace;
 
 use prost::Message;
 use vesta_xmpp::client_state::ClientState;
@@ -87,7 +88,7 @@ fn what_managers_say_to_routers_is_read_as_it_was_meant() {
     let resumable = Resumable { digest: DIGEST, seconds: 300, sent_before: Sequence(1) };
     let events = [
         Inbound::Resumable(resumable),
-        Inbound::Stanza(Arc::new(message())),
+        Inbound::Stanza(Arc::new(message()), Trace::NONE),
         Inbound::Rejected(Some(Arc::new(Envelope::new(StanzaType::Iq(IqType::Error))))),
         Inbound::Rejected(None),
         Inbound::Ended(EndReason::Closed),
@@ -100,11 +101,17 @@ fn what_managers_say_to_routers_is_read_as_it_was_meant() {
         manager: ManagerName { name: "cm-1".into(), incarnation: 0x0123_4567_89ab_cdef },
         version: VERSION,
     }];
-    frames.extend([salt, proof, password].map(|question| ToRouter::Ask { request, question }));
+    frames.extend([salt, proof, password].map(|question| ToRouter::Ask { request, question, trace: Trace::NONE }));
     let stanza = Arc::new(Envelope::new(StanzaType::Iq(IqType::Set)));
     frames.push(ToRouter::Register { request, account: account(), stanza });
-    frames.push(ToRouter::Bind { request, account: account(), resource: Some("balcony".into()), stream });
-    frames.push(ToRouter::Bind { request, account: account(), resource: None, stream });
+    frames.push(ToRouter::Bind {
+        request,
+        account: account(),
+        resource: Some("balcony".into()),
+        stream,
+        trace: Trace::NONE,
+    });
+    frames.push(ToRouter::Bind { request, account: account(), resource: None, stream, trace: Trace::NONE });
     frames.extend((1..).zip(events).map(inbound));
     frames.extend([
         ToRouter::Delivered { session: SESSION, epoch, sequence: Sequence(6) },
@@ -190,6 +197,7 @@ fn what_routers_say_to_managers_is_read_as_it_was_meant() {
             targets: vec![Target { session: SESSION.number, epoch, sequence: Sequence(7) }],
             stanza: Arc::new(message()),
             receipt: 12,
+            trace: Trace::NONE,
         },
         ToManager::Accepted { session: SESSION, epoch, sequence: Sequence(8) },
         ToManager::Close {
@@ -213,6 +221,7 @@ fn what_routers_say_to_each_other_is_read_as_it_was_meant() {
         stanza: Arc::new(message()),
         recipients: Vec::new(),
         term: Term(0),
+        trace: Trace::NONE,
     };
     let spread = ToOwner::Stanza {
         number: 41,
@@ -222,6 +231,7 @@ fn what_routers_say_to_each_other_is_read_as_it_was_meant() {
         stanza: Arc::new(Envelope { to: None, ..message() }),
         recipients: vec![jid().into()],
         term: Term(3),
+        trace: Trace::NONE,
     };
     let hello = ToOwner::Hello { node: NodeId(2), version: VERSION };
     check::<_, proto::ToOwner>("to-owner", vec![hello, stanza(Some(ingress), false), stanza(None, true), spread]);

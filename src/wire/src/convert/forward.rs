@@ -2,7 +2,7 @@
 
 use vesta_xmpp::Jid;
 
-use super::{Malformed, jid, required};
+use super::{Malformed, jid, required, trace};
 use crate::forward::{FromOwner, IngressId, ToOwner};
 use crate::proto::{from_owner, to_owner};
 use crate::{Epoch, NodeId, Sequence, ShardId, Term, proto};
@@ -39,7 +39,7 @@ impl From<ToOwner> for proto::ToOwner {
         use to_owner::Frame;
         let frame = match frame {
             ToOwner::Hello { node, version } => Frame::Hello(to_owner::Hello { node: node.0, version }),
-            ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term } => {
+            ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace } => {
                 Frame::Stanza(to_owner::Stanza {
                     number,
                     shard: shard.0,
@@ -48,6 +48,7 @@ impl From<ToOwner> for proto::ToOwner {
                     restarts,
                     recipients: recipients.iter().map(Jid::to_string).collect(),
                     term: term.0,
+                    trace: trace::encode(trace),
                 })
             }
         };
@@ -74,6 +75,7 @@ impl TryFrom<proto::ToOwner> for ToOwner {
                     .map(|it| jid(it, "stanza.recipients"))
                     .collect::<Result<_, _>>()?,
                 term: Term(stanza.term),
+                trace: trace::decode(stanza.trace),
             },
         })
     }

@@ -13,6 +13,7 @@ mod raft;
 pub(crate) mod stanza;
 #[cfg(test)]
 mod tests;
+mod trace;
 
 use tonic::Status;
 use vesta_xmpp::{BareJid, FullJid, Jid};

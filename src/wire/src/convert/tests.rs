@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::sync::Arc;
+use vesta_telemetry::{Sampling, Trace};
 
 use proptest::collection::vec;
 use proptest::option;
@@ -156,7 +157,7 @@ fn answer() -> impl Strategy<Value = Answer> {
 fn inbound() -> impl Strategy<Value = Inbound> {
     let reasons = vec![EndReason::Closed, EndReason::Lost, EndReason::Failed, EndReason::Draining];
     prop_oneof![
-        envelope().prop_map(|stanza| Inbound::Stanza(Arc::new(stanza))),
+        (envelope(), trace()).prop_map(|(stanza, trace)| Inbound::Stanza(Arc::new(stanza), trace)),
         option::of(envelope()).prop_map(|answer| Inbound::Rejected(answer.map(Arc::new))),
         select(reasons).prop_map(Inbound::Ended),
         (digest(), any::<(u32, u64)>()).prop_map(|(digest, (seconds, sent_before))| {
@@ -176,9 +177,13 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
             manager: ManagerName { name: Arc::from(name), incarnation },
             version,
         }),
-        (request(), question()).prop_map(|(request, question)| ToRouter::Ask { request, question }),
+        (request(), question(), trace()).prop_map(|(request, question, trace)| ToRouter::Ask {
+            request,
+            question,
+            trace
+        }),
         (request(), bare(), option::of("[a-z]{1,8}"), any::<u64>()).prop_map(|(request, account, resource, stream)| {
-            ToRouter::Bind { request, account, resource, stream: StreamId(stream) }
+            ToRouter::Bind { request, account, resource, stream: StreamId(stream), trace: Trace::NONE }
         }),
         (request(), bare(), envelope()).prop_map(|(request, account, stanza)| ToRouter::Register {
             request,
@@ -321,13 +326,26 @@ fn to_manager() -> impl Strategy<Value = ToManager> {
                     targets,
                     stanza: Arc::new(stanza),
                     receipt,
+                    trace: Trace::NONE,
                 }
             }
         ),
         session().prop_map(|(session, epoch, sequence)| ToManager::Accepted { session, epoch, sequence }),
         (session(), stream_error()).prop_map(|((session, epoch, _), error)| ToManager::Close { session, epoch, error }),
+        (bare(), any::<u32>()).prop_map(|(account, seconds)| ToManager::TraceAccount { account, seconds }),
         Just(ToManager::Pong),
     ]
+}
+
+fn trace() -> impl Strategy<Value = Trace> {
+    let sampling = prop_oneof![Just(Sampling::No), Just(Sampling::Ratio), Just(Sampling::OnDemand)];
+    let some = (1..u64::MAX, any::<(u64, u32)>(), sampling).prop_map(|(start, (random, span), sampling)| Trace {
+        start,
+        random,
+        span,
+        sampling,
+    });
+    prop_oneof![Just(Trace::NONE), some]
 }
 
 fn to_owner() -> impl Strategy<Value = ToOwner> {
@@ -342,7 +360,7 @@ fn to_owner() -> impl Strategy<Value = ToOwner> {
         (any::<(u64, u32, bool, u64)>(), option::of(ingress), envelope(), vec(jid(), 0..3)).prop_map(
             |((number, shard, restarts, term), ingress, stanza, recipients)| {
                 let (shard, stanza, term) = (ShardId(shard), Arc::new(stanza), Term(term));
-                ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term }
+                ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace: Trace::NONE }
             }
         ),
     ]

@@ -30,12 +30,12 @@ pub(super) async fn accept(listener: TcpListener, security: Security, accepted: 
                     let greeting = greet(stream, security.clone(), room, accepted.clone());
                     door.tasks.spawn(door.stop.clone().run_until_cancelled_owned(async move {
                         if let Err(error) = greeting.await {
-                            tracing::warn!(%address, %error, "a connection to the node's port was refused");
+                            tracing::warn!(%address, %error, "refused a connection to the cluster port; if it came from a node, check that node's certificate");
                         }
                     }));
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "no connection could be accepted");
+                    tracing::warn!(%error, "cannot accept connections on the cluster port; check the limit on open files");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }

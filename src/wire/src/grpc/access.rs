@@ -21,7 +21,7 @@ pub(super) fn only(roles: &'static [Role]) -> impl Fn(Request<()>) -> Result<Req
         Some(Peer::Node(node)) if roles.contains(&node.role) => Ok(request),
         Some(Peer::LocalUser | Peer::Anybody) => Ok(request),
         Some(Peer::Node(node)) => {
-            tracing::warn!(peer = %node, "a node called a service that its role may not call");
+            tracing::warn!(peer = %node, "refused a call that the peer's role does not permit; check the role in its certificate");
             Err(Status::permission_denied(format!("a node of the role {} may not call this service", node.role)))
         }
         None => Err(Status::unauthenticated("the caller is not known")),

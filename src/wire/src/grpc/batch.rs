@@ -89,6 +89,7 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
         bytes += frame.encoded_len();
         frames.push(frame);
     }
+    crate::metrics::batch_sent(frames.len(), bytes);
     B::new(frames, credits)
 }
 
@@ -109,6 +110,7 @@ pub(super) fn open<B: Batch>(batch: B) -> (Vec<B::Frame>, u32) {
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
+    use vesta_telemetry::Trace;
 
     use vesta_xmpp::{Envelope, Jid, MessageType, StanzaType};
 
@@ -142,7 +144,14 @@ mod tests {
         };
         let deliver = |shard, stanza: &Arc<Envelope>| {
             let (shard, targets, stanza) = (ShardId(shard), Vec::new(), stanza.clone());
-            proto::ToManager::from(ToManager::Deliver { shard, term: Term(1), targets, stanza, receipt: 0 })
+            proto::ToManager::from(ToManager::Deliver {
+                shard,
+                term: Term(1),
+                targets,
+                stanza,
+                receipt: 0,
+                trace: Trace::NONE,
+            })
         };
         let (thrice, own) = (said("Thrice the brinded cat hath mew'd"), said("Hist!"));
         let own = Arc::new(Envelope::clone(&own).with_to(Jid::parse("hag@example.com/pda").expect("a JID")));

@@ -104,8 +104,8 @@ impl GrpcDialer {
         let (stop, name) = (self.shared.stop.clone(), router.address.clone());
         self.shared.tasks.spawn(async move {
             match pump(far, wire, incoming, stop).await {
-                Ok(()) => tracing::debug!(router = %name, "the link has ended"),
-                Err(error) => tracing::warn!(router = %name, %error, "the link is broken"),
+                Ok(()) => tracing::debug!(router = %name, "link closed"),
+                Err(error) => tracing::warn!(router = %name, %error, "link to a node failed; it will be reopened"),
             }
             // The connection lives as long as its link.
             drop(channel);

@@ -71,7 +71,9 @@ pub async fn serve(
     shutdown: CancellationToken,
 ) -> Result<(), ServeError> {
     if matches!(security, Security::PlainText) {
-        tracing::warn!("nodes are served in plain text: whoever reaches the port may do everything");
+        tracing::warn!(
+            "the cluster port has no TLS, so anyone who reaches it has full control; configure cluster certificates"
+        );
     }
     let door = Door::new(shutdown.child_token());
     let (accepted, connections) = mpsc::channel(1);
@@ -192,8 +194,8 @@ impl LinkTasks {
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
             match pump(far, wire, incoming, stop).await {
-                Ok(()) => tracing::debug!(peer, "the link has ended"),
-                Err(error) => tracing::warn!(peer, %error, "the link is broken"),
+                Ok(()) => tracing::debug!(peer, "link closed"),
+                Err(error) => tracing::warn!(peer, %error, "link to a node failed; it will be reopened"),
             }
         });
         (near, ReceiverStream::new(batches))

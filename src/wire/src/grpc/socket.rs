@@ -69,7 +69,7 @@ async fn next_connection(listener: &UnixListener) -> UnixStream {
         match listener.accept().await {
             Ok((stream, _)) => return stream,
             Err(error) => {
-                tracing::warn!(%error, "no connection to the administration socket could be accepted");
+                tracing::warn!(%error, "cannot accept connections on the administration socket; check the limit on open files");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }

@@ -17,12 +17,13 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::task::{Context, Waker};
 
 use parking_lot::Mutex;
+use vesta_telemetry::Histogram;
 use vesta_wire::attach::{Announced, BoundSession, EndReason, Inbound, ResumedSession, Target, ToRouter};
 use vesta_wire::heard::RoomEntry;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId, Term};
 use vesta_xmpp::management::{self, Counters};
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{Envelope, FullJid, StreamError};
+use vesta_xmpp::{Envelope, FullJid, MessageType, StanzaType, StreamError};
 
 use super::link::{NoPermit, RouterLink};
 use super::management::{Management, Resumption};
@@ -170,6 +171,8 @@ pub(crate) struct Waiting {
     pub(crate) unaccepted: usize,
     /// Bytes to be written to the client.
     pub(crate) outgoing_bytes: usize,
+    /// The stanzas in those bytes.
+    pub(crate) outgoing_stanzas: usize,
     /// Sessions that wait for their client.
     pub(crate) detached: usize,
 }
@@ -255,6 +258,9 @@ impl Session {
         if let Some(management) = &mut state.management {
             management.keep(stanza.clone());
         }
+        if stanza.kind == StanzaType::Message(MessageType::Error) {
+            state.window.fail_trace(stanza);
+        }
         state.received = target.sequence;
         state.got.hear(stanza, entry);
         if overflows { Delivery::Overflow { is_kept: true } } else { Delivery::Taken }
@@ -264,13 +270,20 @@ impl Session {
     ///
     /// Only the router that the session is attached to is heard: a new leader goes on behind what it was announced as accepted,
     /// and an older one's word that comes later would leave a gap in what it is sent.
-    pub(super) fn accept(self: &Arc<Self>, epoch: Epoch, sequence: Sequence, link: &Arc<RouterLink>) -> bool {
+    pub(super) fn accept(
+        self: &Arc<Self>,
+        epoch: Epoch,
+        sequence: Sequence,
+        link: &Arc<RouterLink>,
+        latency: &Histogram,
+    ) -> bool {
         let mut state = self.state.lock();
         let is_attached = matches!(&state.attachment, Attachment::Attached(on) if Arc::ptr_eq(on, link));
         if epoch != self.epoch || !is_attached {
             return false;
         }
         let was_full = !state.window.has_room();
+        state.window.end_traces(sequence, latency);
         state.accept(sequence);
         if was_full && state.window.has_room() {
             state.wake();
@@ -282,7 +295,13 @@ impl Session {
     }
 
     /// The router's answer to an announcement. Whether the session is over with that.
-    pub(super) fn announced(self: &Arc<Self>, epoch: Epoch, outcome: Announced, link: &Arc<RouterLink>) -> bool {
+    pub(super) fn announced(
+        self: &Arc<Self>,
+        epoch: Epoch,
+        outcome: Announced,
+        link: &Arc<RouterLink>,
+        latency: &Histogram,
+    ) -> bool {
         let mut state = self.state.lock();
         let is_awaited = matches!(&state.attachment, Attachment::Announced(to) if Arc::ptr_eq(&to.0, link));
         if epoch != self.epoch || !is_awaited {
@@ -290,6 +309,7 @@ impl Session {
         }
         match outcome {
             Announced::Continues { accepted, lacks, .. } => {
+                state.window.end_traces(accepted, latency);
                 state.accept(accepted);
                 state.window.rewind();
                 state.acknowledged = Sequence(0);
@@ -468,7 +488,12 @@ impl Session {
     pub(crate) fn waiting(&self) -> Waiting {
         let state = self.state.lock();
         let detached = usize::from(matches!(state.phase, Phase::Detached { .. }));
-        Waiting { unaccepted: state.window.len(), outgoing_bytes: state.outgoing.bytes(), detached }
+        Waiting {
+            unaccepted: state.window.len(),
+            outgoing_bytes: state.outgoing.bytes(),
+            outgoing_stanzas: state.outgoing.stanzas(),
+            detached,
+        }
     }
 }
 

@@ -169,7 +169,7 @@ pub(super) fn stay_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
         return;
     }
     if stanza.kind.may_be_answered() && !context.account.log.has_room_behind() {
-        tracing::debug!(account = %context.account.jid, "too much waits behind entries of the log: a stanza is refused");
+        tracing::debug!(account = %context.account.jid, "refused a stanza: too many are waiting for the account's message store");
         return bounce(context, &stanza, &overloaded());
     }
     messages(context).insert(LogId(0), marks);
@@ -180,7 +180,7 @@ pub(super) fn stay_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
 /// Sees to a stanza that has come before; `archived`: its entry is one that the archive shows.
 fn is_again(context: &mut Context<'_>, stanza: &Arc<Envelope>, marks: Marks, archived: bool) -> bool {
     let Some(first) = messages(context).find(marks) else { return false };
-    tracing::debug!(account = %context.account.jid, "a stanza has come before");
+    tracing::debug!(account = %context.account.jid, "dropped a duplicate stanza");
     if context.account.log.is_entry_under_way(first) {
         line_up(context, None, Step::Again { stanza: stanza.clone(), marks });
     } else if archived && messages(context).claim(marks) {
@@ -318,7 +318,7 @@ pub(crate) async fn logged(context: &mut Context<'_>, step: Step, outcome: Resul
             if wait == Wait::Yes {
                 context.account.log.count_waiting(false);
             }
-            tracing::warn!(account = %context.account.jid, %error, "a message that came to nobody can't wait");
+            tracing::warn!(account = %context.account.jid, %error, "cannot store an undelivered message for offline delivery; check the database");
             if error != StoreError::Fenced && !waiting::is_archived(context, &stanza) {
                 bounce(context, &stanza, &error.into());
             }

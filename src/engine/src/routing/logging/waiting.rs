@@ -284,7 +284,7 @@ pub(crate) async fn go_on(context: &mut Context<'_>) -> Result<(), StoreError> {
 
 fn say(outcome: Result<(), StoreError>, context: &Context<'_>) {
     if let Err(error) = outcome {
-        tracing::warn!(account = %context.account.jid, %error, "offline messages stay in the store for now");
+        tracing::warn!(account = %context.account.jid, %error, "offline message delivery failed; will retry");
     }
 }
 
@@ -331,7 +331,7 @@ fn perhaps_again(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Ses
 /// Returns who is handed it.
 fn hand_out(context: &Context<'_>, message: &LoggedMessage, alone: Option<&Session>) -> Vec<SessionKey> {
     let Some(mut stanza) = message.read(&context.account.jid, context.ports.archive_ids()) else {
-        tracing::error!(account = %context.account.jid, id = %message.id, "a message can't be read");
+        tracing::error!(account = %context.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
         return Vec::new();
     };
     // The log is about to forget it: should its sender send it again, the sessions that have got it know.

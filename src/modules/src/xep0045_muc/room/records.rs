@@ -121,7 +121,9 @@ impl Room {
         for (nick, value) in records {
             match room.read_occupant(nick, value) {
                 Some(occupant) => room.put(occupant),
-                None => tracing::error!(room = %jid, nick, "an occupant's record can't be read"),
+                None => {
+                    tracing::error!(room = %jid, nick, "skipping a corrupt occupant record; the occupant has to rejoin")
+                }
             }
         }
         for message in newest {

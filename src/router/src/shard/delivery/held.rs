@@ -193,7 +193,7 @@ impl Held {
             return true;
         }
         if self.outbox.push_over(stanza.clone(), others).is_err() {
-            tracing::warn!("a stanza for a session that is about to end is lost: far too much waits for it");
+            tracing::warn!("dropped a stanza for a session that is closing because its outbox overflowed");
         }
         false
     }

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use smallvec::SmallVec;
 use vesta_engine::SessionKey;
 use vesta_engine::recent::Recent;
+use vesta_telemetry::Level;
 use vesta_wire::attach::Target;
 use vesta_wire::heard::{Entries, Heard};
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
@@ -99,6 +100,14 @@ impl Delivery {
 
     fn id(&self, number: u64) -> SessionId {
         SessionId { shard: self.shard, number }
+    }
+
+    /// How full the sessions' outboxes and their CSI buffers are.
+    pub fn levels(&self) -> (Level, Level) {
+        let sessions = self.sessions.lock();
+        let all = || sessions.iter().flat_map(HashMap::values);
+        let buffers = all().filter_map(|held| held.held_back.as_ref()).map(|buffer| buffer.level());
+        (all().map(|held| held.outbox.level()).collect(), buffers.collect())
     }
 
     /// A session that was bound over `link`: its stream has sent nothing and received nothing, whatever was sent to an earlier

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 use tokio::sync::mpsc;
 use vesta_engine::SessionKey;
+use vesta_telemetry::Trace;
 use vesta_wire::attach::{Target, ToManager};
 use vesta_wire::heard::RoomEntry;
 use vesta_xmpp::hash::HashMap;
@@ -185,7 +186,7 @@ impl Delivery {
     }
 
     fn frame(&self, targets: Vec<Target>, stanza: Arc<Envelope>) -> ToManager {
-        ToManager::Deliver { shard: self.shard, term: self.term, targets, stanza, receipt: 0 }
+        ToManager::Deliver { shard: self.shard, term: self.term, targets, stanza, receipt: 0, trace: Trace::NONE }
     }
 }
 

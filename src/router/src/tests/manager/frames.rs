@@ -32,7 +32,7 @@ impl Manager {
             Some(ToManager::Leaders(leaders)) => self.observe(leaders),
             Some(ToManager::Announced { session, epoch: _, outcome }) => self.announced(session, outcome),
             Some(ToManager::Deliver { .. }) if self.is_deaf => {}
-            Some(ToManager::Deliver { shard, term, targets, stanza, receipt }) => {
+            Some(ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) => {
                 let is_current = term >= self.term(shard);
                 // For those that have left, it takes nothing.
                 let has_left = |target: &Target| self.has_left(SessionId { shard, number: target.session });
@@ -73,7 +73,7 @@ impl Manager {
             ) => {
                 self.replies.insert(request, reply);
             }
-            Some(ToManager::Pong) => {}
+            Some(ToManager::Pong | ToManager::TraceAccount { .. }) => {}
         }
     }
 

@@ -161,7 +161,9 @@ impl Administration for Answering {
             AccountAction::Create { .. } => Err(AdministrationError::Exists),
             AccountAction::SetPassword { password } if password.matches("secret ü".as_bytes()) => Ok(Outcome::Done),
             AccountAction::SetPassword { .. } => Err(AdministrationError::Invalid("unusable".to_owned())),
-            AccountAction::Remove => Err(AdministrationError::NotFound(command.account.to_string())),
+            AccountAction::Remove | AccountAction::Trace { .. } => {
+                Err(AdministrationError::NotFound(command.account.to_string()))
+            }
             AccountAction::CloseSessions { resource: None } => Err(AdministrationError::NoLeader),
             AccountAction::CloseSessions { .. } => Err(AdministrationError::Unavailable("no database".to_owned())),
             AccountAction::Ask { payload, .. } => Ok(Outcome::Answered(payload)),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use vesta_telemetry::Trace;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -24,7 +25,7 @@ fn inbound(sequence: u64, bytes: usize) -> ToRouter {
         session: SessionId { shard: ShardId(0), number: 1 },
         epoch: Epoch(1),
         sequence: Sequence(sequence),
-        event: Inbound::Stanza(Arc::new(stanza)),
+        event: Inbound::Stanza(Arc::new(stanza), Trace::NONE),
     }
 }
 

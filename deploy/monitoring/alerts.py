@@ -1,0 +1,225 @@
+"""The alerts. Each has a section in docs/operators/alerts.md, and a case in tests/monitoring/test_alerts.py."""
+
+from dataclasses import dataclass
+
+from promql import quantile, rate, scoped
+
+# The labels that tell one Vesta cluster from another.
+CLUSTER = "namespace, job"
+
+
+@dataclass(frozen=True)
+class Alert:
+    name: str
+    severity: str
+    # Has a value in a healthy cluster too, which lets a test tell a quiet alert from a broken one.
+    query: str
+    condition: str
+    duration: str
+    summary: str
+
+    def rule(self, selector: str, runbooks: str) -> dict[str, object]:
+        return {
+            "alert": self.name,
+            "expr": f"({scoped(self.query, selector)}) {self.condition}",
+            "for": self.duration,
+            "labels": {"severity": self.severity},
+            "annotations": {"summary": self.summary, "runbook_url": f"{runbooks}#{self.name.lower()}"},
+        }
+
+
+ALERTS = [
+    Alert(
+        "VestaShardWithoutLeader",
+        "critical",
+        f"max by ({CLUSTER}) (vesta_cluster_leaderless_shards)",
+        "> 0",
+        "30s",
+        "{{ $value }} shards have no leader.",
+    ),
+    Alert(
+        "VestaShardsUnreachable",
+        "critical",
+        "vesta_uplink_unreachable_shards",
+        "> 0",
+        "1m",
+        "{{ $labels.instance }} cannot reach the leaders of {{ $value }} shards.",
+    ),
+    Alert(
+        "VestaQuorumAtRisk",
+        "warning",
+        f"max by ({CLUSTER}) (vesta_cluster_shards_at_risk)",
+        "> 0",
+        "10m",
+        "{{ $value }} shards would lose their quorum with one more router.",
+    ),
+    Alert(
+        "VestaClusterSizeMismatch",
+        "warning",
+        f'max by ({CLUSTER}) (abs(vesta_cluster_desired_members - ignoring (state) vesta_cluster_members{{state="reachable"}}))',
+        "> 0",
+        "15m",
+        "The number of reachable routers differs from the desired size by {{ $value }}.",
+    ),
+    Alert(
+        "VestaRouterRemovalStuck",
+        "warning",
+        f'max by ({CLUSTER}) (vesta_cluster_members{{state="leaving"}})',
+        "> 0",
+        "30m",
+        "A router has been leaving the cluster for 30 minutes.",
+    ),
+    Alert(
+        "VestaQuorumRecovered",
+        "warning",
+        f"sum by ({CLUSTER}) (increase(vesta_router_shards_reopened_total[1h]))",
+        "> 0",
+        "0s",
+        "Shards lost their quorum permanently and were recovered.",
+    ),
+    Alert(
+        "VestaRaftApplyLag",
+        "warning",
+        "vesta_raft_apply_lag_entries",
+        "> 1000",
+        "5m",
+        "A replica on {{ $labels.instance }} is {{ $value }} entries behind its log.",
+    ),
+    Alert(
+        "VestaLeaderChurn",
+        "warning",
+        f"sum by ({CLUSTER}) (increase(vesta_router_leaderships_total[10m])) / max by ({CLUSTER}) (vesta_cluster_shards)",
+        "> 3",
+        "15m",
+        "Shards keep changing their leader.",
+    ),
+    Alert(
+        "VestaDeliverySlow",
+        "warning",
+        quantile(0.99, "xmpp_server_delivery_duration_seconds", CLUSTER, "5m"),
+        "> 1",
+        "10m",
+        "1 % of messages take more than {{ $value | humanizeDuration }}.",
+    ),
+    Alert(
+        "VestaQueueDrops",
+        "warning",
+        rate('vesta_queue_dropped_total{queue!~"telemetry_.*|outbox|client_output"}', f"{CLUSTER}, queue", "5m"),
+        "> 0",
+        "5m",
+        "The {{ $labels.queue }} queue is full and refuses work.",
+    ),
+    Alert(
+        "VestaDatabaseDown",
+        "critical",
+        f"min by ({CLUSTER}) (vesta_database_up)",
+        "< 1",
+        "1m",
+        "A router cannot reach the database.",
+    ),
+    Alert(
+        "VestaDatabaseSlow",
+        "warning",
+        quantile(0.99, "vesta_database_operation_duration_seconds", f"{CLUSTER}, operation", "5m"),
+        "> 1",
+        "10m",
+        "1 % of database {{ $labels.operation }}s take more than {{ $value | humanizeDuration }}.",
+    ),
+    Alert(
+        "VestaDatabasePoolExhausted",
+        "warning",
+        'avg_over_time(vesta_database_connections{state="used"}[5m]) / ignoring (state) vesta_database_connections_limit',
+        "> 0.9",
+        "5m",
+        "Reads on {{ $labels.instance }} wait for a database connection.",
+    ),
+    Alert(
+        "VestaDatabaseNotDurable",
+        "warning",
+        f'min by ({CLUSTER}) (vesta_router_database_durable{{loss="crash"}})',
+        "< 1",
+        "10m",
+        "A database crash would lose acknowledged messages.",
+    ),
+    Alert(
+        "VestaAuthenticationFailures",
+        "warning",
+        rate('xmpp_server_authentications_total{result="Failure"}', CLUSTER, "5m"),
+        "> 5",
+        "10m",
+        "{{ $value | humanize }} logins per second fail.",
+    ),
+    Alert(
+        "VestaReconnectStorm",
+        "warning",
+        f"{rate('xmpp_server_accepted_connections_total', CLUSTER, '5m')} * 60 / (sum by ({CLUSTER}) (xmpp_session_active) + 1000)",
+        "> 0.5",
+        "10m",
+        "Clients reconnect about every two minutes or more often.",
+    ),
+    Alert(
+        "VestaDrainStuck",
+        "warning",
+        "xmpp_server_draining",
+        "> 0",
+        "15m",
+        "{{ $labels.instance }} has been draining for 15 minutes.",
+    ),
+    Alert(
+        "VestaConnectionImbalance",
+        "info",
+        f"max by ({CLUSTER}) (xmpp_session_active) / (avg by ({CLUSTER}) (xmpp_session_active) + 100)",
+        "> 1.5",
+        "1h",
+        "One connection manager has far more clients than the others.",
+    ),
+    Alert(
+        "VestaCertificateExpiresSoon",
+        "warning",
+        f"(min by ({CLUSTER}, kind, domain) (vesta_certificate_expiry_timestamp_seconds) - time()) / 86400",
+        "< 14",
+        "10m",
+        "The {{ $labels.kind }} certificate {{ $labels.domain }} expires in {{ $value | humanize }} days.",
+    ),
+    Alert("VestaNodeNotReady", "warning", "vesta_ready", "< 1", "15m", "{{ $labels.instance }} is not ready."),
+    Alert(
+        "VestaOpenFilesHigh",
+        "warning",
+        "process_open_fds / process_max_fds and on (instance, job) vesta_ready",
+        "> 0.8",
+        "10m",
+        "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its open files.",
+    ),
+    Alert(
+        "VestaDiskFillingUp",
+        "warning",
+        "predict_linear(vesta_disk_free_bytes[1h], 86400) / vesta_disk_size_bytes",
+        "< 0",
+        "30m",
+        "The disk of {{ $labels.instance }} will be full within a day.",
+    ),
+    Alert(
+        "VestaClockSkew",
+        "warning",
+        "rate(vesta_uplink_clock_skew_total[5m])",
+        "> 0",
+        "15m",
+        "The clock of {{ $labels.instance }} is behind another node's.",
+    ),
+    Alert(
+        "VestaConfigReloadFailed",
+        "warning",
+        'increase(vesta_config_reloads_total{result="failure"}[15m])',
+        "> 0",
+        "0s",
+        "{{ $labels.instance }} could not reload its configuration or a secret.",
+    ),
+    Alert(
+        "VestaTelemetryDropped",
+        "warning",
+        rate("vesta_telemetry_dropped_total", f"{CLUSTER}, signal", "5m"),
+        "> 0",
+        "15m",
+        "Telemetry is being dropped: {{ $labels.signal }}.",
+    ),
+]

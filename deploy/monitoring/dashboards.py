@@ -1,0 +1,244 @@
+"""The contents of the dashboards. A row holds six numbers or three graphs."""
+
+from panels import Panel, graph, number, percentiles
+from promql import quantile, rate, total
+
+NODE = "{{instance}}"
+DELIVERY = "xmpp_server_delivery_duration_seconds"
+MESSAGES = 'xmpp_server_stanzas_total{direction="in",kind="message"}'
+SERVER_ERRORS = 'xmpp_server_stanza_errors_total{condition=~"resource-constraint|internal-server-error"}'
+LOGINS_SERVED = 'xmpp_server_logins_total{outcome=~"bound|resumed"}'
+# Wrong passwords and clients that give up do not count against the service.
+LOGINS_DUE = 'xmpp_server_logins_total{outcome=~"bound|resumed|temporary-auth-failure|resource-constraint"}'
+
+
+def per_node(title: str, unit: str, series: str, description: str = "") -> Panel:
+    return graph(title, unit, {NODE: total(series, "instance")}, description)
+
+
+def rate_by(title: str, counter: str, label: str, description: str = "") -> Panel:
+    return graph(title, "cps", {"{{" + label + "}}": rate(counter, label)}, description)
+
+
+def queues(title: str, names: str) -> Panel:
+    query = f'max by (queue) (vesta_queue_utilization_ratio{{queue=~"{names}"}})'
+    return graph(title, "percentunit", {"{{queue}}": query}, "The fullest queue of each kind.")
+
+
+def overview() -> list[Panel]:
+    return [
+        number(
+            "Login success",
+            "percentunit",
+            f"{rate(LOGINS_SERVED, window='$__range')} / {rate(LOGINS_DUE, window='$__range')}",
+            red_below=0.999,
+        ),
+        number("Delivery p99", "s", quantile(0.99, DELIVERY, window="$__range"), red_from=0.5),
+        number("Server errors", "short", total(f"increase({SERVER_ERRORS}[$__range])"), red_from=1),
+        number("Queue drops", "short", total("increase(vesta_queue_dropped_total[$__range])"), red_from=1),
+        number("Shards without a leader", "short", "max(vesta_cluster_leaderless_shards)", red_from=1),
+        number("Database up", "bool_yes_no", "min(vesta_database_up)", red_below=1),
+        number("Sessions", "short", total("xmpp_session_active")),
+        number("Messages", "cps", rate(MESSAGES)),
+        number("Nodes ready", "short", total("vesta_ready")),
+        number("Nodes not ready", "short", total("1 - vesta_ready"), red_from=1),
+        number("Nodes draining", "short", total("xmpp_server_draining")),
+        number("First certificate expiry", "s", "min(vesta_certificate_expiry_timestamp_seconds) - time()", red_below=14 * 86400),
+        graph(
+            "Sessions", "short", {"connected": total("xmpp_session_active"), "detached": total("vesta_router_sessions_detached")}
+        ),
+        rate_by("Stanzas from clients", 'xmpp_server_stanzas_total{direction="in"}', "kind"),
+        percentiles("Delivery time", DELIVERY, "From the sender's connection to the recipient's. Dots link to traces."),
+        rate_by("Logins", "xmpp_server_logins_total", "outcome"),
+        rate_by("Errors sent to clients", "xmpp_server_stanza_errors_total", "condition"),
+        graph("Nodes", "short", {"{{role}} {{version}}": total("vesta_build_info", "role, version")}),
+    ]
+
+
+def managers() -> list[Panel]:
+    return [
+        per_node("Connections", "short", "xmpp_server_active_connections", "During a drain, the clients that remain."),
+        rate_by("New connections", "xmpp_server_accepted_connections_total", "transport"),
+        rate_by("Closed streams", "xmpp_server_closed_streams_total", "reason"),
+        percentiles("Login time", 'xmpp_server_login_duration_seconds{outcome="bound"}', "Includes the client's round trips."),
+        percentiles("Resumption time", 'xmpp_server_login_duration_seconds{outcome="resumed"}'),
+        per_node("Logins waiting for admission", "short", "xmpp_server_logins_waiting_peak"),
+        graph(
+            "Client traffic", "Bps", {"in": rate("xmpp_server_io_in_bytes_total"), "out": rate("xmpp_server_io_out_bytes_total")}
+        ),
+        rate_by(
+            "Backpressure",
+            'xmpp_server_limits_total{limit=~"Rate|Window|Outgoing"}',
+            "limit",
+            "Reads paused, and slow clients closed.",
+        ),
+        queues("Queues", "client_.*|login|router_link"),
+        per_node("Links to routers", "short", "vesta_uplink_links"),
+        per_node("Unreachable shards", "short", "vesta_uplink_unreachable_shards"),
+        rate_by("Frames refused", "vesta_uplink_frames_refused_total", "instance", "Normal for a moment after a leader changes."),
+    ]
+
+
+def routers() -> list[Panel]:
+    return [
+        graph(
+            "Routers",
+            "short",
+            {"{{state}}": "max by (state) (vesta_cluster_members)", "desired": "max(vesta_cluster_desired_members)"},
+        ),
+        graph(
+            "Shards in trouble",
+            "short",
+            {
+                "without a leader": "max(vesta_cluster_leaderless_shards)",
+                "quorum at risk": "max(vesta_cluster_shards_at_risk)",
+                "moving": "max(vesta_router_shards_moving)",
+            },
+        ),
+        per_node("Shards led", "short", "vesta_router_led_shards"),
+        graph(
+            "Leadership changes",
+            "cps",
+            {
+                "new leaders": rate("vesta_router_leaderships_total"),
+                "rebalanced": rate("vesta_router_shards_handed_over_total"),
+                "quorum recoveries": rate("vesta_router_shards_reopened_total"),
+            },
+        ),
+        percentiles("Raft commit time", "vesta_raft_commit_duration_seconds"),
+        graph("Raft log sync p99", "s", {NODE: quantile(0.99, "vesta_raft_sync_duration_seconds", "instance")}),
+        graph(
+            "Proposals",
+            "cps",
+            {"committed": rate("vesta_raft_commit_duration_seconds_count"), "failed": rate("vesta_raft_failed_proposals_total")},
+        ),
+        per_node("Apply lag", "short", "vesta_raft_apply_lag_entries"),
+        percentiles("Snapshot time", "vesta_raft_snapshot_duration_seconds"),
+        graph("Snapshot data", "Bps", {NODE: rate("vesta_raft_snapshot_bytes_total", "instance")}),
+        per_node("Sessions", "short", "vesta_router_sessions"),
+        queues("Queues", "raft_.*|authentication|manager_link"),
+    ]
+
+
+def delivery() -> list[Panel]:
+    refused = {
+        "router: {{reason}}": "vesta_router_resumptions_refused_total",
+        "manager: {{reason}}": "xmpp_session_resumptions_refused_total",
+    }
+    return [
+        percentiles(
+            "Delivery time", DELIVERY + '{kind="direct"}', "From the sender's connection to the recipient's. Dots link to traces."
+        ),
+        percentiles("Acknowledgement time", "xmpp_server_ack_duration_seconds", "Until the message is stored or delivered."),
+        graph("Stanzas", "cps", {"{{kind}} {{direction}}": rate("xmpp_server_stanzas_total", "kind, direction")}),
+        graph(
+            "Routing",
+            "cps",
+            {
+                "routed": rate("vesta_router_stanzas_routed_total"),
+                "forwarded": rate("vesta_router_stanzas_forwarded_total"),
+                "bounced": rate("vesta_router_stanzas_bounced_total"),
+                "duplicates dropped": rate("vesta_router_stanzas_recognised_total"),
+            },
+        ),
+        rate_by("Errors sent to clients", "xmpp_server_stanza_errors_total", "condition"),
+        percentiles("Presence fan-out", "vesta_router_presence_fan_out_recipients", unit="short"),
+        graph("Queued items", "short", {"{{queue}}": total("vesta_queue_items", "queue")}),
+        queues("Queue utilization", ".+"),
+        rate_by("Queue drops", "vesta_queue_dropped_total", "queue"),
+        rate_by("Sessions resumed", "vesta_router_sessions_resumed_total", "instance"),
+        graph("Resumptions refused", "cps", {legend: rate(counter, "reason") for legend, counter in refused.items()}),
+        percentiles("Time until resumption", "vesta_router_resumption_age_seconds"),
+    ]
+
+
+def rooms() -> list[Panel]:
+    return [
+        per_node("Occupied rooms", "short", "vesta_rooms_active"),
+        per_node("Occupants", "short", "vesta_rooms_occupants"),
+        percentiles("Recipients per message", "vesta_router_message_fan_out_recipients", unit="short"),
+        percentiles("Delivery time", DELIVERY + '{kind="room"}', "Dots link to traces."),
+        graph(
+            "Messages",
+            "cps",
+            {"sent": rate("vesta_router_stanzas_spread_total"), "received": rate("vesta_router_message_fan_out_recipients_sum")},
+        ),
+        rate_by("Copies between nodes", "vesta_router_stanzas_spread_copies_total", "instance"),
+    ]
+
+
+def storage() -> list[Panel]:
+    duration = "vesta_database_operation_duration_seconds"
+    transactions = rate(duration + '_count{operation="write"}')
+    return [
+        per_node("Database up", "bool_yes_no", "vesta_database_up"),
+        percentiles("Write time", duration + '{operation="write"}'),
+        percentiles("Read time", duration + '{operation="read"}', "Includes the wait for a connection."),
+        rate_by("Operations", duration + "_count", "operation"),
+        rate_by("Errors", "vesta_database_errors_total", "operation"),
+        graph("Writes per transaction", "short", {"average": f"{rate('vesta_database_writes_total')} / {transactions}"}),
+        graph(
+            "Read pool",
+            "short",
+            {"{{state}}": total("vesta_database_connections", "state"), "limit": total("vesta_database_connections_limit")},
+        ),
+        queues("Queues", "database_.*"),
+        graph(
+            "Messages",
+            "cps",
+            {
+                "{{kind}}": rate("vesta_database_stored_messages_total", "kind"),
+                "pruned": rate("vesta_router_archive_entries_pruned_total"),
+            },
+        ),
+        graph("Acknowledged data survives", "bool_yes_no", {"{{loss}}": "min by (loss) (vesta_router_database_durable)"}),
+        per_node("Free disk space", "bytes", "vesta_disk_free_bytes", "The data directory, with the Raft log or SQLite."),
+    ]
+
+
+def security() -> list[Panel]:
+    expiry = "min by (kind, domain) (vesta_certificate_expiry_timestamp_seconds) - time()"
+    return [
+        rate_by("Authentications", "xmpp_server_authentications_total", "result"),
+        rate_by("Logins by mechanism", "xmpp_server_logins_total", "mechanism"),
+        rate_by("SASL outcomes", 'vesta_router_authentications_total{reason!="salt"}', "reason"),
+        rate_by("TLS handshakes", "xmpp_server_tls_handshakes_total", "result"),
+        rate_by("Limits and bans", "xmpp_server_limits_total", "limit"),
+        per_node("Limits shared through Redis", "bool_yes_no", "xmpp_server_limits_shared"),
+        graph("Time until certificates expire", "s", {"{{kind}} {{domain}}": expiry}),
+        rate_by("Configuration reloads", "vesta_config_reloads_total", "result"),
+    ]
+
+
+def capacity() -> list[Panel]:
+    batches = rate("vesta_link_sent_batches_total")
+    return [
+        graph("CPU cores", "short", {NODE: rate("process_cpu_seconds_total", "instance")}),
+        per_node(
+            "Worker utilization",
+            "percentunit",
+            "rate(tokio_busy_seconds_total[$__rate_interval]) / tokio_workers",
+            "Add nodes above 70 %.",
+        ),
+        per_node("Memory", "bytes", "process_resident_memory_bytes"),
+        per_node("Open files", "percentunit", "process_open_fds / process_max_fds"),
+        per_node("Tasks", "short", "tokio_tasks"),
+        per_node("Tasks waiting for a worker", "short", "tokio_global_queue_tasks"),
+        graph("Traffic between nodes", "Bps", {NODE: rate("vesta_link_sent_bytes_total", "instance")}),
+        graph("Frames per gRPC message", "short", {"average": f"{rate('vesta_link_sent_frames_total')} / {batches}"}),
+        per_node("Disk usage", "percentunit", "1 - vesta_disk_free_bytes / vesta_disk_size_bytes"),
+        rate_by("Telemetry exported", "vesta_telemetry_exported_total", "signal"),
+        rate_by("Telemetry dropped", "vesta_telemetry_dropped_total", "signal"),
+    ]
+
+
+DASHBOARDS = {
+    "overview": ("Overview", overview),
+    "managers": ("Connection managers", managers),
+    "routers": ("Routers and Raft", routers),
+    "delivery": ("Delivery", delivery),
+    "rooms": ("Rooms", rooms),
+    "storage": ("Storage", storage),
+    "security": ("Security", security),
+    "capacity": ("Capacity", capacity),
+}

@@ -1,0 +1,40 @@
+"""Writes the dashboards and the alerting rules, here and into the Helm chart."""
+
+import json
+from pathlib import Path
+
+import yaml
+from alerts import ALERTS
+from dashboards import DASHBOARDS
+from grafana_foundation_sdk.cog.encoder import JSONEncoder
+from panels import board
+
+MONITORING = Path(__file__).resolve().parent
+ROOT = MONITORING.parents[1]
+CHART = ROOT / "helm/vesta/files"
+
+
+def rules(selector: str, runbooks: str) -> str:
+    group = {"name": "vesta", "rules": [alert.rule(selector, runbooks) for alert in ALERTS]}
+    return "# Generated from deploy/monitoring/alerts.py. Do not edit.\n" + yaml.safe_dump(
+        {"groups": [group]}, sort_keys=False, width=1000
+    )
+
+
+def files() -> dict[Path, str]:
+    """The content of each generated file. The chart fills in the two placeholders."""
+    generated = {
+        MONITORING / "alerts.yaml": rules("", "docs/operators/alerts.md"),
+        CHART / "alerts.yaml": rules("SELECTOR", "RUNBOOKS"),
+    }
+    for name, (title, panels) in DASHBOARDS.items():
+        model = json.loads(JSONEncoder().encode(board(name, title, panels()).build()))
+        text = json.dumps(model, sort_keys=True, separators=(",", ":")) + "\n"
+        generated |= {directory / f"dashboards/{name}.json": text for directory in (MONITORING, CHART)}
+    return generated
+
+
+if __name__ == "__main__":
+    for path, content in files().items():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(content)

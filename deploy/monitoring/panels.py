@@ -1,0 +1,85 @@
+"""The few kinds of panels that the dashboards consist of."""
+
+from collections.abc import Mapping, Sequence
+
+from grafana_foundation_sdk.builders import common, dashboard, prometheus, stat, timeseries
+from grafana_foundation_sdk.models.common import (
+    BigValueColorMode,
+    DataSourceRef,
+    LegendDisplayMode,
+    LegendPlacement,
+    TooltipDisplayMode,
+)
+from grafana_foundation_sdk.models.dashboard import (
+    DashboardCursorSync,
+    DashboardLinkType,
+    Threshold,
+    ThresholdsMode,
+    VariableOption,
+    VariableRefresh,
+)
+from promql import quantile, scoped
+
+Panel = stat.Panel | timeseries.Panel
+
+DATASOURCE = DataSourceRef(type_val="prometheus", uid="${datasource}")
+SCOPE = 'namespace=~"$namespace",job=~"$job",instance=~"$instance"'
+
+
+def target(number: int, legend: str, query: str) -> prometheus.Dataquery:
+    built = prometheus.Dataquery().ref_id(chr(ord("A") + number)).datasource(DATASOURCE).legend_format(legend)
+    return built.expr(scoped(query, SCOPE)).exemplar("xmpp_server_" in query and "_bucket" in query)
+
+
+def graph(title: str, unit: str, queries: Mapping[str, str], description: str = "") -> timeseries.Panel:
+    """A time series panel. `queries` maps each legend to its query."""
+    legend = common.VizLegendOptions().show_legend(True).display_mode(LegendDisplayMode.LIST).placement(LegendPlacement.BOTTOM)
+    panel = timeseries.Panel().title(title).description(description).datasource(DATASOURCE).unit(unit).span(8).height(8)
+    panel.min(0).fill_opacity(8).legend(legend).tooltip(common.VizTooltipOptions().mode(TooltipDisplayMode.MULTI))
+    return panel.targets([target(number, *query) for number, query in enumerate(queries.items())])
+
+
+def percentiles(title: str, histogram: str, description: str = "", unit: str = "s") -> timeseries.Panel:
+    return graph(title, unit, {f"p{rank}": quantile(rank / 100, histogram) for rank in (50, 90, 99)}, description)
+
+
+def number(title: str, unit: str, query: str, red_from: float | None = None, red_below: float | None = None) -> stat.Panel:
+    """The current value, which turns red outside its objective."""
+    steps = [Threshold(color="green" if red_from is not None else "text")]
+    if red_from is not None:
+        steps.append(Threshold(red_from, "red"))
+    elif red_below is not None:
+        steps = [Threshold(color="red"), Threshold(red_below, "green")]
+    panel = stat.Panel().title(title).datasource(DATASOURCE).unit(unit).span(4).height(4).color_mode(BigValueColorMode.VALUE)
+    panel.thresholds(dashboard.ThresholdsConfig().mode(ThresholdsMode.ABSOLUTE).steps(steps))
+    return panel.reduce_options(common.ReduceDataOptions().calcs(["last"])).no_value("none").with_target(target(0, title, query))
+
+
+def variable(label: str, selector: str) -> dashboard.QueryVariable:
+    query = f"label_values({scoped('vesta_build_info', selector)}, {label})"
+    built = dashboard.QueryVariable(label).datasource(DATASOURCE).query(query).refresh(VariableRefresh.ON_TIME_RANGE_CHANGED)
+    return built.multi(True).include_all(True).current(VariableOption(selected=True, text="All", value="$__all"))
+
+
+def annotation(name: str, color: str, query: str) -> dashboard.AnnotationQuery:
+    built = dashboard.AnnotationQuery().name(name).datasource(DATASOURCE).enable(True).icon_color(color)
+    return built.expr(scoped(query, SCOPE)).title_format(name).text_format("{{instance}}")
+
+
+def board(name: str, title: str, panels: Sequence[Panel]) -> dashboard.Dashboard:
+    built = dashboard.Dashboard(f"Vesta / {title}").uid(f"vesta-{name}").tags(["vesta"]).readonly()
+    built.refresh("30s").time("now-1h", "now").tooltip(DashboardCursorSync.CROSSHAIR)
+    built.link(
+        dashboard.DashboardLink("Vesta").type(DashboardLinkType.DASHBOARDS).tags(["vesta"]).include_vars(True).keep_time(True)
+    )
+    built.with_variable(dashboard.DatasourceVariable("datasource").type("prometheus"))
+    # Outside Kubernetes there is no namespace label. "All" jobs means only Vesta's, because others have process metrics too.
+    built.with_variable(variable("namespace", "").all_value(".*"))
+    built.with_variable(variable("job", 'namespace=~"$namespace"'))
+    built.with_variable(variable("instance", 'namespace=~"$namespace",job=~"$job"').all_value(".*"))
+    built.annotation(annotation("Node started", "blue", "process_uptime_seconds < 60"))
+    built.annotation(annotation("Draining", "orange", "xmpp_server_draining > 0"))
+    built.annotation(annotation("Shards moving", "purple", "vesta_router_shards_moving > 0"))
+    for index, panel in enumerate(panels, start=1):
+        built.with_panel(panel.id(index))
+    return built

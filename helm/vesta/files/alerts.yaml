@@ -1,0 +1,204 @@
+# Generated from deploy/monitoring/alerts.py. Do not edit.
+groups:
+- name: vesta
+  rules:
+  - alert: VestaShardWithoutLeader
+    expr: (max by (namespace, job) (vesta_cluster_leaderless_shards{SELECTOR})) > 0
+    for: 30s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value }} shards have no leader.'
+      runbook_url: RUNBOOKS#vestashardwithoutleader
+  - alert: VestaShardsUnreachable
+    expr: (vesta_uplink_unreachable_shards{SELECTOR}) > 0
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $labels.instance }} cannot reach the leaders of {{ $value }} shards.'
+      runbook_url: RUNBOOKS#vestashardsunreachable
+  - alert: VestaQuorumAtRisk
+    expr: (max by (namespace, job) (vesta_cluster_shards_at_risk{SELECTOR})) > 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} shards would lose their quorum with one more router.'
+      runbook_url: RUNBOOKS#vestaquorumatrisk
+  - alert: VestaClusterSizeMismatch
+    expr: (max by (namespace, job) (abs(vesta_cluster_desired_members{SELECTOR} - ignoring (state) vesta_cluster_members{SELECTOR,state="reachable"}))) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: The number of reachable routers differs from the desired size by {{ $value }}.
+      runbook_url: RUNBOOKS#vestaclustersizemismatch
+  - alert: VestaRouterRemovalStuck
+    expr: (max by (namespace, job) (vesta_cluster_members{SELECTOR,state="leaving"})) > 0
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: A router has been leaving the cluster for 30 minutes.
+      runbook_url: RUNBOOKS#vestarouterremovalstuck
+  - alert: VestaQuorumRecovered
+    expr: (sum by (namespace, job) (increase(vesta_router_shards_reopened_total{SELECTOR}[1h]))) > 0
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: Shards lost their quorum permanently and were recovered.
+      runbook_url: RUNBOOKS#vestaquorumrecovered
+  - alert: VestaRaftApplyLag
+    expr: (vesta_raft_apply_lag_entries{SELECTOR}) > 1000
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: A replica on {{ $labels.instance }} is {{ $value }} entries behind its log.
+      runbook_url: RUNBOOKS#vestaraftapplylag
+  - alert: VestaLeaderChurn
+    expr: (sum by (namespace, job) (increase(vesta_router_leaderships_total{SELECTOR}[10m])) / max by (namespace, job) (vesta_cluster_shards{SELECTOR})) > 3
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: Shards keep changing their leader.
+      runbook_url: RUNBOOKS#vestaleaderchurn
+  - alert: VestaDeliverySlow
+    expr: (histogram_quantile(0.99, sum by (le, namespace, job) (rate(xmpp_server_delivery_duration_seconds_bucket{SELECTOR}[5m])))) > 1
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: 1 % of messages take more than {{ $value | humanizeDuration }}.
+      runbook_url: RUNBOOKS#vestadeliveryslow
+  - alert: VestaQueueDrops
+    expr: (sum by (namespace, job, queue) (rate(vesta_queue_dropped_total{SELECTOR,queue!~"telemetry_.*|outbox|client_output"}[5m]))) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: The {{ $labels.queue }} queue is full and refuses work.
+      runbook_url: RUNBOOKS#vestaqueuedrops
+  - alert: VestaDatabaseDown
+    expr: (min by (namespace, job) (vesta_database_up{SELECTOR})) < 1
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: A router cannot reach the database.
+      runbook_url: RUNBOOKS#vestadatabasedown
+  - alert: VestaDatabaseSlow
+    expr: (histogram_quantile(0.99, sum by (le, namespace, job, operation) (rate(vesta_database_operation_duration_seconds_bucket{SELECTOR}[5m])))) > 1
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: 1 % of database {{ $labels.operation }}s take more than {{ $value | humanizeDuration }}.
+      runbook_url: RUNBOOKS#vestadatabaseslow
+  - alert: VestaDatabasePoolExhausted
+    expr: (avg_over_time(vesta_database_connections{SELECTOR,state="used"}[5m]) / ignoring (state) vesta_database_connections_limit{SELECTOR}) > 0.9
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: Reads on {{ $labels.instance }} wait for a database connection.
+      runbook_url: RUNBOOKS#vestadatabasepoolexhausted
+  - alert: VestaDatabaseNotDurable
+    expr: (min by (namespace, job) (vesta_router_database_durable{SELECTOR,loss="crash"})) < 1
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: A database crash would lose acknowledged messages.
+      runbook_url: RUNBOOKS#vestadatabasenotdurable
+  - alert: VestaAuthenticationFailures
+    expr: (sum by (namespace, job) (rate(xmpp_server_authentications_total{SELECTOR,result="Failure"}[5m]))) > 5
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value | humanize }} logins per second fail.'
+      runbook_url: RUNBOOKS#vestaauthenticationfailures
+  - alert: VestaReconnectStorm
+    expr: (sum by (namespace, job) (rate(xmpp_server_accepted_connections_total{SELECTOR}[5m])) * 60 / (sum by (namespace, job) (xmpp_session_active{SELECTOR}) + 1000)) > 0.5
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: Clients reconnect about every two minutes or more often.
+      runbook_url: RUNBOOKS#vestareconnectstorm
+  - alert: VestaDrainStuck
+    expr: (xmpp_server_draining{SELECTOR}) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} has been draining for 15 minutes.'
+      runbook_url: RUNBOOKS#vestadrainstuck
+  - alert: VestaConnectionImbalance
+    expr: (max by (namespace, job) (xmpp_session_active{SELECTOR}) / (avg by (namespace, job) (xmpp_session_active{SELECTOR}) + 100)) > 1.5
+    for: 1h
+    labels:
+      severity: info
+    annotations:
+      summary: One connection manager has far more clients than the others.
+      runbook_url: RUNBOOKS#vestaconnectionimbalance
+  - alert: VestaCertificateExpiresSoon
+    expr: ((min by (namespace, job, kind, domain) (vesta_certificate_expiry_timestamp_seconds{SELECTOR}) - time()) / 86400) < 14
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: The {{ $labels.kind }} certificate {{ $labels.domain }} expires in {{ $value | humanize }} days.
+      runbook_url: RUNBOOKS#vestacertificateexpiressoon
+  - alert: VestaNodeNotReady
+    expr: (vesta_ready{SELECTOR}) < 1
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} is not ready.'
+      runbook_url: RUNBOOKS#vestanodenotready
+  - alert: VestaOpenFilesHigh
+    expr: (process_open_fds{SELECTOR} / process_max_fds{SELECTOR} and on (instance, job) vesta_ready{SELECTOR}) > 0.8
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its open files.'
+      runbook_url: RUNBOOKS#vestaopenfileshigh
+  - alert: VestaDiskFillingUp
+    expr: (predict_linear(vesta_disk_free_bytes{SELECTOR}[1h], 86400) / vesta_disk_size_bytes{SELECTOR}) < 0
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: The disk of {{ $labels.instance }} will be full within a day.
+      runbook_url: RUNBOOKS#vestadiskfillingup
+  - alert: VestaClockSkew
+    expr: (rate(vesta_uplink_clock_skew_total{SELECTOR}[5m])) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: The clock of {{ $labels.instance }} is behind another node's.
+      runbook_url: RUNBOOKS#vestaclockskew
+  - alert: VestaConfigReloadFailed
+    expr: (increase(vesta_config_reloads_total{SELECTOR,result="failure"}[15m])) > 0
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} could not reload its configuration or a secret.'
+      runbook_url: RUNBOOKS#vestaconfigreloadfailed
+  - alert: VestaTelemetryDropped
+    expr: (sum by (namespace, job, signal) (rate(vesta_telemetry_dropped_total{SELECTOR}[5m]))) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'Telemetry is being dropped: {{ $labels.signal }}.'
+      runbook_url: RUNBOOKS#vestatelemetrydropped

@@ -1,0 +1,286 @@
+//! A router's metrics.
+//!
+//! | file | subject |
+//! |---|---|
+//! | [`queues`] | the bounded queues |
+//! | [`raft`] | commits, the log and snapshots of all Raft groups |
+//! | [`sampler`] | the task that samples queue depths and the cluster's health |
+
+pub mod queues;
+pub(crate) mod raft;
+pub mod sampler;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use vesta_telemetry::Histogram;
+use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
+
+/// Why something was refused.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct Reason {
+    reason: &'static str,
+}
+
+/// What may happen to the database.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct Loss {
+    loss: &'static str,
+}
+
+/// Counts how often messages of rooms go over one link: frames that follow each other with the same one carry it once.
+#[derive(Debug, Default)]
+pub struct Copies {
+    count: Counter,
+    /// Where the last stanza for many lay, and its id in the room's log: the next one may come to lie in the same place.
+    last: AtomicU64,
+}
+
+impl Copies {
+    /// A frame with this stanza goes over the link.
+    pub fn sent(&self, stanza: &Arc<Envelope>) {
+        let name = Arc::as_ptr(stanza) as u64 ^ stanza.logged;
+        if stanza.to.is_none() && self.last.swap(name, Ordering::Relaxed) != name && is_said_in_room(stanza) {
+            self.count.inc();
+        }
+    }
+}
+
+/// Not so who comes and goes, nor what is told to who enters.
+fn is_said_in_room(stanza: &Envelope) -> bool {
+    stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.logged > 0 && !stanza.flags.has(Flags::COPY)
+}
+
+/// The number of recipients of one stanza.
+#[derive(Debug)]
+struct FanOut {
+    message: Histogram,
+    presence: Histogram,
+}
+
+impl Default for FanOut {
+    fn default() -> Self {
+        Self { message: Histogram::of_counts(), presence: Histogram::of_counts() }
+    }
+}
+
+/// The counters and gauges of one router.
+#[derive(Debug, Default)]
+pub struct RouterMetrics {
+    fan_out: FanOut,
+    sampled: sampler::Gauges,
+    /// Shard leaderships that began on this router.
+    pub leaderships: Counter,
+    /// How long a session was detached before its client resumed it.
+    pub detached_for: Histogram,
+    bound: Counter,
+    resumed: Counter,
+    resumptions_refused: Family<Reason, Counter>,
+    pruned: Counter,
+    routed: Counter,
+    forwarded: Counter,
+    spread: Counter,
+    copies: Counter,
+    bounced: Counter,
+    overflowed: Counter,
+    recognised: Counter,
+    refused: Family<Reason, Counter>,
+    authentications: Family<Reason, Counter>,
+    durable: Family<Loss, Gauge<i64, AtomicI64>>,
+    moved: Counter,
+    handed_over: Counter,
+    reopened: Counter,
+    /// Shards that are getting other voters, as the leader of `meta` knows; 0 elsewhere.
+    pub moving_shards: Gauge<i64, AtomicI64>,
+    /// Shards that this node leads.
+    pub led_shards: Gauge<i64, AtomicI64>,
+    /// Sessions in the shards that this node leads.
+    pub sessions: Gauge<i64, AtomicI64>,
+    /// Those of them that wait for their client to resume them.
+    pub detached: Gauge<i64, AtomicI64>,
+    /// Connection managers attached.
+    pub managers: Gauge<i64, AtomicI64>,
+    /// Stanzas that wait for the leader of another shard, or are on their way to it.
+    pub forward_queue: Gauge<i64, AtomicI64>,
+}
+
+impl RouterMetrics {
+    /// Adds all metrics to a registry.
+    pub fn register(&self, registry: &mut Registry) {
+        raft::register(registry);
+        self.sampled.register(registry);
+        self.create_series();
+        let registry = registry.sub_registry_with_prefix("vesta_router");
+        let counters = [
+            ("sessions_bound", "Sessions bound", &self.bound),
+            ("sessions_resumed", "Sessions resumed", &self.resumed),
+            ("archive_entries_pruned", "Archived messages deleted after their retention period", &self.pruned),
+            ("stanzas_routed", "Stanzas routed to their recipient's shard", &self.routed),
+            ("stanzas_forwarded", "Stanzas forwarded to other routers", &self.forwarded),
+            ("stanzas_spread", "Room messages broadcast to occupants", &self.spread),
+            (
+                "stanzas_spread_copies",
+                "Copies of room messages sent to other routers and connection managers",
+                &self.copies,
+            ),
+            ("stanzas_bounced", "Stanzas returned with an error because they could not be routed", &self.bounced),
+            ("outbox_overflows", "Sessions ended because their client read too slowly", &self.overflowed),
+            ("stanzas_recognised", "Duplicate stanzas dropped", &self.recognised),
+            ("leaderships", "Times that this router became a shard's leader", &self.leaderships),
+            ("shards_moved", "Shards that this router has moved to other voters", &self.moved),
+            (
+                "shards_handed_over",
+                "Shard leaderships that this router has transferred for rebalancing",
+                &self.handed_over,
+            ),
+            (
+                "shards_reopened",
+                "Shards that this router has recovered after permanent loss of their quorum",
+                &self.reopened,
+            ),
+        ];
+        counters.into_iter().for_each(|(name, help, counter)| registry.register(name, help, counter.clone()));
+        let gauges = [
+            (
+                "shards_moving",
+                "Shards that are moving to other voters. Only the leader of meta reports them",
+                &self.moving_shards,
+            ),
+            ("led_shards", "Shards that this router leads", &self.led_shards),
+            ("sessions", "Sessions in the shards that this router leads", &self.sessions),
+            ("sessions_detached", "Sessions awaiting resumption in the shards that this router leads", &self.detached),
+            ("managers", "Connection managers linked to this router", &self.managers),
+            ("forward_queue", "Stanzas queued for, or in flight to, shard leaders", &self.forward_queue),
+        ];
+        gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge.clone()));
+        let by_reason = [
+            ("resumptions_refused", "Resumptions refused by a shard's leader, by reason", &self.resumptions_refused),
+            ("events_refused", "Events refused by an account's full queue, by kind", &self.refused),
+            ("authentications", "SASL steps answered, by outcome", &self.authentications),
+        ];
+        by_reason.into_iter().for_each(|(name, help, family)| registry.register(name, help, family.clone()));
+        let help = "1 if the database's settings keep acknowledged data through a crash or a failover, 0 if not";
+        registry.register("database_durable", help, self.durable.clone());
+        let help = "Time from the loss of a session's connection to its resumption";
+        registry.register("resumption_age_seconds", help, self.detached_for.clone());
+        let help = "Recipients of one room message";
+        registry.register("message_fan_out_recipients", help, self.fan_out.message.clone());
+        let help = "Recipients of one presence broadcast by a client or a room";
+        registry.register("presence_fan_out_recipients", help, self.fan_out.presence.clone());
+    }
+
+    /// Starts the usual series at zero, so that their first increase is visible.
+    fn create_series(&self) {
+        let series = [
+            (&self.resumptions_refused, &["ended", "unknown", "state_lost"][..]),
+            (&self.refused, &["stanza"]),
+            (&self.authentications, &["accepted", "not-authorized"]),
+        ];
+        for (family, reasons) in series {
+            reasons.iter().for_each(|reason| drop(family.get_or_create(&Reason { reason })));
+        }
+    }
+
+    /// Records the number of recipients of a room message or a presence broadcast.
+    pub fn fan_out(&self, kind: StanzaType, recipients: usize) {
+        match kind {
+            StanzaType::Message(_) => self.fan_out.message.observe_count(recipients),
+            StanzaType::Presence(_) => self.fan_out.presence.observe_count(recipients),
+            StanzaType::Iq(_) => {}
+        }
+    }
+
+    /// A session was bound.
+    pub fn bound(&self) {
+        self.bound.inc();
+    }
+
+    /// A session went on over another stream.
+    pub fn resumed(&self) {
+        self.resumed.inc();
+    }
+
+    /// A resumption was refused.
+    pub fn resumption_refused(&self, reason: &'static str) {
+        self.resumptions_refused.get_or_create(&Reason { reason }).inc();
+    }
+
+    /// So many entries of archives were taken away.
+    pub fn pruned(&self, entries: u64) {
+        self.pruned.inc_by(entries);
+    }
+
+    /// A stanza was given to the owner of its address.
+    pub fn routed(&self) {
+        self.routed.inc();
+    }
+
+    /// A stanza was sent to another router.
+    pub fn forwarded(&self) {
+        self.forwarded.inc();
+    }
+
+    /// A stanza goes to many.
+    pub fn spread(&self, stanza: &Envelope) {
+        if is_said_in_room(stanza) {
+            self.spread.inc();
+        }
+    }
+
+    /// For a new link.
+    pub fn copies(&self) -> Copies {
+        Copies { count: self.copies.clone(), last: AtomicU64::default() }
+    }
+
+    /// A stanza came back as an error.
+    pub fn bounced(&self) {
+        self.bounced.inc();
+    }
+
+    /// A session was ended because its outbox was full.
+    pub fn overflowed(&self) {
+        self.overflowed.inc();
+        queues::OUTBOX.overflowed();
+    }
+
+    /// A stanza came for the second time.
+    pub fn recognised(&self) {
+        self.recognised.inc();
+    }
+
+    /// A shard has got other voters.
+    pub fn moved(&self) {
+        self.moved.inc();
+    }
+
+    /// A shard was handed to another leader, though this node goes on.
+    pub fn handed_over(&self) {
+        self.handed_over.inc();
+    }
+
+    /// A shard begins anew.
+    pub fn reopened(&self) {
+        self.reopened.inc();
+    }
+
+    /// An event found its account's queue full.
+    pub fn refused(&self, reason: &'static str) {
+        self.refused.get_or_create(&Reason { reason }).inc();
+        queues::ACCOUNT.overflowed();
+    }
+
+    /// Whether all that is acknowledged survives a loss: the database's `crash`, or that of its machine with a `failover`.
+    pub fn durable(&self, loss: &'static str, survives: bool) {
+        self.durable.get_or_create(&Loss { loss }).set(survives.into());
+    }
+
+    /// A SASL question was answered.
+    pub fn authentication(&self, reason: &'static str) {
+        self.authentications.get_or_create(&Reason { reason }).inc();
+    }
+}

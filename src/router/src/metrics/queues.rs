@@ -1,0 +1,37 @@
+//! The router's bounded queues (P7).
+
+use vesta_telemetry::Queue;
+
+pub(crate) static ACCOUNT: Queue =
+    Queue::new("account", "Events waiting for an account or room. When full, senders get `resource-constraint`.");
+pub(crate) static OUTBOX: Queue =
+    Queue::new("outbox", "Stanzas that a session's client has not acknowledged. When full, the session ends.");
+pub(crate) static CSI_BUFFER: Queue =
+    Queue::new("csi_buffer", "Stanzas held back for an inactive client. When full, they are sent.");
+pub(crate) static FORWARD: Queue =
+    Queue::new("forward", "Stanzas on their way to shard leaders. When full, senders get `resource-constraint`.");
+pub(crate) static PRESENCE_PROBE: Queue =
+    Queue::new("presence_probe", "Presence probes deferred under load. When full, further probes are dropped.");
+pub(crate) static MANAGER_LINK: Queue = Queue::new(
+    "manager_link",
+    "Frames for a connection manager that await sending or a receipt. When full, the link is closed.",
+);
+pub(crate) static AUTHENTICATION: Queue =
+    Queue::new("authentication", "SASL steps waiting or in progress. When full, logins fail temporarily.");
+pub(crate) static RAFT_PROPOSAL: Queue =
+    Queue::new("raft_proposal", "Commands waiting to be proposed to a Raft group. When full, proposers wait.");
+pub(crate) static RAFT_DISK: Queue =
+    Queue::new("raft_disk", "Writes waiting for the Raft log's disk. When full, groups wait.");
+
+/// All of them.
+pub static ALL: [&Queue; 9] = [
+    &ACCOUNT,
+    &OUTBOX,
+    &CSI_BUFFER,
+    &FORWARD,
+    &PRESENCE_PROBE,
+    &MANAGER_LINK,
+    &AUTHENTICATION,
+    &RAFT_PROPOSAL,
+    &RAFT_DISK,
+];

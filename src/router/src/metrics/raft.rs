@@ -1,0 +1,35 @@
+//! The metrics of all Raft groups in this process.
+
+use std::sync::LazyLock;
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::registry::Registry;
+use vesta_telemetry::Histogram;
+
+#[derive(Default)]
+pub(crate) struct RaftMetrics {
+    pub(crate) commit: Histogram,
+    pub(crate) failed: Counter,
+    pub(crate) sync: Histogram,
+    pub(crate) snapshot: Histogram,
+    pub(crate) snapshot_bytes: Counter,
+}
+
+pub(crate) static RAFT: LazyLock<RaftMetrics> = LazyLock::new(RaftMetrics::default);
+
+pub(super) fn register(registry: &mut Registry) {
+    let registry = registry.sub_registry_with_prefix("vesta_raft");
+    registry.register("commit_duration_seconds", "Time from proposing a log entry to applying it", RAFT.commit.clone());
+    registry.register(
+        "failed_proposals",
+        "Log entries that were refused or not committed in time",
+        RAFT.failed.clone(),
+    );
+    registry.register("sync_duration_seconds", "Time to write and sync one batch to the Raft log", RAFT.sync.clone());
+    registry.register(
+        "snapshot_duration_seconds",
+        "Time to encode a snapshot, during which its group waits",
+        RAFT.snapshot.clone(),
+    );
+    registry.register("snapshot_bytes", "Size of the snapshots taken", RAFT.snapshot_bytes.clone());
+}

@@ -1,0 +1,149 @@
+//! Samples queue depths and the cluster's health into gauges.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use vesta_telemetry::Level;
+use vesta_wire::{NodeId, ShardId};
+
+use super::queues;
+use crate::raft::{Group, Machine};
+use crate::router::Router;
+
+const INTERVAL: Duration = Duration::from_secs(5);
+/// A replica that has not heard a leader for this long counts its shard as leaderless. An election takes less.
+const LEADER_SILENCE: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Default)]
+pub(super) struct Gauges {
+    shards: Gauge,
+    leaderless: Gauge,
+    at_risk: Gauge,
+    members: Family<[(&'static str, &'static str); 1], Gauge>,
+    desired_members: Gauge,
+    apply_lag: Gauge,
+    entities: Gauge,
+    records: Gauge,
+}
+
+impl Gauges {
+    pub(super) fn register(&self, registry: &mut Registry) {
+        let gauges = [
+            ("vesta_cluster_shards", "Shards in the cluster", &self.shards),
+            (
+                "vesta_cluster_leaderless_shards",
+                "Shards for which this router knows no working leader",
+                &self.leaderless,
+            ),
+            (
+                "vesta_cluster_shards_at_risk",
+                "Shards with an unreachable voter that would lose their quorum with one more",
+                &self.at_risk,
+            ),
+            (
+                "vesta_cluster_desired_members",
+                "The configured number of routers, or their actual number if none is set",
+                &self.desired_members,
+            ),
+            (
+                "vesta_raft_apply_lag_entries",
+                "Log entries not yet applied, in this router's most delayed replica",
+                &self.apply_lag,
+            ),
+            ("vesta_rooms_active", "Occupied rooms in the shards that this router leads", &self.entities),
+            ("vesta_rooms_occupants", "Occupants of the rooms in the shards that this router leads", &self.records),
+        ];
+        gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge.clone()));
+        self.set_members(0, 0, 0);
+        let help = "Routers as this router sees them: reachable, unreachable, or leaving the cluster";
+        registry.register("vesta_cluster_members", help, self.members.clone());
+    }
+
+    fn set_members(&self, reachable: usize, unreachable: usize, leaving: usize) {
+        for (state, count) in [("reachable", reachable), ("unreachable", unreachable), ("leaving", leaving)] {
+            self.members.get_or_create(&[("state", state)]).set(count as i64);
+        }
+    }
+}
+
+/// Runs until the router stops. Probing other routers may take long, and does not delay the local samples.
+pub async fn run(router: Arc<Router>) {
+    router.founded().await;
+    let local = async {
+        loop {
+            sample_queues(&router);
+            sample_shards(&router);
+            tokio::time::sleep(INTERVAL).await;
+        }
+    };
+    let members = async {
+        loop {
+            sample_members(&router).await;
+            tokio::time::sleep(INTERVAL).await;
+        }
+    };
+    tokio::join!(local, members);
+}
+
+fn sample_queues(router: &Router) {
+    let leaders = router.held_shards();
+    queues::ACCOUNT.report(leaders.iter().map(|leader| leader.queue_level()).collect());
+    let (outboxes, buffers): (Vec<_>, Vec<_>) = leaders.iter().map(|leader| leader.delivery.levels()).unzip();
+    queues::OUTBOX.report(outboxes.into_iter().collect());
+    queues::CSI_BUFFER.report(buffers.into_iter().collect());
+    let (stanzas, probes) = router.lanes.levels();
+    queues::FORWARD.report(stanzas);
+    queues::PRESENCE_PROBE.report(probes);
+    queues::MANAGER_LINK.report(router.managers.links().iter().map(|link| link.level()).collect());
+    queues::AUTHENTICATION.report(router.authentication_level());
+}
+
+fn sample_shards(router: &Router) {
+    let gauges = &router.metrics.sampled;
+    let (mut leaderless, mut lag, mut proposals) = (0, router.meta().map_or(0, apply_lag), Level::default());
+    for shard in (0..router.shards()).map(ShardId) {
+        let Some(group) = router.group(shard) else {
+            leaderless += i64::from(router.leader(shard).node.is_none());
+            continue;
+        };
+        leaderless += i64::from(!group.leads_now() && !group.has_heard_leader_within(LEADER_SILENCE));
+        lag = lag.max(apply_lag(&group));
+        proposals = proposals.and(group.proposal_level());
+    }
+    queues::RAFT_PROPOSAL.report(proposals);
+    gauges.shards.set(router.shards().into());
+    gauges.leaderless.set(leaderless);
+    gauges.apply_lag.set(lag as i64);
+    let counts: Vec<_> = router.led_shards().iter().map(|it| it.group.read(|it| it.0.entities().counts())).collect();
+    gauges.entities.set(counts.iter().map(|(entities, _)| *entities as i64).sum());
+    gauges.records.set(counts.iter().map(|(_, records)| *records as i64).sum());
+}
+
+fn apply_lag<M: Machine>(group: &Group<M>) -> u64 {
+    let status = group.status();
+    status.last_log.unwrap_or(0).saturating_sub(status.applied.unwrap_or(0))
+}
+
+async fn sample_members(router: &Router) {
+    let Some(meta) = router.meta() else { return };
+    let others = router.others();
+    let probes = join_all(others.iter().map(async |peer| (peer.node, router.check_peer(peer).await.0))).await;
+    let unreachable: Vec<NodeId> = probes.into_iter().filter(|(_, is_up)| !is_up).map(|(node, _)| node).collect();
+    let gauges = &router.metrics.sampled;
+    meta.read(|machine| {
+        let state = &machine.0;
+        let (staying, leaving): (Vec<_>, Vec<_>) = state.routers().map(|it| it.node).partition(|it| state.stays(*it));
+        let down = staying.iter().filter(|node| unreachable.contains(node)).count();
+        gauges.set_members(staying.len() - down, down, leaving.len());
+        gauges.desired_members.set(state.size().map_or(staying.len() as i64, i64::from));
+        let is_at_risk = |voters: &[NodeId]| {
+            let up = voters.iter().filter(|node| !unreachable.contains(node)).count();
+            up < voters.len() && up == voters.len() / 2 + 1
+        };
+        gauges.at_risk.set(state.placements().filter(|(_, placement)| is_at_risk(&placement.voters)).count() as i64);
+    });
+}

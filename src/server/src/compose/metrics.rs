@@ -1,0 +1,113 @@
+//! Builds the registry of a process's metrics.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::registry::Registry;
+use vesta_admin::Health;
+use vesta_router::RouterMetrics;
+use vesta_telemetry::{Queue, Queues};
+
+use super::{CertificateExpiry, Roles};
+use crate::config::live::RELOADS;
+
+/// The parts of a node that metrics are read from.
+#[derive(Clone, Default)]
+pub struct MetricSources {
+    /// The connection manager's metrics.
+    pub manager: vesta_connection_manager::Metrics,
+    /// The router's metrics.
+    pub router: std::sync::Arc<RouterMetrics>,
+    /// The certificates in use.
+    pub expiry: CertificateExpiry,
+    /// The readiness checks.
+    pub health: Health,
+}
+
+impl MetricSources {
+    /// The metrics of a process with these roles and this data directory.
+    pub fn registry(&self, roles: Roles, data: &Path) -> Registry {
+        let mut registry = Registry::default();
+        crate::telemetry::register_process_metrics(&mut registry);
+        vesta_wire::metrics::register(&mut registry);
+        for result in ["success", "failure"] {
+            RELOADS.get_or_create_owned(&[("result", result)]);
+        }
+        registry.register(
+            "vesta_config_reloads",
+            "Reloads of the configuration or a secret file, by result",
+            RELOADS.clone(),
+        );
+        if roles != Roles::SessionRouter {
+            vesta_connection_manager::register(&self.manager, &mut registry);
+        }
+        if roles != Roles::ConnectionManager {
+            self.router.register(&mut registry);
+            vesta_storage::metrics::register(&mut registry);
+        }
+        registry.register_collector(Box::new(self.expiry.clone()));
+        registry.register_collector(Box::new(Queues(queues(roles))));
+        registry.register_collector(Box::new(NodeState { roles, health: self.health.clone(), data: data.into() }));
+        registry
+    }
+}
+
+/// The bounded queues of a process with these roles.
+pub fn queues(roles: Roles) -> Vec<&'static Queue> {
+    let mut queues = Vec::new();
+    if roles != Roles::SessionRouter {
+        queues.extend(vesta_connection_manager::metrics::QUEUES);
+    }
+    if roles != Roles::ConnectionManager {
+        queues.extend(vesta_router::metrics::queues::ALL);
+        queues.extend(vesta_storage::metrics::QUEUES);
+    }
+    queues.extend(crate::telemetry::QUEUES);
+    queues
+}
+
+struct NodeState {
+    roles: Roles,
+    health: Health,
+    data: PathBuf,
+}
+
+impl fmt::Debug for NodeState {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("NodeState")
+    }
+}
+
+impl Collector for NodeState {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let role = match self.roles {
+            Roles::All => "all",
+            Roles::ConnectionManager => "connection-manager",
+            Roles::SessionRouter => "session-router",
+        };
+        let help = "Always 1. The labels give the node's role and version.";
+        let mut info = encoder.encode_descriptor("vesta_build_info", help, None, MetricType::Gauge)?;
+        ConstGauge::new(1_u64)
+            .encode(info.encode_family(&[("role", role), ("version", env!("CARGO_PKG_VERSION"))])?)?;
+        let mut gauge = |name: &str, help: &str, value: u64| {
+            ConstGauge::new(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)
+        };
+        gauge("vesta_ready", "1 if all readiness checks pass, 0 if not.", self.health.report(&[]).0.into())?;
+        // A connection manager stores nothing, and a router's directory may not exist yet.
+        if self.roles != Roles::ConnectionManager
+            && let Ok(disk) = rustix::fs::statvfs(&self.data)
+        {
+            gauge(
+                "vesta_disk_free_bytes",
+                "Free space on the data directory's file system.",
+                disk.f_bavail * disk.f_frsize,
+            )?;
+            gauge("vesta_disk_size_bytes", "Size of the data directory's file system.", disk.f_blocks * disk.f_frsize)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,285 @@
+//! Combines `[telemetry]` with the `OTEL_*` variables of the OpenTelemetry specification. The variables take precedence.
+//!
+//! As the specification requires, a variable with an invalid value is ignored with a warning, and an empty one counts as unset.
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use url::Url;
+use vesta_telemetry::TracerConfig;
+
+use super::TelemetryError;
+use crate::config::headers::Headers;
+use crate::config::settings::{OtlpProtocol, Telemetry};
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const QUEUE: usize = 2_048;
+/// The SDK allocates its queue at once.
+const QUEUE_MAX: usize = 1 << 20;
+const GRPC_PORT: u16 = 4317;
+const HTTP_PORT: u16 = 4318;
+
+/// What is exported, and where to.
+#[derive(Debug)]
+pub struct Export {
+    pub(super) traces: Option<Destination>,
+    pub(super) metrics: Option<Destination>,
+    pub(super) logs: Option<Destination>,
+    pub(super) tracer: TracerConfig,
+    pub(super) metrics_interval: Duration,
+    pub(super) span_queue: usize,
+    pub(super) log_queue: usize,
+    pub(super) service_name: Option<String>,
+    /// One line for each variable that was ignored.
+    pub warnings: Vec<String>,
+}
+
+/// Where one signal goes.
+#[derive(Clone, Debug)]
+pub(super) struct Destination {
+    /// For HTTP, with the signal's path.
+    pub(super) url: Url,
+    pub(super) protocol: OtlpProtocol,
+    pub(super) headers: Headers,
+    pub(super) timeout: Duration,
+    pub(super) gzip: bool,
+    pub(super) ca: Option<PathBuf>,
+    /// A client certificate and its key.
+    pub(super) identity: Option<(PathBuf, PathBuf)>,
+}
+
+impl Export {
+    /// Resolves the settings and the variables.
+    ///
+    /// # Errors
+    /// `telemetry.otlp` is not an HTTP or HTTPS URL.
+    pub fn resolve(
+        settings: &Telemetry,
+        environment: impl IntoIterator<Item = (String, String)>,
+    ) -> Result<Self, TelemetryError> {
+        let is_set = |(name, value): &(String, String)| name.starts_with("OTEL_") && !value.trim().is_empty();
+        let mut variables =
+            Variables { values: environment.into_iter().filter(is_set).collect(), warnings: Vec::new() };
+        let invalid = |receiver: &String| TelemetryError::Receiver { receiver: receiver.clone() };
+        let configured = settings.otlp.as_ref().map(|text| http_url(text).ok_or_else(|| invalid(text))).transpose()?;
+        let is_disabled = variables.get("OTEL_SDK_DISABLED", "true or false", boolean) == Some(true);
+        let [traces, metrics, logs] = ["traces", "metrics", "logs"].map(|signal| {
+            variables.destination(signal, configured.as_ref(), settings.protocol).filter(|_| !is_disabled)
+        });
+        let ratio = variables.sampler(settings.trace_ratio);
+        variables.get("OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE", "cumulative", one_of(&[("cumulative", ())]));
+        let interval = variables.get("OTEL_METRIC_EXPORT_INTERVAL", "a number of milliseconds", milliseconds);
+        let [span_queue, log_queue] = ["OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BLRP_MAX_QUEUE_SIZE"].map(|name| {
+            let size = |text: &str| text.parse().ok().filter(|size| (1..=QUEUE_MAX).contains(size));
+            variables.get(name, "a number from 1 to 1048576", size).unwrap_or(QUEUE)
+        });
+        variables.warnings.sort();
+        variables.warnings.dedup();
+        Ok(Self {
+            traces: traces.filter(|_| ratio.is_some()),
+            metrics,
+            logs,
+            tracer: TracerConfig {
+                ratio: ratio.unwrap_or(0.0),
+                slow: settings.trace_slow_after.0,
+                per_second: settings.traces_per_second,
+            },
+            metrics_interval: interval.unwrap_or(settings.metrics_interval.0).max(Duration::from_secs(1)),
+            span_queue,
+            log_queue,
+            service_name: variables.values.remove("OTEL_SERVICE_NAME"),
+            warnings: variables.warnings,
+        })
+    }
+}
+
+struct Variables {
+    values: HashMap<String, String>,
+    warnings: Vec<String>,
+}
+
+impl Variables {
+    /// A variable's value. The warning does not show it, because it may be a secret.
+    fn get<T>(&mut self, name: &str, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
+        let value = parse(self.values.get(name)?.trim());
+        if value.is_none() {
+            self.warnings.push(format!("ignoring {name}: its value must be {expected}"));
+        }
+        value
+    }
+
+    /// An exporter option, from the signal's own variable or else from the general one.
+    fn option<T>(
+        &mut self,
+        signal: &str,
+        option: &str,
+        expected: &str,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Option<T> {
+        self.get(&format!("OTEL_EXPORTER_OTLP_{}_{option}", signal.to_uppercase()), expected, &parse)
+            .or_else(|| self.get(&format!("OTEL_EXPORTER_OTLP_{option}"), expected, &parse))
+    }
+
+    fn destination(
+        &mut self,
+        signal: &str,
+        configured: Option<&Url>,
+        protocol: Option<OtlpProtocol>,
+    ) -> Option<Destination> {
+        let (url, protocol) = self.endpoint(signal, configured, protocol)?;
+        let mut path = |option| self.option(signal, option, "a path", |text| Some(PathBuf::from(text)));
+        let (ca, identity) = (path("CERTIFICATE"), path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY")));
+        Some(Destination {
+            url,
+            protocol,
+            headers: self
+                .option(signal, "HEADERS", "name=value,name=value", Headers::from_variable)
+                .unwrap_or_default(),
+            timeout: self.option(signal, "TIMEOUT", "a number of milliseconds", milliseconds).unwrap_or(TIMEOUT),
+            gzip: self.option(signal, "COMPRESSION", "gzip or none", one_of(&[("gzip", true), ("none", false)]))
+                == Some(true),
+            ca,
+            identity,
+        })
+    }
+
+    fn endpoint(
+        &mut self,
+        signal: &str,
+        configured: Option<&Url>,
+        protocol: Option<OtlpProtocol>,
+    ) -> Option<(Url, OtlpProtocol)> {
+        use OtlpProtocol::{Grpc, Http};
+        let upper = signal.to_uppercase();
+        let exporter =
+            self.get(&format!("OTEL_{upper}_EXPORTER"), "otlp or none", one_of(&[("otlp", true), ("none", false)]));
+        let protocols = one_of(&[("grpc", Grpc), ("http/protobuf", Http)]);
+        let protocol = self.option(signal, "PROTOCOL", "grpc or http/protobuf", protocols).or(protocol);
+        let scheme =
+            if self.option(signal, "INSECURE", "true or false", boolean) == Some(true) { "http" } else { "https" };
+        let url =
+            |text: &str| if text.contains("://") { http_url(text) } else { http_url(&format!("{scheme}://{text}")) };
+        let own = self.get(&format!("OTEL_EXPORTER_OTLP_{upper}_ENDPOINT"), "an http or https URL", url);
+        let general = self.get("OTEL_EXPORTER_OTLP_ENDPOINT", "an http or https URL", url);
+        let has_path = own.is_some();
+        // `telemetry.otlp` defaults to gRPC, and the specification's variables to HTTP.
+        let (mut url, usual) = match (exporter, own.or(general), configured) {
+            (Some(false), ..) | (None, None, None) => return None,
+            (_, Some(url), _) => (url, Http),
+            (_, None, Some(url)) => (url.clone(), Grpc),
+            (Some(true), None, None) => {
+                let port = if protocol == Some(Grpc) { GRPC_PORT } else { HTTP_PORT };
+                (http_url(&format!("http://localhost:{port}"))?, Http)
+            }
+        };
+        let protocol = protocol.unwrap_or(match url.port() {
+            Some(GRPC_PORT) => Grpc,
+            Some(HTTP_PORT) => Http,
+            _ => usual,
+        });
+        if protocol == Http && !has_path {
+            url.set_path(&format!("{}/v1/{signal}", url.path().trim_end_matches('/')));
+        }
+        Some((url, protocol))
+    }
+
+    /// The sampling ratio, or `None` if no span is to be exported.
+    fn sampler(&mut self, configured: f64) -> Option<f64> {
+        let fraction = |text: &str| text.parse().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
+        let argument = self.get("OTEL_TRACES_SAMPLER_ARG", "a number from 0 to 1", fraction);
+        let samplers = [("always_on", Some(1.0)), ("always_off", None), ("traceidratio", argument.or(Some(1.0)))];
+        let sampler = |text: &str| one_of(&samplers)(text.to_lowercase().trim_start_matches("parentbased_"));
+        let expected = "always_on, always_off or traceidratio, with or without parentbased_";
+        self.get("OTEL_TRACES_SAMPLER", expected, sampler).unwrap_or(argument.or(Some(configured)))
+    }
+}
+
+fn one_of<T: Copy>(choices: &[(&str, T)]) -> impl Fn(&str) -> Option<T> {
+    |text| choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)).map(|(_, value)| *value)
+}
+
+fn boolean(text: &str) -> Option<bool> {
+    one_of(&[("true", true), ("false", false)])(text)
+}
+
+fn milliseconds(text: &str) -> Option<Duration> {
+    text.parse::<u32>().ok().filter(|number| *number > 0).map(|number| Duration::from_millis(number.into()))
+}
+
+fn http_url(text: &str) -> Option<Url> {
+    Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::OtlpProtocol::{Grpc, Http};
+    use super::*;
+
+    fn resolve(otlp: Option<&str>, variables: &str) -> Export {
+        let pairs = variables.split_whitespace().filter_map(|pair| pair.split_once('='));
+        let environment = pairs.map(|(name, value)| (format!("OTEL_{name}"), value.to_owned()));
+        Export::resolve(&Telemetry { otlp: otlp.map(str::to_owned), ..Telemetry::default() }, environment).unwrap()
+    }
+
+    #[test]
+    fn endpoint_and_protocol_follow_the_specification() {
+        let cases = [
+            (None, "", None),
+            (None, "EXPORTER_OTLP_ENDPOINT=", None),
+            (Some("http://file:9"), "", Some(("http://file:9/", Grpc))),
+            (Some("http://file:4318"), "", Some(("http://file:4318/v1/logs", Http))),
+            (Some("http://file:9"), "SDK_DISABLED=TRUE", None),
+            (Some("http://file:9"), "LOGS_EXPORTER=none", None),
+            (
+                Some("http://file:9"),
+                "EXPORTER_OTLP_ENDPOINT=https://env/otlp/",
+                Some(("https://env/otlp/v1/logs", Http)),
+            ),
+            (None, "EXPORTER_OTLP_ENDPOINT=http://env:4317", Some(("http://env:4317/", Grpc))),
+            (None, "EXPORTER_OTLP_ENDPOINT=env:9 EXPORTER_OTLP_PROTOCOL=grpc", Some(("https://env:9/", Grpc))),
+            (None, "EXPORTER_OTLP_ENDPOINT=env:4317 EXPORTER_OTLP_INSECURE=true", Some(("http://env:4317/", Grpc))),
+            (
+                None,
+                "EXPORTER_OTLP_ENDPOINT=http://env EXPORTER_OTLP_LOGS_ENDPOINT=http://own/in",
+                Some(("http://own/in", Http)),
+            ),
+            (None, "LOGS_EXPORTER=otlp", Some(("http://localhost:4318/v1/logs", Http))),
+        ];
+        for (otlp, variables, expected) in cases {
+            let export = resolve(otlp, variables);
+            assert_eq!(export.logs.as_ref().map(|it| (it.url.as_str(), it.protocol)), expected, "{otlp:?} {variables}");
+            assert_eq!(export.warnings, [""; 0]);
+        }
+    }
+
+    #[test]
+    fn sampler_sets_the_ratio_or_turns_spans_off() {
+        let ratio =
+            |variables| Some(resolve(Some("http://file"), variables)).and_then(|it| it.traces.map(|_| it.tracer.ratio));
+        assert_eq!(ratio(""), Some(0.001));
+        assert_eq!(ratio("TRACES_SAMPLER=parentbased_always_on"), Some(1.0));
+        assert_eq!(ratio("TRACES_SAMPLER=traceidratio TRACES_SAMPLER_ARG=0.25"), Some(0.25));
+        assert_eq!(ratio("TRACES_SAMPLER=always_off"), None);
+    }
+
+    #[test]
+    fn invalid_variable_is_named_once_and_its_value_is_not_shown() {
+        let export = resolve(
+            Some("http://file"),
+            "EXPORTER_OTLP_HEADERS=s3cret TRACES_SAMPLER=xray EXPORTER_OTLP_PROTOCOL=http/json",
+        );
+        let names: Vec<_> = export.warnings.iter().filter_map(|warning| warning.split([' ', ':']).nth(1)).collect();
+        assert_eq!(names, ["OTEL_EXPORTER_OTLP_HEADERS", "OTEL_EXPORTER_OTLP_PROTOCOL", "OTEL_TRACES_SAMPLER"]);
+        assert!(!export.warnings.concat().contains("s3cret") && export.traces.is_some());
+    }
+
+    #[test]
+    fn invalid_address_in_the_file_is_refused_with_its_key() {
+        for wrong in ["127.0.0.1:4317", "collector", "ftp://collector:4317", "http://"] {
+            let error =
+                Export::resolve(&Telemetry { otlp: Some(wrong.into()), ..Telemetry::default() }, []).unwrap_err();
+            assert!(error.to_string().starts_with("telemetry.otlp: ") && error.to_string().contains(wrong), "{error}");
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Turns the spans of messages and logins into the SDK's, and passes them to the processor that `tracing`'s spans also use.
+
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use opentelemetry::trace::{SpanContext, SpanId, SpanKind, Status, TraceFlags, TraceState};
+use opentelemetry::{Context, InstrumentationScope, KeyValue};
+use opentelemetry_sdk::Resource;
+use opentelemetry_sdk::error::OTelSdkResult;
+use opentelemetry_sdk::trace::{BatchSpanProcessor, Span, SpanData, SpanProcessor};
+use vesta_telemetry::{FinishedSpan, Value};
+
+use super::signal::Bounded;
+
+/// A batch processor with several owners.
+#[derive(Clone, Debug)]
+pub(super) struct SharedProcessor(Arc<Bounded<BatchSpanProcessor>>);
+
+impl SharedProcessor {
+    pub(super) fn new(mut processor: Bounded<BatchSpanProcessor>, resource: &Resource) -> Self {
+        processor.set_resource(resource);
+        Self(Arc::new(processor))
+    }
+
+    pub(super) fn export(&self, span: FinishedSpan) {
+        let time = |micros| UNIX_EPOCH + Duration::from_micros(micros);
+        let attribute = |(key, value): (&'static str, Value)| match value {
+            Value::Text(text) => KeyValue::new(key, text),
+            Value::Number(number) => KeyValue::new(key, number as i64),
+        };
+        let error_type = span.error.map(|error| ("error.type", Value::Text(error)));
+        let (trace_id, span_id) = (span.trace_id.into(), span.span_id.into());
+        self.on_end(SpanData {
+            span_context: SpanContext::new(trace_id, span_id, TraceFlags::SAMPLED, false, TraceState::NONE),
+            parent_span_id: span.parent_id.map_or(SpanId::INVALID, SpanId::from),
+            parent_span_is_remote: false,
+            span_kind: if span.parent_id.is_none() { SpanKind::Server } else { SpanKind::Internal },
+            name: span.name.into(),
+            start_time: time(span.start),
+            end_time: time(span.end),
+            attributes: span.attributes.into_iter().chain(error_type).map(attribute).collect(),
+            dropped_attributes_count: 0,
+            events: Default::default(),
+            links: Default::default(),
+            status: span.error.map_or(Status::Unset, Status::error),
+            instrumentation_scope: InstrumentationScope::builder("vesta").build(),
+        });
+    }
+}
+
+impl SpanProcessor for SharedProcessor {
+    fn on_start(&self, span: &mut Span, context: &Context) {
+        self.0.on_start(span, context);
+    }
+
+    fn on_end(&self, span: SpanData) {
+        self.0.on_end(span);
+    }
+
+    fn force_flush(&self) -> OTelSdkResult {
+        self.0.force_flush()
+    }
+
+    fn shutdown_with_timeout(&self, timeout: Duration) -> OTelSdkResult {
+        self.0.shutdown_with_timeout(timeout)
+    }
+}

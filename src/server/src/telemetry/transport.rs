@@ -1,0 +1,162 @@
+//! The connection to an OTLP receiver, over gRPC or HTTP. It is opened when first needed, and again after it was lost.
+
+use std::error::Error;
+use std::io::Write;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use flate2::write::GzEncoder;
+use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use opentelemetry_http::{HttpClient, HttpError};
+use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
+use opentelemetry_proto::tonic::collector::metrics::v1::metrics_service_client::MetricsServiceClient;
+use parking_lot::RwLock;
+use prost::Message;
+use tokio::runtime::Handle;
+use tokio_util::task::AbortOnDropHandle;
+use tonic::codec::CompressionEncoding;
+use tonic::metadata::MetadataMap;
+use tonic::service::Interceptor;
+use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+
+use super::TelemetryError;
+use super::environment::Destination;
+use crate::config::headers::Headers;
+use crate::config::settings::OtlpProtocol;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a receiver that owes an answer may be silent before it is pinged, and then how long it has to respond.
+const PING: Duration = Duration::from_secs(4);
+
+/// The headers from the configuration, which are reloaded. Clones share them.
+pub(super) type SharedHeaders = Arc<RwLock<Headers>>;
+
+/// The connection of one signal.
+#[derive(Clone, Debug)]
+pub(super) struct Connection {
+    pub(super) destination: Destination,
+    pub(super) transport: Transport,
+    headers: SharedHeaders,
+    /// The SDK exports from threads of its own, which have no runtime.
+    runtime: Handle,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Transport {
+    Grpc(Channel),
+    Http(reqwest::Client),
+}
+
+impl Connection {
+    /// Must be called within a runtime.
+    pub(super) fn new(destination: &Destination, headers: &SharedHeaders) -> Result<Self, TelemetryError> {
+        let transport = match destination.protocol {
+            OtlpProtocol::Grpc => channel(destination).map(Transport::Grpc),
+            OtlpProtocol::Http => client(destination).map(Transport::Http),
+        };
+        let transport = transport.map_err(|error| TelemetryError::Connection(with_causes(&*error)))?;
+        Ok(Self { destination: destination.clone(), transport, headers: headers.clone(), runtime: Handle::current() })
+    }
+
+    /// The receiver's scheme, host and port. The rest of its URL may hold a secret.
+    pub(super) fn receiver(&self) -> String {
+        self.destination.url.origin().ascii_serialization()
+    }
+
+    fn add_headers(&self, metadata: &mut MetadataMap) {
+        self.headers.read().add_to(metadata);
+        self.destination.headers.add_to(metadata);
+    }
+
+    /// The SDK's metrics exporter accepts only the SDK's own instruments, so this request is sent directly.
+    pub(super) async fn export_metrics(&self, request: ExportMetricsServiceRequest) -> Result<(), HttpError> {
+        let Destination { url, gzip, .. } = &self.destination;
+        if let Transport::Grpc(channel) = &self.transport {
+            let client = MetricsServiceClient::with_interceptor(channel.clone(), self.clone());
+            let mut client = if *gzip { client.send_compressed(CompressionEncoding::Gzip) } else { client };
+            client.export(request).await?;
+            return Ok(());
+        }
+        let mut post = http::Request::post(url.as_str()).header(CONTENT_TYPE, "application/x-protobuf");
+        let mut body = request.encode_to_vec();
+        if *gzip {
+            let mut encoder = GzEncoder::new(Vec::new(), flate2::Compression::fast());
+            encoder.write_all(&body)?;
+            (body, post) = (encoder.finish()?, post.header(CONTENT_ENCODING, "gzip"));
+        }
+        let status = self.send_bytes(post.body(body.into())?).await?.status();
+        if status.is_success() { Ok(()) } else { Err(format!("the receiver answered {status}").into()) }
+    }
+}
+
+impl Interceptor for Connection {
+    fn call(&mut self, mut request: tonic::Request<()>) -> Result<tonic::Request<()>, tonic::Status> {
+        self.add_headers(request.metadata_mut());
+        Ok(request)
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpClient for Connection {
+    /// Returns the response without its body, which no caller needs.
+    async fn send_bytes(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>, HttpError> {
+        let Transport::Http(client) = &self.transport else { return Err("this is a gRPC connection".into()) };
+        let (head, body) = request.into_parts();
+        let mut headers = MetadataMap::from_headers(head.headers);
+        self.add_headers(&mut headers);
+        let request = client.post(self.destination.url.clone()).headers(headers.into_headers()).body(body);
+        let response = AbortOnDropHandle::new(self.runtime.spawn(async { request.send().await })).await?;
+        let response = response.map_err(|error| with_causes(&error.without_url()))?;
+        let mut answer = http::Response::new(Bytes::new());
+        (*answer.status_mut(), *answer.headers_mut()) = (response.status(), response.headers().clone());
+        Ok(answer)
+    }
+}
+
+fn channel(destination: &Destination) -> Result<Channel, HttpError> {
+    let endpoint = Endpoint::from_shared(destination.url.to_string())?
+        .connect_timeout(CONNECT_TIMEOUT)
+        .timeout(destination.timeout)
+        .http2_keep_alive_interval(PING)
+        .keep_alive_timeout(PING);
+    if destination.url.scheme() == "http" {
+        return Ok(endpoint.connect_lazy());
+    }
+    let mut tls = match &destination.ca {
+        Some(ca) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read(ca)?)),
+        None => ClientTlsConfig::new().with_native_roots(),
+    };
+    if let Some((certificate, key)) = &destination.identity {
+        tls = tls.identity(Identity::from_pem(read(certificate)?, read(key)?));
+    }
+    Ok(endpoint.tls_config(tls)?.connect_lazy())
+}
+
+fn client(destination: &Destination) -> Result<reqwest::Client, HttpError> {
+    // A redirect would take the headers' secrets to another host.
+    let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
+    let mut builder = builder.connect_timeout(CONNECT_TIMEOUT).timeout(destination.timeout);
+    if destination.url.scheme() == "http" {
+        // The system may have no CA certificates.
+        return Ok(builder.tls_certs_only([]).build()?);
+    }
+    if let Some(ca) = &destination.ca {
+        builder = builder.tls_certs_only(reqwest::Certificate::from_pem_bundle(&read(ca)?)?);
+    }
+    if let Some((certificate, key)) = &destination.identity {
+        builder = builder.identity(reqwest::Identity::from_pem(&[read(certificate)?, read(key)?].join(&b'\n'))?);
+    }
+    Ok(builder.build()?)
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, String> {
+    std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
+}
+
+fn with_causes(error: &(dyn Error + 'static)) -> String {
+    let causes: Vec<_> =
+        std::iter::successors(Some(error), |error| (*error).source()).map(ToString::to_string).collect();
+    causes.join(": ")
+}

@@ -1,0 +1,82 @@
+//! The database metrics of this process.
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use vesta_telemetry::{Histogram, Queue};
+
+pub(crate) static WRITES: Queue =
+    Queue::new("database_write", "Writes waiting for their commit. When full, further writes fail.");
+pub(crate) static LOGIN_READS: Queue = Queue::new(
+    "database_login_read",
+    "Credential lookups waiting for the database. When full, logins fail temporarily.",
+);
+
+/// The store's bounded queues.
+pub static QUEUES: [&Queue; 2] = [&WRITES, &LOGIN_READS];
+
+type Label = [(&'static str, &'static str); 1];
+
+#[derive(Default)]
+pub(crate) struct Metrics {
+    pub(crate) up: Gauge,
+    durations: Family<Label, Histogram>,
+    errors: Family<Label, Counter>,
+    pub(crate) writes: Counter,
+    messages: Family<Label, Counter>,
+    connections: Family<Label, Gauge>,
+    connections_limit: Gauge,
+}
+
+pub(crate) static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::default);
+
+impl Metrics {
+    /// Records one attempt at a `read` statement or a `write` transaction.
+    pub(crate) fn operation(&self, operation: &'static str, duration: Duration, is_ok: bool) {
+        self.durations.get_or_create(&[("operation", operation)]).observe(duration);
+        if !is_ok {
+            self.errors.get_or_create(&[("operation", operation)]).inc();
+        }
+    }
+
+    pub(crate) fn messages(&self, archived: usize, offline: usize) {
+        self.messages.get_or_create(&[("kind", "archive")]).inc_by(archived as u64);
+        self.messages.get_or_create(&[("kind", "offline")]).inc_by(offline as u64);
+    }
+
+    pub(crate) fn pool<D: sqlx::Database>(&self, pool: &sqlx::Pool<D>) {
+        let idle = pool.num_idle() as i64;
+        self.connections(i64::from(pool.size()).saturating_sub(idle).max(0), idle);
+        self.connections_limit.set(pool.options().get_max_connections().into());
+    }
+
+    fn connections(&self, used: i64, idle: i64) {
+        self.connections.get_or_create(&[("state", "used")]).set(used);
+        self.connections.get_or_create(&[("state", "idle")]).set(idle);
+    }
+}
+
+/// Adds the database metrics to a registry.
+pub fn register(registry: &mut Registry) {
+    let metrics = &*METRICS;
+    for operation in ["read", "write"] {
+        metrics.durations.get_or_create_owned(&[("operation", operation)]);
+        metrics.errors.get_or_create_owned(&[("operation", operation)]);
+    }
+    metrics.messages(0, 0);
+    metrics.connections(0, 0);
+    let registry = registry.sub_registry_with_prefix("vesta_database");
+    registry.register("up", "1 if the database answered the last health check, 0 if not", metrics.up.clone());
+    let help = "Duration of a read statement, including the wait for a connection, or of a write transaction";
+    registry.register("operation_duration_seconds", help, metrics.durations.clone());
+    registry.register("errors", "Failed attempts at a read statement or a write transaction", metrics.errors.clone());
+    registry.register("writes", "Writes committed. One transaction holds many", metrics.writes.clone());
+    let help = "Messages written for the archive or for offline delivery. A message can count as both";
+    registry.register("stored_messages", help, metrics.messages.clone());
+    registry.register("connections", "Connections in the read pool, by state", metrics.connections.clone());
+    registry.register("connections_limit", "Maximum size of the read pool", metrics.connections_limit.clone());
+}

@@ -1,0 +1,31 @@
+//! Instruments that are cheap enough for every stanza. The server's `telemetry` module exports what they record.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `histogram` | histograms whose exemplars link to traces |
+//! | `queue` | the depth, utilization and drops of a bounded queue |
+//! | `trace` | the trace context that travels with a message or a login |
+//! | `span` | one step of a trace |
+//! | `tracer` | sampling, rate limits, and the exporter of finished spans |
+//!
+//! A `tracing` span costs about as much as routing a stanza, even if it is not sampled. So a [`Span`] here is a few integers, and
+//! becomes an OpenTelemetry span only if it is exported.
+
+mod histogram;
+mod queue;
+mod span;
+mod trace;
+mod tracer;
+
+pub use histogram::Histogram;
+pub use queue::{Level, Queue, Queues};
+pub use span::{FinishedSpan, Span, Value};
+pub use trace::{Sampling, Trace};
+pub use tracer::{TRACED_ACCOUNTS_MAX, Tracer, TracerConfig, trace_account, tracer};
+
+/// Microseconds since 1970. Spans of different machines share only the wall clock.
+#[allow(clippy::disallowed_methods, reason = "only measurements depend on this clock")]
+fn now() -> u64 {
+    let elapsed = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    elapsed.as_secs() * 1_000_000 + u64::from(elapsed.subsec_micros())
+}

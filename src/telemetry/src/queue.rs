@@ -1,0 +1,131 @@
+//! The depth, utilization and drops of bounded queues, as three metrics with a `queue` label.
+//!
+//! Depths are sampled on a timer, so that adding to a queue costs nothing extra.
+
+use std::fmt;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::counter::ConstCounter;
+use prometheus_client::metrics::gauge::ConstGauge;
+
+/// The metrics of one kind of queue. A process may have many queues of a kind, such as one per session.
+#[derive(Debug)]
+pub struct Queue {
+    name: &'static str,
+    description: &'static str,
+    items: AtomicU64,
+    /// The bits of an `f64`.
+    utilization: AtomicU64,
+    dropped: AtomicU64,
+}
+
+/// A sample of all queues of one kind.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Level {
+    /// The items in all of them.
+    pub items: usize,
+    /// How full the fullest is, from 0 to 1.
+    pub utilization: f64,
+}
+
+impl Level {
+    /// One queue that holds `items` of at most `limit`.
+    pub fn of(items: usize, limit: usize) -> Self {
+        Self { items, utilization: items as f64 / limit.max(1) as f64 }
+    }
+
+    /// This sample together with another.
+    pub fn and(self, other: Self) -> Self {
+        Self { items: self.items + other.items, utilization: self.utilization.max(other.utilization) }
+    }
+}
+
+impl FromIterator<Level> for Level {
+    fn from_iter<I: IntoIterator<Item = Level>>(levels: I) -> Self {
+        levels.into_iter().fold(Self::default(), Self::and)
+    }
+}
+
+impl Queue {
+    /// `description` is for the manual: what the queue holds, and what happens when it is full.
+    pub const fn new(name: &'static str, description: &'static str) -> Self {
+        Self { name, description, items: AtomicU64::new(0), utilization: AtomicU64::new(0), dropped: AtomicU64::new(0) }
+    }
+
+    /// The value of the `queue` label.
+    pub fn name(&self) -> &'static str {
+        self.name
+    }
+
+    /// See [`Queue::new`].
+    pub fn description(&self) -> &'static str {
+        self.description
+    }
+
+    /// Publishes a sample.
+    pub fn report(&self, level: Level) {
+        self.items.store(level.items as u64, Ordering::Relaxed);
+        self.utilization.store(level.utilization.to_bits(), Ordering::Relaxed);
+    }
+
+    /// Counts an item that was refused or dropped because the queue was full.
+    pub fn overflowed(&self) {
+        self.dropped.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+/// The queues of a process, as a collector for its registry.
+#[derive(Debug)]
+pub struct Queues(pub Vec<&'static Queue>);
+
+impl Queues {
+    fn encode_each<M: EncodeMetric>(
+        &self,
+        encoder: &mut DescriptorEncoder<'_>,
+        (name, kind, help): (&str, MetricType, &str),
+        metric: impl Fn(&Queue) -> M,
+    ) -> fmt::Result {
+        let mut family = encoder.encode_descriptor(name, help, None, kind)?;
+        self.0.iter().try_for_each(|queue| metric(queue).encode(family.encode_family(&[("queue", queue.name)])?))
+    }
+}
+
+impl Collector for Queues {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let load = |value: &AtomicU64| value.load(Ordering::Relaxed);
+        let items = ("vesta_queue_items", MetricType::Gauge, "Items in all queues of a kind.");
+        self.encode_each(&mut encoder, items, |queue| ConstGauge::new(load(&queue.items)))?;
+        let help = "Fill level of the fullest queue of a kind, from 0 to 1.";
+        let utilization = ("vesta_queue_utilization_ratio", MetricType::Gauge, help);
+        self.encode_each(&mut encoder, utilization, |queue| ConstGauge::new(f64::from_bits(load(&queue.utilization))))?;
+        let dropped = ("vesta_queue_dropped", MetricType::Counter, "Items refused or dropped by a full queue.");
+        self.encode_each(&mut encoder, dropped, |queue| ConstCounter::new(load(&queue.dropped)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use prometheus_client::registry::Registry;
+
+    use super::*;
+
+    #[test]
+    fn items_are_summed_and_utilization_is_that_of_the_fullest_queue() {
+        static OUTBOX: Queue = Queue::new("outbox", "");
+        OUTBOX.report([Level::of(1, 100), Level::of(50, 100), Level::of(4, 100)].into_iter().collect());
+        OUTBOX.overflowed();
+        let (mut registry, mut text) = (Registry::default(), String::new());
+        registry.register_collector(Box::new(Queues(vec![&OUTBOX])));
+        prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
+        let samples: Vec<_> = text.lines().filter(|line| !line.starts_with('#')).collect();
+        let expected = [
+            "vesta_queue_items{queue=\"outbox\"} 55",
+            "vesta_queue_utilization_ratio{queue=\"outbox\"} 0.5",
+            "vesta_queue_dropped_total{queue=\"outbox\"} 1",
+        ];
+        assert_eq!(samples, expected);
+    }
+}

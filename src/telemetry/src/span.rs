@@ -1,0 +1,73 @@
+//! One step of a trace.
+
+use smallvec::SmallVec;
+
+use crate::{Trace, now, tracer};
+
+/// A step that has begun. The default belongs to no trace. A span that is dropped without [`Span::end`] is not exported.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Span {
+    /// The context for this span's children.
+    pub(crate) trace: Trace,
+    pub(crate) parent: Option<u32>,
+    pub(crate) start: u64,
+}
+
+/// The value of a span's attribute. Text is static, so that no address or message body can get into a span.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Value {
+    /// A name from a fixed set.
+    Text(&'static str),
+    /// A number.
+    Number(u64),
+}
+
+/// A span for the exporter. Times are in microseconds since 1970.
+#[derive(Clone, Debug)]
+pub struct FinishedSpan {
+    /// The trace's id.
+    pub trace_id: u128,
+    /// The span's id.
+    pub span_id: u64,
+    /// The parent's id, unless this is the root span.
+    pub parent_id: Option<u64>,
+    /// The step.
+    pub name: &'static str,
+    /// When the step began.
+    pub start: u64,
+    /// When it ended.
+    pub end: u64,
+    /// The error condition, if it failed.
+    pub error: Option<&'static str>,
+    /// Its attributes, including `vesta.sampling.reason`.
+    pub attributes: SmallVec<[(&'static str, Value); 4]>,
+}
+
+impl Span {
+    /// The root span, which began with the trace.
+    pub fn root(trace: Trace) -> Self {
+        Self { trace: Trace { span: 0, ..trace }, parent: None, start: trace.start }
+    }
+
+    /// Begins a child of the trace's current span. A node that exports no spans passes the context on unchanged.
+    pub fn child_of(trace: Trace) -> Self {
+        if !trace.is_some() || tracer().is_none() {
+            return Self { trace, parent: None, start: 0 };
+        }
+        Self { trace: Trace { span: fastrand::u32(1..), ..trace }, parent: Some(trace.span), start: now() }
+    }
+
+    /// The context for this span's children.
+    pub fn trace(&self) -> Trace {
+        self.trace
+    }
+
+    /// Ends the step, and exports it if its trace is sampled, has become slow, or has failed here.
+    pub fn end(self, name: &'static str, error: Option<&'static str>, attributes: &[(&'static str, Value)]) {
+        if self.start != 0
+            && let Some(tracer) = tracer()
+        {
+            tracer.finish(self, now(), (name, error), attributes);
+        }
+    }
+}

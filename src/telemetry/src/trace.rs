@@ -1,0 +1,76 @@
+//! The trace context that travels with a message or a login.
+//!
+//! Every message has one, sampled or not. Its start time gives the latency histograms, and lets each node export its spans of a
+//! trace that turns out to be slow.
+
+use std::time::Duration;
+
+use crate::{now, tracer};
+
+/// Whether a trace was chosen for export when it began.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Sampling {
+    /// Its spans are exported only if they are slow or fail.
+    #[default]
+    No,
+    /// Chosen at random.
+    Ratio,
+    /// An operator is tracing its account.
+    OnDemand,
+}
+
+/// A trace, and the span that new spans are children of. The default is [`Trace::NONE`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Trace {
+    /// When the trace began, in microseconds since 1970, and the first half of its id. Zero if there is no trace.
+    pub start: u64,
+    /// The random half of its id.
+    pub random: u64,
+    /// The current span's number within the trace. The root span is 0.
+    pub span: u32,
+    /// Whether it was chosen for export.
+    pub sampling: Sampling,
+}
+
+impl Trace {
+    /// No trace. Its spans cost nothing and are never exported.
+    pub const NONE: Self = Self { start: 0, random: 0, span: 0, sampling: Sampling::No };
+
+    /// Begins a trace and its root span, which [`Span::root`](crate::Span::root) ends.
+    pub fn begin() -> Self {
+        let (start, random) = (now(), fastrand::u64(1..));
+        Self { start, random, span: 0, sampling: tracer().map_or(Sampling::No, |tracer| tracer.sample(random, start)) }
+    }
+
+    /// Samples the trace if an operator is tracing this account, given as a bare JID.
+    pub fn involving(self, account: &str) -> Self {
+        match self.is_some() && tracer().is_some_and(|tracer| tracer.is_traced(account, self.start)) {
+            true => Self { sampling: Sampling::OnDemand, ..self },
+            false => self,
+        }
+    }
+
+    /// Whether there is a trace.
+    pub fn is_some(self) -> bool {
+        self.start != 0
+    }
+
+    /// The time since the trace began.
+    ///
+    /// # Errors
+    /// The trace began in the future by so much: this node's clock is behind the clock of the node where it began.
+    pub fn age(self) -> Result<Duration, Duration> {
+        let now = now();
+        now.checked_sub(self.start).map(Duration::from_micros).ok_or_else(|| Duration::from_micros(self.start - now))
+    }
+
+    /// The OpenTelemetry trace id.
+    pub fn trace_id(self) -> u128 {
+        u128::from(self.start) << 64 | u128::from(self.random)
+    }
+
+    /// The OpenTelemetry id of one of the trace's spans. It is never zero.
+    pub(crate) fn span_id(self, span: u32) -> u64 {
+        (self.random | 1 << 63) ^ u64::from(span)
+    }
+}

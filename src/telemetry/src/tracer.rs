@@ -1,0 +1,219 @@
+//! Decides which spans are exported.
+//!
+//! A trace is sampled where it begins. Each node also exports the spans that end after their trace has become slow. A span's
+//! ancestors end later than it does, so they are exported too, without any coordination between the nodes.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::RwLock;
+
+use crate::{FinishedSpan, Sampling, Span, Trace, Value, now};
+
+/// How many accounts can be traced at a time. One more replaces the one that would expire first.
+pub const TRACED_ACCOUNTS_MAX: usize = 16;
+const SECOND: u64 = 1_000_000;
+
+static TRACER: OnceLock<Tracer> = OnceLock::new();
+
+/// The sampling settings.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct TracerConfig {
+    /// The fraction of traces that are sampled.
+    pub ratio: f64,
+    /// The age from which a trace is slow.
+    pub slow: Duration,
+    /// The limit on each of: sampled traces, on-demand traces, spans of slow traces, and failed spans.
+    pub per_second: u32,
+}
+
+/// The sampler and exporter of a process.
+pub struct Tracer {
+    config: TracerConfig,
+    /// A trace whose random half is at most this is sampled.
+    threshold: u64,
+    sampled: RateLimit,
+    on_demand: RateLimit,
+    slow: RateLimit,
+    failed: RateLimit,
+    /// The traced accounts, each with its expiry.
+    accounts: RwLock<Vec<(String, u64)>>,
+    /// The latest of those expiries, so that the list is not locked while it is empty.
+    accounts_until: AtomicU64,
+    export: Box<dyn Fn(FinishedSpan) + Send + Sync>,
+}
+
+/// The process's tracer, if it exports spans.
+pub fn tracer() -> Option<&'static Tracer> {
+    TRACER.get()
+}
+
+/// Samples all traces that involve an account, given as a bare JID, for some time. A duration of zero stops that.
+pub fn trace_account(account: &str, duration: Duration) {
+    if let Some(tracer) = tracer() {
+        tracer.trace_until(account, now().saturating_add(duration.as_micros() as u64));
+    }
+}
+
+impl Tracer {
+    /// A tracer that passes spans to `export`, which must not block.
+    pub fn new(config: TracerConfig, export: impl Fn(FinishedSpan) + Send + Sync + 'static) -> Self {
+        Self {
+            config,
+            threshold: (config.ratio * u64::MAX as f64) as u64,
+            sampled: RateLimit::default(),
+            on_demand: RateLimit::default(),
+            slow: RateLimit::default(),
+            failed: RateLimit::default(),
+            accounts: RwLock::default(),
+            accounts_until: AtomicU64::new(0),
+            export: Box::new(export),
+        }
+    }
+
+    /// Makes this the process's tracer, unless it has one.
+    pub fn install(self) {
+        TRACER.get_or_init(|| self);
+    }
+
+    pub(crate) fn sample(&self, random: u64, now: u64) -> Sampling {
+        match random <= self.threshold && self.sampled.admit(now, self.config.per_second) {
+            true => Sampling::Ratio,
+            false => Sampling::No,
+        }
+    }
+
+    fn trace_until(&self, account: &str, until: u64) {
+        let mut accounts = self.accounts.write();
+        accounts.retain(|(other, _)| other != account);
+        accounts.push((account.to_owned(), until));
+        accounts.sort_by_key(|(_, until)| std::cmp::Reverse(*until));
+        accounts.truncate(TRACED_ACCOUNTS_MAX);
+        self.accounts_until.store(accounts[0].1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_traced(&self, account: &str, now: u64) -> bool {
+        now < self.accounts_until.load(Ordering::Relaxed)
+            && self.accounts.read().iter().any(|(traced, until)| traced == account && now < *until)
+            && self.on_demand.admit(now, self.config.per_second)
+    }
+
+    /// Whether a trace of this age is exported.
+    pub(crate) fn is_exemplar(&self, trace: Trace, age: Duration) -> bool {
+        trace.sampling != Sampling::No || age >= self.config.slow && self.slow.has_room(now(), self.config.per_second)
+    }
+
+    pub(crate) fn finish(
+        &self,
+        Span { trace, mut parent, start }: Span,
+        end: u64,
+        (name, error): (&'static str, Option<&'static str>),
+        attributes: &[(&'static str, Value)],
+    ) {
+        let TracerConfig { slow, per_second, .. } = self.config;
+        let is_slow = u128::from(end.saturating_sub(trace.start)) >= slow.as_micros();
+        let reason = match trace.sampling {
+            Sampling::Ratio => "ratio",
+            Sampling::OnDemand => "on_demand",
+            Sampling::No if is_slow && self.slow.admit(end, per_second) => "slow",
+            Sampling::No if error.is_some() && self.failed.admit(end, per_second) => {
+                // The steps in between do not learn of the failure and are not exported. The root does.
+                parent = parent.map(|_| 0);
+                "failed"
+            }
+            Sampling::No => return,
+        };
+        (self.export)(FinishedSpan {
+            trace_id: trace.trace_id(),
+            span_id: trace.span_id(trace.span),
+            parent_id: parent.map(|parent| trace.span_id(parent)),
+            name,
+            start,
+            end: end.max(start),
+            error,
+            attributes: attributes.iter().copied().chain([("vesta.sampling.reason", Value::Text(reason))]).collect(),
+        });
+    }
+}
+
+/// A count per second: the second in the upper half, and the count in the lower half.
+#[derive(Default)]
+struct RateLimit(AtomicU64);
+
+impl RateLimit {
+    fn next(state: u64, now: u64, limit: u32) -> Option<u64> {
+        let second = (now / SECOND) << 32;
+        let count = if state & !u64::from(u32::MAX) == second { state as u32 } else { 0 };
+        (count < limit).then(|| second | u64::from(count + 1))
+    }
+
+    fn admit(&self, now: u64, limit: u32) -> bool {
+        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |state| Self::next(state, now, limit)).is_ok()
+    }
+
+    fn has_room(&self, now: u64, limit: u32) -> bool {
+        Self::next(self.0.load(Ordering::Relaxed), now, limit).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use parking_lot::Mutex;
+
+    use super::*;
+
+    const START: u64 = 1_800_000_000 * SECOND;
+    const TRACE: Trace = Trace { start: START, random: 77, span: 5, sampling: Sampling::No };
+    const CHILD: Span = Span { trace: TRACE, parent: Some(3), start: START };
+
+    fn recording(ratio: f64) -> (Tracer, Arc<Mutex<Vec<FinishedSpan>>>) {
+        let spans = Arc::new(Mutex::new(Vec::new()));
+        let (config, exported) = (TracerConfig { ratio, slow: Duration::from_secs(1), per_second: 3 }, spans.clone());
+        (Tracer::new(config, move |span| exported.lock().push(span)), spans)
+    }
+
+    #[test]
+    fn ratio_and_rate_limit_decide_which_traces_are_sampled() {
+        assert_eq!(recording(0.0).0.sample(1, START), Sampling::No);
+        let (tracer, _) = recording(0.25);
+        assert_eq!(tracer.sample(u64::MAX / 3, START), Sampling::No);
+        let sampled = |now| (0..10).filter(|_| tracer.sample(u64::MAX / 5, now) == Sampling::Ratio).count();
+        assert_eq!([sampled(START), sampled(START + 1), sampled(START + SECOND)], [3, 0, 3]);
+    }
+
+    #[test]
+    fn unsampled_span_is_exported_only_if_slow_or_failed() {
+        let (tracer, spans) = recording(0.0);
+        tracer.finish(CHILD, START + SECOND - 1, ("fast", None), &[]);
+        tracer.finish(CHILD, START + SECOND, ("slow", None), &[]);
+        tracer.finish(CHILD, START + 1, ("failed", Some("gone")), &[]);
+        let seen: Vec<_> = spans.lock().iter().map(|span| (span.name, span.attributes[0].1, span.parent_id)).collect();
+        let (parent, root) = (Some(TRACE.span_id(3)), Some(TRACE.span_id(0)));
+        assert_eq!(seen, [("slow", Value::Text("slow"), parent), ("failed", Value::Text("failed"), root)]);
+    }
+
+    #[test]
+    fn flood_of_failures_is_limited_and_leaves_room_for_slow_spans() {
+        let (tracer, spans) = recording(0.0);
+        let recent = Span { trace: Trace { start: START + SECOND, ..TRACE }, ..CHILD };
+        (0..100).for_each(|_| tracer.finish(recent, START + SECOND, ("failed", Some("gone")), &[]));
+        tracer.finish(CHILD, START + SECOND, ("slow", None), &[]);
+        assert_eq!(
+            spans.lock().iter().map(|span| span.name).collect::<Vec<_>>(),
+            ["failed", "failed", "failed", "slow"]
+        );
+    }
+
+    #[test]
+    fn account_is_traced_until_its_time_ends_or_others_displace_it() {
+        let (tracer, _) = recording(0.0);
+        tracer.trace_until("romeo@example.com", START + 10);
+        assert!(tracer.is_traced("romeo@example.com", START));
+        assert!(!tracer.is_traced("juliet@example.com", START) && !tracer.is_traced("romeo@example.com", START + 10));
+        (0..TRACED_ACCOUNTS_MAX).for_each(|number| tracer.trace_until(&number.to_string(), START + 20));
+        assert!(!tracer.is_traced("romeo@example.com", START) && tracer.is_traced("0", START));
+    }
+}

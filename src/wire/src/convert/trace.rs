@@ -1,0 +1,25 @@
+//! Trace contexts. A frame without one has no `trace` field.
+
+use vesta_telemetry::{Sampling, Trace};
+
+use crate::proto;
+
+pub(super) fn encode(trace: Trace) -> Option<proto::Trace> {
+    let Trace { start, random, span, sampling } = trace;
+    let sampling = match sampling {
+        Sampling::No => 0,
+        Sampling::Ratio => 1,
+        Sampling::OnDemand => 2,
+    };
+    trace.is_some().then_some(proto::Trace { start, random, span, sampling })
+}
+
+pub(super) fn decode(trace: Option<proto::Trace>) -> Trace {
+    let proto::Trace { start, random, span, sampling } = trace.unwrap_or_default();
+    let sampling = match sampling {
+        1 => Sampling::Ratio,
+        2 => Sampling::OnDemand,
+        _ => Sampling::No,
+    };
+    Trace { start, random, span, sampling }
+}

@@ -1,0 +1,29 @@
+//! Counters of the gRPC batches that this process sends to other nodes.
+
+use std::sync::LazyLock;
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::registry::Registry;
+
+#[derive(Default)]
+struct Sent {
+    batches: Counter,
+    frames: Counter,
+    bytes: Counter,
+}
+
+static SENT: LazyLock<Sent> = LazyLock::new(Sent::default);
+
+/// Adds the counters to a registry.
+pub fn register(registry: &mut Registry) {
+    let registry = registry.sub_registry_with_prefix("vesta_link_sent");
+    registry.register("batches", "gRPC messages sent to other nodes", SENT.batches.clone());
+    registry.register("frames", "Frames in the gRPC messages sent to other nodes", SENT.frames.clone());
+    registry.register("bytes", "Size of the frames sent to other nodes", SENT.bytes.clone());
+}
+
+pub(crate) fn batch_sent(frames: usize, bytes: usize) {
+    SENT.batches.inc();
+    SENT.frames.inc_by(frames as u64);
+    SENT.bytes.inc_by(bytes as u64);
+}

@@ -1,0 +1,138 @@
+//! An OTLP receiver that keeps what it gets. It speaks HTTP on one port, and takes spans over gRPC on another.
+
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use axum::body::Bytes;
+use axum::extract::State;
+use axum::http::{HeaderMap, Uri};
+use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
+use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
+use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{TraceService, TraceServiceServer};
+use opentelemetry_proto::tonic::collector::trace::v1::{ExportTraceServiceRequest, ExportTraceServiceResponse};
+use opentelemetry_proto::tonic::common::v1::KeyValue;
+use opentelemetry_proto::tonic::common::v1::any_value::Value;
+use prost::Message;
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+use tonic::transport::server::{Server, TcpIncoming};
+
+/// A running receiver.
+pub struct Receiver {
+    /// Where it takes all signals over HTTP.
+    pub http: SocketAddr,
+    /// Where it takes spans over gRPC.
+    pub grpc: SocketAddr,
+    store: Store,
+    _tasks: JoinSet<()>,
+}
+
+/// What a receiver got.
+#[derive(Default)]
+pub struct Received {
+    /// All spans.
+    pub spans: Vec<Span>,
+    /// For each HTTP path, the last request's headers and resource attributes.
+    pub requests: BTreeMap<String, (HeaderMap, BTreeMap<String, String>)>,
+}
+
+/// An exported span.
+#[derive(Clone, Debug)]
+pub struct Span {
+    /// The node that exported it.
+    pub node: String,
+    /// Its name.
+    pub name: String,
+    /// Its trace's id.
+    pub trace: Vec<u8>,
+    /// Its id.
+    pub id: Vec<u8>,
+    /// Its parent's id, which is empty for a root span.
+    pub parent: Vec<u8>,
+    /// Its attributes.
+    pub attributes: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Default)]
+struct Store(Arc<Mutex<Received>>);
+
+impl Receiver {
+    /// Starts one.
+    pub async fn start() -> Self {
+        let bind = async || TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let (http_listener, grpc_listener, store, mut tasks) =
+            (bind().await, bind().await, Store::default(), JoinSet::new());
+        let [http, grpc] = [&http_listener, &grpc_listener].map(|it| it.local_addr().expect("bound"));
+        let routes = axum::Router::new().fallback(post).with_state(store.clone());
+        tasks.spawn(async { axum::serve(http_listener, routes).await.expect("it serves") });
+        let server = Server::builder().add_service(TraceServiceServer::new(store.clone()));
+        tasks.spawn(async { server.serve_with_incoming(TcpIncoming::from(grpc_listener)).await.expect("it serves") });
+        Self { http, grpc, store, _tasks: tasks }
+    }
+
+    /// What it got so far.
+    pub fn received(&self) -> MutexGuard<'_, Received> {
+        self.store.lock()
+    }
+}
+
+impl Store {
+    fn lock(&self) -> MutexGuard<'_, Received> {
+        self.0.lock().expect("no holder has panicked")
+    }
+
+    fn add_spans(&self, request: ExportTraceServiceRequest) {
+        for group in request.resource_spans {
+            let node = &attributes(&group.resource.unwrap_or_default().attributes)["service.instance.id"];
+            self.lock().spans.extend(group.scope_spans.into_iter().flat_map(|scope| scope.spans).map(|span| Span {
+                node: node.clone(),
+                attributes: attributes(&span.attributes),
+                name: span.name,
+                trace: span.trace_id,
+                id: span.span_id,
+                parent: span.parent_span_id,
+            }));
+        }
+    }
+}
+
+#[tonic::async_trait]
+impl TraceService for Store {
+    async fn export(
+        &self,
+        request: tonic::Request<ExportTraceServiceRequest>,
+    ) -> tonic::Result<tonic::Response<ExportTraceServiceResponse>> {
+        self.add_spans(request.into_inner());
+        Ok(tonic::Response::new(Default::default()))
+    }
+}
+
+async fn post(State(store): State<Store>, uri: Uri, headers: HeaderMap, body: Bytes) {
+    let mut bytes = body.to_vec();
+    if headers.contains_key("content-encoding") {
+        bytes.clear();
+        flate2::read::GzDecoder::new(&*body).read_to_end(&mut bytes).expect("gzip");
+    }
+    let resource = match uri.path().rsplit('/').next() {
+        Some("metrics") => {
+            ExportMetricsServiceRequest::decode(&*bytes).expect("metrics").resource_metrics.remove(0).resource
+        }
+        Some("logs") => ExportLogsServiceRequest::decode(&*bytes).expect("logs").resource_logs.remove(0).resource,
+        _ => {
+            let request = ExportTraceServiceRequest::decode(&*bytes).expect("spans");
+            store.add_spans(request.clone());
+            request.resource_spans[0].resource.clone()
+        }
+    };
+    store.lock().requests.insert(uri.path().into(), (headers, attributes(&resource.unwrap_or_default().attributes)));
+}
+
+fn attributes(pairs: &[KeyValue]) -> BTreeMap<String, String> {
+    let text = |pair: &KeyValue| match pair.value.as_ref().and_then(|it| it.value.as_ref()) {
+        Some(Value::StringValue(text)) => text.clone(),
+        other => format!("{other:?}"),
+    };
+    pairs.iter().map(|pair| (pair.key.clone(), text(pair))).collect()
+}

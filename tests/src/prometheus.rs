@@ -1,0 +1,81 @@
+//! A Prometheus that scrapes a deployment every second, with the alerting rules of `deploy/monitoring`.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::deployment::free_address;
+use crate::process::{Place, Process};
+use crate::{http, until};
+
+/// A running Prometheus.
+pub struct Prometheus {
+    address: SocketAddr,
+    _process: Process,
+    _directory: TempDir,
+}
+
+/// A file or directory in `deploy/monitoring`.
+pub fn deployed(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/monitoring").join(name)
+}
+
+impl Prometheus {
+    /// Starts one and waits until it is ready.
+    pub async fn scraping(targets: impl IntoIterator<Item = SocketAddr>) -> Self {
+        let (directory, address) = (tempfile::tempdir().expect("a directory"), free_address(None));
+        let targets: Vec<_> = targets.into_iter().collect();
+        let config = json!({
+            "global": {"scrape_interval": "1s"},
+            "rule_files": [deployed("alerts.yaml")],
+            "scrape_configs": [{"job_name": "vesta", "honor_labels": true, "static_configs": [{"targets": targets}]}],
+        });
+        let (file, log) = (directory.path().join("prometheus.yaml"), directory.path().join("log"));
+        std::fs::write(&file, config.to_string()).expect("a writable directory");
+        let arguments = [
+            &format!("--config.file={}", file.display()),
+            &format!("--storage.tsdb.path={}", directory.path().join("data").display()),
+            &format!("--web.listen-address={address}"),
+            "--enable-feature=exemplar-storage",
+        ];
+        let process =
+            Process::start_program("prometheus", Path::new("prometheus"), &arguments, &log, &Place::default());
+        until("Prometheus to start", async || {
+            http::get(address, "/-/ready").await.filter(|(status, _)| *status == 200)
+        })
+        .await;
+        Self { address, _process: process, _directory: directory }
+    }
+
+    /// The `data` of an API call, which must succeed.
+    pub async fn api(&self, endpoint: &str, query: &str) -> Value {
+        let url =
+            url::Url::parse_with_params(&format!("http://{}/api/v1/{endpoint}", self.address), [("query", query)]);
+        let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().expect("a client");
+        let response = client.get(url.expect("a URL")).send().await.expect("Prometheus answers");
+        let mut answer: Value = response.json().await.expect("JSON");
+        assert_eq!(answer["status"], "success", "{query}: {answer}");
+        answer["data"].take()
+    }
+
+    /// The values of a query's series. The query must be valid.
+    pub async fn values(&self, query: &str) -> Vec<f64> {
+        let data = self.api("query", query).await;
+        let series = data["result"].as_array().expect("a vector");
+        series.iter().map(|it| it["value"][1].as_str().and_then(|it| it.parse().ok()).expect("a number")).collect()
+    }
+
+    /// The name and expression of every alert.
+    pub async fn alerts(&self) -> Vec<(String, String)> {
+        let data = self.api("rules", "").await;
+        let text = |rule: &Value, key| rule[key].as_str().expect("text").to_owned();
+        data["groups"][0]["rules"]
+            .as_array()
+            .expect("rules")
+            .iter()
+            .map(|it| (text(it, "name"), text(it, "query")))
+            .collect()
+    }
+}

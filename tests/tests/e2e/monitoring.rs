@@ -1,0 +1,184 @@
+//! The dashboards and alerts of `deploy/monitoring`, evaluated by a real Prometheus on a cluster under load.
+
+use std::collections::BTreeSet;
+use std::io::Write;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use rcgen::{CertificateParams, KeyPair};
+use serde_json::Value;
+use vesta_tests::deployment::{Cluster, DOMAIN, Options, free_address};
+use vesta_tests::ledger::crew::{Crew, Plan};
+use vesta_tests::ledger::rooms::Rooms;
+use vesta_tests::otlp::Receiver;
+use vesta_tests::process::{Place, Process};
+use vesta_tests::prometheus::{Prometheus, deployed};
+use vesta_tests::{http, postgres, run, until};
+
+/// Values that a cluster under this load must show as positive. A metric that is registered but never updated would pass the rest.
+const POSITIVE: [&str; 17] = [
+    "xmpp_server_delivery_duration_seconds_sum{kind='direct'}",
+    "xmpp_server_delivery_duration_seconds_sum{kind='room'}",
+    "xmpp_server_ack_duration_seconds_sum",
+    "xmpp_server_login_duration_seconds_sum",
+    "xmpp_server_stanzas_total{direction='out',kind='message'}",
+    "vesta_raft_commit_duration_seconds_sum",
+    "vesta_raft_sync_duration_seconds_sum",
+    "vesta_database_operation_duration_seconds_sum{operation='read'}",
+    "vesta_database_operation_duration_seconds_sum{operation='write'}",
+    "vesta_database_stored_messages_total{kind='archive'}",
+    "vesta_router_message_fan_out_recipients_sum",
+    "vesta_router_presence_fan_out_recipients_sum",
+    "vesta_router_leaderships_total",
+    "vesta_rooms_occupants",
+    "vesta_cluster_members{state='reachable'}",
+    "vesta_link_sent_bytes_total",
+    "vesta_queue_items",
+];
+
+/// The queries of all panels, and of all annotations, with Grafana's variables set to "All".
+fn dashboard_queries() -> [Vec<String>; 2] {
+    let files = std::fs::read_dir(deployed("dashboards")).expect("the dashboards");
+    let read =
+        |file: std::io::Result<std::fs::DirEntry>| std::fs::read(file.expect("an entry").path()).expect("a file");
+    let boards: Vec<Value> = files.map(|file| serde_json::from_slice(&read(file)).expect("JSON")).collect();
+    let list = |value: &Value| value.as_array().expect("a list").clone();
+    let query = |target: Value| {
+        let text =
+            target["expr"].as_str().expect("a query").replace("$__rate_interval", "1m").replace("$__range", "1h");
+        ["$namespace", "$job", "$instance"].iter().fold(text, |text, variable| text.replace(variable, ".*"))
+    };
+    let targets = boards.iter().flat_map(|it| list(&it["panels"])).flat_map(|panel| list(&panel["targets"]));
+    [targets.map(query).collect(), boards.iter().flat_map(|it| list(&it["annotations"]["list"])).map(query).collect()]
+}
+
+/// Puts the cluster under load, and checks that every query is valid and has data. Counters start at zero, so that none is exempt.
+async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
+    let plan = Plan { pairs: 2, away: 0, pace: Duration::from_millis(100) };
+    let mut crew = Crew::assemble(plan, "monitoring", &cluster.access, cluster.access.clone()).await;
+    for number in 0..3 {
+        cluster.access.add_user(&format!("occupant-{number}@{DOMAIN}")).await;
+    }
+    let mut rooms = Rooms::fill(1, 3, "monitoring", &cluster.access).await;
+    crew.write();
+    rooms.talk(Duration::from_millis(200));
+    for series in POSITIVE {
+        let query = format!("max(max_over_time({series}[5m])) > 0");
+        until(&query, async || prometheus.values(&query).await.pop()).await;
+    }
+    let [panels, annotations] = dashboard_queries();
+    let alerts = prometheus.alerts().await;
+    assert!(panels.len() > 100 && alerts.len() > 20);
+    // An alert is `(query) condition`, and has a result only while it fires.
+    let measured = alerts.iter().map(|(_, expression)| &expression[..=expression.rfind(')').expect("a query")]);
+    for query in panels.iter().map(String::as_str).chain(measured) {
+        until(&format!("data for {query}"), async || prometheus.values(query).await.pop()).await;
+    }
+    for query in annotations.iter().chain(alerts.iter().map(|(_, expression)| expression)) {
+        prometheus.values(query).await;
+    }
+    let exemplar = async || {
+        let found = prometheus.api("query_exemplars", "xmpp_server_delivery_duration_seconds_bucket").await;
+        found[0]["exemplars"][0]["labels"]["trace_id"].as_str().map(str::len)
+    };
+    assert_eq!(until("an exemplar", exemplar).await, 32);
+    crew.quiet().await;
+    assert_eq!(rooms.judge().await, []);
+}
+
+/// Checks that an alert's expression is false, causes the fault, and waits until it is true.
+async fn fires(prometheus: &Prometheus, alert: &str, fault: impl Future<Output = ()>) {
+    let (_, expression) = prometheus.alerts().await.into_iter().find(|(name, _)| name == alert).expect("the alert");
+    assert_eq!(prometheus.values(&expression).await, [0.0; 0], "{alert} is true in a healthy cluster");
+    fault.await;
+    until(alert, async || prometheus.values(&expression).await.pop()).await;
+}
+
+fn assert_passes_promtool(metrics: &str) {
+    let mut command = Command::new("promtool");
+    let mut promtool = command.args(["check", "metrics"]).stdin(Stdio::piped()).spawn().expect("promtool");
+    promtool.stdin.take().expect("piped").write_all(metrics.as_bytes()).expect("promtool reads");
+    assert!(promtool.wait().expect("promtool ends").success());
+}
+
+#[test]
+fn every_query_has_data_and_faults_raise_their_alerts() {
+    run(async {
+        let (receiver, (database, url)) = (Receiver::start().await, postgres::Server::start().await);
+        let settings =
+            format!("[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\ntrace_ratio = 0.5", receiver.http);
+        let mut cluster = Cluster::start_on(&Options::with_overrides(&settings), &url).await;
+        let prometheus = Prometheus::scraping(cluster.nodes().map(|node| node.http)).await;
+        check_queries(&cluster, &prometheus).await;
+        for node in cluster.nodes() {
+            assert_passes_promtool(&http::get(node.http, "/metrics").await.unwrap().1);
+            let log = node.process.log();
+            assert!(!log.contains("fjall") && !log.contains("lsm_tree"), "{log}");
+        }
+
+        let files = &cluster.access.certificate;
+        fires(&prometheus, "VestaCertificateExpiresSoon", async {
+            let key = KeyPair::from_pem(&std::fs::read_to_string(&files.key).unwrap()).unwrap();
+            let mut expiring = CertificateParams::new([DOMAIN.to_owned()]).unwrap();
+            let now = prometheus.values("vector(time())").await[0];
+            expiring.not_after = rcgen::date_time_ymd(1970, 1, 3) + Duration::from_secs_f64(now);
+            std::fs::write(&files.certificate, expiring.self_signed(&key).unwrap().pem()).unwrap();
+        })
+        .await;
+        fires(&prometheus, "VestaDatabaseDown", database.kill()).await;
+        fires(&prometheus, "VestaQuorumAtRisk", cluster.routers[2].process.kill()).await;
+        fires(&prometheus, "VestaShardWithoutLeader", cluster.routers[1].process.kill()).await;
+    });
+}
+
+#[test]
+#[ignore = "needs the Collector: tests/run --full collector"]
+fn metrics_keep_their_names_through_the_collector() {
+    run(async {
+        let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
+        let [grpc, http, scraped] = [(); 3].map(|()| free_address(None));
+        let arguments = [
+            &format!("--config={}", deployed("collector.yaml").display()),
+            &format!("--set=receivers.otlp.protocols.grpc.endpoint={grpc}"),
+            &format!("--set=receivers.otlp.protocols.http.endpoint={http}"),
+            &format!("--set=exporters.prometheus.endpoint={scraped}"),
+            &format!("--set=exporters.otlp_grpc.endpoint={}", receiver.grpc),
+            "--set=exporters.otlp_grpc.compression=none",
+            "--set=service.telemetry.metrics.level=none",
+        ];
+        let (program, log) = (std::env::var("VESTA_TEST_COLLECTOR").unwrap(), directory.path().join("log"));
+        let mut collector = Process::start_program("otelcol", Path::new(&program), &arguments, &log, &Place::default());
+        collector.logs("Everything is ready").await;
+
+        // Routers export over gRPC, and connection managers over HTTP.
+        let place = |name: &str| {
+            let (address, protocol) = if name.starts_with("router") { (grpc, "grpc") } else { (http, "http/protobuf") };
+            let variables = [
+                ("OTEL_EXPORTER_OTLP_ENDPOINT", &*format!("http://{address}")),
+                ("OTEL_EXPORTER_OTLP_PROTOCOL", protocol),
+                ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
+                ("OTEL_METRIC_EXPORT_INTERVAL", "1000"),
+                ("OTEL_LOGS_EXPORTER", "none"),
+                ("OTEL_TRACES_SAMPLER", "always_on"),
+            ]
+            .map(|(name, value)| (name.to_owned(), value.to_owned()));
+            Place { environment: variables.into(), ..Place::default() }
+        };
+        let cluster = Cluster::start_at(3, &Options::default(), &postgres::database().await, place).await;
+        let (exported, direct) =
+            (Prometheus::scraping([scraped]).await, Prometheus::scraping(cluster.nodes().map(|it| it.http)).await);
+        check_queries(&cluster, &exported).await;
+
+        let names = async |prometheus: &Prometheus| -> BTreeSet<String> {
+            let all: BTreeSet<String> =
+                serde_json::from_value(prometheus.api("label/__name__/values", "").await).unwrap();
+            all.into_iter().filter(|name| !name.starts_with("ALERTS") && name != "target_info").collect()
+        };
+        assert_eq!(names(&exported).await, names(&direct).await);
+        until("a forwarded span", async || {
+            receiver.received().spans.iter().any(|it| it.name == "deliver").then_some(())
+        })
+        .await;
+    });
+}

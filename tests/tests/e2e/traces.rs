@@ -1,0 +1,158 @@
+//! Traces across the processes of a cluster, and the `OTEL_*` variables.
+
+use std::collections::BTreeSet;
+
+use vesta_client::xmpp::ns;
+use vesta_tests::deployment::{Cluster, DOMAIN, Options};
+use vesta_tests::otlp::{Receiver, Span};
+use vesta_tests::player::Player;
+use vesta_tests::process::{Place, Process};
+use vesta_tests::{postgres, run, until};
+
+const BODY: &str = "wherefore art thou";
+
+async fn start(receiver: &Receiver, ratio: f64, slow_after: &str) -> Cluster {
+    let settings = format!(
+        "[telemetry]\notlp = 'http://{}'\ntrace_ratio = {ratio:?}\ntrace_slow_after = '{slow_after}'",
+        receiver.grpc
+    );
+    let variables =
+        [("OTEL_BSP_SCHEDULE_DELAY", "100"), ("OTEL_LOGS_EXPORTER", "none"), ("OTEL_METRICS_EXPORTER", "none")];
+    let place =
+        Place { environment: variables.map(|(name, value)| (name.into(), value.into())).into(), ..Place::default() };
+    Cluster::start_at(3, &Options::with_overrides(&settings), &postgres::database().await, |_| place.clone()).await
+}
+
+async fn user(cluster: &Cluster, name: &str, manager: usize) -> Player {
+    cluster.access.add_user(&format!("{name}@{DOMAIN}")).await;
+    Player::online(name, cluster.access.client(&format!("{name}@{DOMAIN}/pc"), manager)).await
+}
+
+async fn chat(sender: &mut Player, to: &str, kind: &str, recipient: &mut Player) {
+    sender.send(&format!("<message to='{to}' type='{kind}'><body>{BODY}</body></message>")).await;
+    recipient.wait_for("the message", |it| it.child(ns::CLIENT, "body").is_some()).await;
+}
+
+/// Waits for a trace with this root and sampling reason whose spans form one tree and include `steps`.
+async fn tree(receiver: &Receiver, root: &str, reason: &str, steps: &[&str]) -> Vec<Span> {
+    until(&format!("a {reason} trace of a {root} with {steps:?}"), async || {
+        let spans = &receiver.received().spans;
+        let roots = spans
+            .iter()
+            .filter(|it| it.name == root && it.parent.is_empty() && it.attributes["vesta.sampling.reason"] == reason);
+        let mut traces =
+            roots.map(|root| spans.iter().filter(|it| it.trace == root.trace).cloned().collect::<Vec<_>>());
+        traces.find(|trace| {
+            trace.iter().all(|span| span.parent.is_empty() || trace.iter().any(|it| it.id == span.parent))
+                && steps.iter().all(|step| trace.iter().any(|it| it.name == *step))
+        })
+    })
+    .await
+}
+
+fn nodes(trace: &[Span]) -> BTreeSet<&str> {
+    trace.iter().map(|span| span.node.as_str()).collect()
+}
+
+const MESSAGE: [&str; 4] = ["sender's shard", "database write", "recipient's shard", "deliver"];
+
+#[test]
+fn message_login_and_room_message_each_form_one_trace_across_processes() {
+    run(async {
+        let receiver = Receiver::start().await;
+        let cluster = start(&receiver, 1.0, "1 h").await;
+        let (mut romeo, mut juliet) = (user(&cluster, "romeo", 0).await, user(&cluster, "juliet", 1).await);
+        assert_eq!(nodes(&tree(&receiver, "login", "ratio", &["authenticate", "bind"]).await).len(), 2);
+
+        chat(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
+        let trace = tree(&receiver, "message", "ratio", &MESSAGE).await;
+        assert!(nodes(&trace).len() >= 3, "{trace:#?}");
+
+        let room = format!("ball@rooms.{DOMAIN}");
+        for (player, nick) in [(&mut romeo, "r"), (&mut juliet, "j")] {
+            player.send(&format!("<presence to='{room}/{nick}'><x xmlns='{}'/></presence>", ns::MUC)).await;
+            player.wait_for("the subject", |it| it.child(ns::CLIENT, "subject").is_some()).await;
+            let form = format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER);
+            player.ask(&format!("type='set' to='{room}'"), &form).await;
+        }
+        chat(&mut romeo, &room, "groupchat", &mut juliet).await;
+        let room_nodes = async || nodes(&tree(&receiver, "room message", "ratio", &MESSAGE).await).len();
+        until("both occupants' managers to export", async || (room_nodes().await >= 3).then_some(())).await;
+
+        let spans = receiver.received().spans.clone();
+        assert!(spans.iter().any(|span| span.name == "take over a shard"));
+        let all = format!("{spans:?}");
+        assert!(![BODY, "romeo", "juliet"].iter().any(|private| all.contains(private)), "{all}");
+    });
+}
+
+#[test]
+fn without_sampling_only_failed_and_requested_traces_are_exported() {
+    run(async {
+        let receiver = Receiver::start().await;
+        let cluster = start(&receiver, 0.0, "1 h").await;
+        let (mut romeo, mut juliet) = (user(&cluster, "romeo", 0).await, user(&cluster, "juliet", 1).await);
+        let address = format!("juliet@{DOMAIN}");
+        chat(&mut romeo, &address, "chat", &mut juliet).await;
+
+        romeo.send("<message to='tybalt@elsewhere.example' type='chat' id='1'><body/></message>").await;
+        let failed = tree(&receiver, "message", "failed", &["sender's shard"]).await;
+        assert!(failed.iter().all(|span| span.attributes["error.type"] == "remote-server-not-found"), "{failed:#?}");
+        assert_eq!(receiver.received().spans.len(), failed.len());
+
+        cluster.access.administer(&["trace", &address, "--for", "5m"], "").await;
+        let mut cluster = cluster;
+        cluster.managers[0].process.logs("tracing an account").await;
+        chat(&mut romeo, &address, "chat", &mut juliet).await;
+        tree(&receiver, "message", "on_demand", &MESSAGE).await;
+    });
+}
+
+#[test]
+fn slow_message_is_traced_without_being_sampled() {
+    run(async {
+        let receiver = Receiver::start().await;
+        // Everything is slower than this.
+        let cluster = start(&receiver, 0.0, "0 s").await;
+        let (mut romeo, mut juliet) = (user(&cluster, "romeo", 0).await, user(&cluster, "juliet", 1).await);
+        chat(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
+        tree(&receiver, "message", "slow", &MESSAGE).await;
+    });
+}
+
+#[test]
+fn standard_variables_configure_the_export_of_all_signals_over_http() {
+    run(async {
+        let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
+        let variables = [
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", &*format!("http://{}/otlp", receiver.http)),
+            ("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Bearer%20s3cret"),
+            ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
+            ("OTEL_SERVICE_NAME", "chat"),
+            ("OTEL_RESOURCE_ATTRIBUTES", "service.instance.id=pod-1"),
+            ("OTEL_TRACES_SAMPLER", "xray"),
+            ("VESTA_CLIENTS_STARTTLS", "127.0.0.1:0"),
+            ("VESTA_CLIENTS_DIRECT_TLS", "127.0.0.1:0"),
+            ("VESTA_ADMINISTRATION_HTTP", "127.0.0.1:0"),
+        ]
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let (place, data) =
+            (Place { environment: variables.into(), ..Place::default() }, directory.path().join("data"));
+        let mut server = Process::start(
+            "vesta",
+            &["serve", "--data", data.to_str().unwrap()],
+            &directory.path().join("log"),
+            &place,
+        );
+        server.logs("clients can connect").await;
+        assert!(server.terminate().await.success());
+        assert!(server.log().contains("ignoring OTEL_TRACES_SAMPLER") && !server.log().contains("s3cret"));
+
+        let requests = &receiver.received().requests;
+        assert_eq!(Vec::from_iter(requests.keys()), ["/otlp/v1/logs", "/otlp/v1/metrics", "/otlp/v1/traces"]);
+        for (headers, resource) in requests.values() {
+            assert_eq!([&headers["authorization"], &headers["content-encoding"]], ["Bearer s3cret", "gzip"]);
+            assert_eq!([&resource["service.name"], &resource["service.instance.id"]], ["chat", "pod-1"]);
+        }
+    });
+}
