@@ -42,15 +42,11 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 ///
 /// | version | what came with it |
 /// |---|---|
-/// | 1 | the first |
-/// | 2 | a shard remembers what sessions are owed that wait for their clients |
-/// | 3 | it does so entry by entry; generations of a shard share no session's number |
-/// | 4 | a shard that begins anew goes on with what one of its voters knew |
-/// | 5 | messages have postmarks; a shard keeps those that are in no log while no manager has them |
+/// | 5 | release 0.1.0 |
 /// | 6 | new archive ids are opaque; frames carry trace contexts |
 pub const VERSION: u32 = 6;
 /// The oldest version that can still be talked to: that of the release before. Who says an older one is refused.
-pub const OLDEST: u32 = 1;
+pub const OLDEST: u32 = 5;
 
 /// Number of a request within its link, chosen by the manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -116,7 +112,7 @@ pub enum ToRouter {
     /// A session of this manager, told to a router that has become its leader or has lost the link for a while. Answered
     /// by [`ToManager::Announced`].
     Announce {
-        /// The term of the leadership that this is for; 0: for any, from managers that do not say. Another leadership of the same router
+        /// The term of the leadership that this is for. Another leadership of the same router
         /// must not hear it: the session may have been sent more since.
         term: Term,
         /// The session.
@@ -133,7 +129,7 @@ pub enum ToRouter {
         delivered: Sequence,
         /// The last [`ToRouter::Inbound`] that was accepted.
         accepted: Sequence,
-        /// The last one that a leader may have been sent: it may have done a part of each up to here. 0 from managers that do not say.
+        /// The last one that a leader may have been sent: it may have done a part of each up to here.
         sent: Sequence,
         /// The entries of the account's log among what came in.
         entries: Entries,

@@ -82,7 +82,6 @@ impl Uplink {
     fn announced(&self, link: &Arc<RouterLink>, id: SessionId, epoch: Epoch, outcome: Announced) {
         let Some(session) = self.sessions.find(id) else { return };
         if let Announced::Continues { term, .. } = outcome
-            && term != Term(0)
             && term < self.routes.read().term(id.shard)
         {
             return; // Of an earlier leadership: the session is announced to the next one.

@@ -324,9 +324,9 @@ fn announce(
     let Some(leading) = router.leading(session.shard) else { return not_leader() };
     match term.cmp(&leading.term()) {
         // Its manager is told of this leadership, and announces the session again: with what it has been sent meanwhile.
-        Ordering::Less if term != Term(0) => return,
+        Ordering::Less => return,
         Ordering::Greater => return not_leader(),
-        _ => {}
+        Ordering::Equal => {}
     }
     let key = SessionKey { number: session.number, epoch: epoch.0 };
     let is_known = leading.group.read(|machine| {

@@ -153,8 +153,7 @@ async fn follow(
         if now.leading
             && let Some(all) = &left
         {
-            let level = router.meta().map_or(0, |meta| meta.read(|machine| machine.0.level()));
-            if salvage::inherit(shard, &group, all, level).await {
+            if salvage::inherit(shard, &group, all).await {
                 left = None;
             } else {
                 // Or until the replica is closed.

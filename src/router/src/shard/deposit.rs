@@ -19,8 +19,6 @@ use super::outbox::again;
 use super::state::{Command, Record};
 use super::work::Token;
 
-/// The feature level at which every router can read that (`vesta_wire::attach::VERSION`).
-pub const LEVEL: u32 = 5;
 /// What is deposited for a session may weigh so much (P7). What comes beyond that is with the leader alone.
 const BYTES_MAX: usize = 128 * 1024;
 /// How many sessions one proposal speaks of. All together they weigh less than a message between nodes may.
@@ -111,8 +109,7 @@ async fn propose(leading: &Leading, mut deposits: Vec<Deposit>) -> bool {
     leading.group.read(|machine| {
         deposits.retain(|it| machine.0.record(it.key).is_some_and(|record| deposited(record) != it.messages));
     });
-    let is_agreed =
-        deposits.is_empty() || leading.level() < LEVEL || leading.propose(Command::Deposit { deposits }).await.is_ok();
+    let is_agreed = deposits.is_empty() || leading.propose(Command::Deposit { deposits }).await.is_ok();
     leading.depositors.lock().extend(numbers);
     is_agreed
 }

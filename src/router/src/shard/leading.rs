@@ -62,15 +62,6 @@ impl Machine for ShardMachine {
     }
 }
 
-/// The generation that the cluster was founded in. Where not every router knows it yet, the shard's own.
-fn life(router: &Router, fence: Fence) -> u64 {
-    let founded_in = router.meta().map(|meta| meta.read(|machine| (machine.0.level(), machine.0.founded_in())));
-    match founded_in {
-        Some((ONE_LIFE.., generation)) => generation,
-        _ => fence.generation,
-    }
-}
-
 /// Why an event came back.
 pub enum Refused {
     /// The leadership is over.
@@ -83,10 +74,6 @@ pub enum Refused {
 pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How long a leadership that is in doubt keeps stanzas that another router may be able to take.
 const HELD_AT_MOST: Duration = Duration::from_secs(2);
-/// The feature level at which generations of a shard share no session's number.
-const SEPARATE_NUMBERS: u32 = 3;
-/// The feature level at which a shard that begins anew goes on with the sessions of the generation before.
-const ONE_LIFE: u32 = 4;
 /// Far more than a shard binds in its time.
 const SESSIONS_PER_GENERATION: u64 = 1 << 32;
 /// How long the end of a leadership waits for what is under way.
@@ -156,7 +143,7 @@ impl Leading {
             shard,
             fence,
             has_fenced: AtomicBool::new(router.config.is_alone()),
-            life: life(&router, fence),
+            life: router.meta().map_or(fence.generation, |meta| meta.read(|machine| machine.0.founded_in())),
             since: Mutex::new(clock::instant()),
             hands_over: AtomicBool::new(false),
             group,
@@ -221,10 +208,7 @@ impl Leading {
 
     /// The last number that a session of an earlier generation of the shard may have. Of those nothing is known but what came from them.
     pub fn sessions_before(&self) -> u64 {
-        match self.level() {
-            0..SEPARATE_NUMBERS => 0,
-            _ => self.fence.generation.saturating_sub(1) * SESSIONS_PER_GENERATION,
-        }
+        self.fence.generation.saturating_sub(1) * SESSIONS_PER_GENERATION
     }
 
     /// Whether it has acted for so long without a break, or is over.

@@ -18,8 +18,6 @@ use super::ports::ShardPorts;
 use super::state::{Command, Debt};
 use super::work::Work;
 
-/// The feature level at which every router can read that (`vesta_wire::attach::VERSION`).
-const LEVEL: u32 = 3;
 /// How many entries a proposal speaks of, up to what one session may be owed above that: more would keep back everything else.
 const ENTRIES_AT_ONCE: usize = 10_000;
 
@@ -32,7 +30,7 @@ pub async fn remember(leading: &Leading, sessions: &[SessionKey]) {
     if debts.is_empty() {
         return;
     }
-    if leading.level() < LEVEL || leading.propose(Command::Owe { debts: debts.clone() }).await.is_ok() {
+    if leading.propose(Command::Owe { debts: debts.clone() }).await.is_ok() {
         for Debt { key, more, .. } in debts {
             leading.delivery.release(key, |stanza| more.binary_search(&LogId(stanza.logged_by_account())).is_ok());
         }
@@ -64,9 +62,6 @@ pub fn on_resumption(leading: &Leading, key: SessionKey, delivered: Sequence) ->
 
 /// Forgets what sessions were owed and have got.
 pub fn settle(leading: &Arc<Leading>) {
-    if leading.level() < LEVEL {
-        return;
-    }
     let attached =
         owing(leading).into_iter().filter(|key| !leading.is_detached(*key) && leading.delivery.is_whole(*key));
     let debt = |key| {

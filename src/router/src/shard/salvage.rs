@@ -28,8 +28,6 @@ use super::turns::Turns;
 use crate::clock;
 use crate::raft::{Group, RaftHost};
 
-/// The feature level at which every router can read what is inherited (`vesta_wire::attach::VERSION`).
-const LEVEL: u32 = 4;
 /// How many sessions one proposal speaks of: with their presence and what is remembered of them they may weigh less than a message between
 /// nodes.
 const AT_ONCE: usize = 64;
@@ -74,8 +72,8 @@ fn has_begun(state: &ShardState) -> bool {
 
 /// Has a new group begin with that, if it has not begun yet. To be done before anybody leads the shard. `false`: the group could not agree on all
 /// of it, and is to be told again.
-pub async fn inherit(shard: ShardId, group: &Group<ShardMachine>, left: &ShardState, level: u32) -> bool {
-    if level < LEVEL || group.read(|machine| has_begun(&machine.0)) {
+pub async fn inherit(shard: ShardId, group: &Group<ShardMachine>, left: &ShardState) -> bool {
+    if group.read(|machine| has_begun(&machine.0)) {
         return true;
     }
     let (sessions, entities) = (left.len(), left.entities().all().count());

@@ -105,6 +105,6 @@ impl Leading {
         let may_be = matches!(stanza.kind, StanzaType::Presence(_)) || stanza.flags.has(Flags::WELCOME);
         let sender = stanza.from.as_ref().filter(|_| may_be)?;
         let room = || shard_of(sender.bare_str(), self.router.shards());
-        (term > Term(0) && term < self.router.leader(room()).term).then_some(sender)
+        (term < self.router.leader(room()).term).then_some(sender)
     }
 }

@@ -16,13 +16,10 @@ use vesta_wire::attach::ToRouter;
 use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, StreamId};
 
 use super::delivery::Progress;
-use super::deposit;
 use super::leading::Leading;
 use super::state::{Command, Record};
 use super::work::Work;
 
-/// The feature level at which every router can read that (`vesta_wire::attach::VERSION`).
-const LEVEL: u32 = 4;
 /// How many sessions one proposal speaks of. All together they may weigh less than a message between nodes.
 const AT_ONCE: usize = 64;
 /// What a client has not acknowledged may weigh so much. Where it is more, the session ends with its leader.
@@ -39,9 +36,6 @@ pub struct Testimony {
 
 /// Has the shard remember what managers that are not linked would say of these sessions. Those of which something is under way are left out.
 pub async fn give(leading: &Arc<Leading>, sessions: &[SessionKey]) {
-    if leading.level() < LEVEL {
-        return;
-    }
     let given: Vec<_> = sessions.iter().filter_map(|key| of(leading, *key)).collect();
     for given in given.chunks(AT_ONCE) {
         if leading.propose(Command::Testify { given: given.to_vec() }).await.is_err() {
@@ -100,9 +94,6 @@ fn announcement(leading: &Leading, record: &Record, progress: Progress) -> Bytes
 
 /// Where a session stands that is being resumed, to be remembered with that.
 pub fn on_resumption(leading: &Leading, record: &Record, accepted: Sequence, delivered: Sequence) -> Bytes {
-    if leading.level() < deposit::LEVEL {
-        return Bytes::new();
-    }
     let key = record.session.key;
     let (entries, heard) = (leading.delivery.got(key, delivered), leading.delivery.heard(key, delivered));
     announcement(leading, record, Progress { received: delivered, delivered, accepted, sent: accepted, entries, heard })

@@ -17,9 +17,6 @@ use super::leading::Leading;
 use super::state::Command;
 use crate::clock;
 
-/// The feature level at which every router can read that (`vesta_wire::attach::VERSION`).
-const LEVEL: u32 = 4;
-
 /// The two moments, as the shard remembers them; 0 before there was one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Turns {
@@ -81,9 +78,6 @@ pub fn keep(leading: &Arc<Leading>, now: Instant) {
     let is_due = leading.time.is_due(now);
     if is_due {
         leading.recent.turn();
-    }
-    if leading.level() < LEVEL {
-        return;
     }
     let (Turns { newest, .. }, time) = (leading.group.read(|machine| machine.0.turns()), clock::now());
     let at = match newest {
