@@ -26,8 +26,7 @@ use crate::meta::shards::term_of;
 use crate::meta::state::{MetaCommand, MetaOutcome, Placement, RouterEntry, Standing};
 use crate::raft::{Group, Machine, ProposeError};
 use crate::router::{Acceptor, Router};
-use crate::shard::leading::Refused;
-use crate::shard::work::Work;
+use crate::shard::leader::{Refused, Work};
 
 /// The most rows that one question may bring.
 const ROWS_MAX: u32 = 10_000;
@@ -101,8 +100,8 @@ impl Router {
         let limit = limit.min(ROWS_MAX) as usize;
         let mut rows = Vec::new();
         for leading in self.led_shards() {
-            leading.group.read(|machine| {
-                let wanted = machine.0.all().filter(|it| host.is_none_or(|host| it.session.jid.domain() == host));
+            leading.state.read(|state| {
+                let wanted = state.all().filter(|it| host.is_none_or(|host| it.session.jid.domain() == host));
                 rows.extend(wanted.take(limit - rows.len()).map(|record| SessionRecord {
                     jid: record.session.jid.clone(),
                     manager: record.manager.name.to_string(),

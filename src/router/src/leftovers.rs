@@ -28,7 +28,7 @@ pub async fn run(router: Arc<Router>) {
     let mut done: BTreeMap<ShardId, Term> = BTreeMap::new();
     loop {
         tick.tick().await;
-        let led = router.led_shards().into_iter().map(|leading| (leading.shard, leading.term()));
+        let led = router.led_shards().into_iter().map(|leading| (leading.shard, leading.state.term()));
         let new: BTreeMap<_, _> = led.filter(|(shard, term)| done.get(shard) != Some(term)).collect();
         if new.is_empty() {
             continue;
@@ -66,5 +66,5 @@ fn is_left(router: &Router, shards: &BTreeMap<ShardId, Term>, entity: &BareJid) 
     let shard = shard_of(entity.as_str(), router.shards());
     // Where it is led elsewhere by now, the next leader looks.
     let leading = router.leading(shard).filter(|_| shards.contains_key(&shard));
-    leading.is_some_and(|leading| !leading.group.read(|machine| machine.0.entities().contains(entity)))
+    leading.is_some_and(|leading| !leading.state.read(|state| state.entities().contains(entity)))
 }

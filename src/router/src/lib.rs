@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`raft`] | many Raft groups on one node, on openraft |
 //! | [`meta`] | group 0: the routers of the cluster, and which of them hold which shard |
-//! | [`shard`] | the sessions of the accounts that hash to a shard, and the work of its leader |
+//! | `shard` | the sessions of the accounts that hash to a shard, and the work of its leader |
 //! | [`links`] | connection managers and other routers: what comes in, what goes out, what waits |
 //! | [`router`] | the node: its place in the cluster, its shards, and who leads the others |
 //! | `routing` | the way of a stanza from shard to shard |
@@ -24,7 +24,7 @@ mod removals;
 mod retention;
 pub mod router;
 mod routing;
-pub mod shard;
+mod shard;
 mod sweep;
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,7 @@ use vesta_wire::ids::shard_of;
 use vesta_xmpp::BareJid;
 
 use crate::router::Router;
-use crate::shard::work::Work;
+use crate::shard::leader::Work;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 /// Accounts per query.

@@ -29,9 +29,8 @@ use crate::meta::addresses::Announcements;
 use crate::meta::readiness::Readiness;
 use crate::metrics::{RouterMetrics, queues};
 use crate::raft::Group;
-use crate::shard::leading::{Leading, ShardMachine};
-use crate::shard::ports::ShardPorts;
-use crate::shard::queue::{contain, run_inline};
+use crate::shard::leader::{ShardLeader, ShardPorts, contain, run_inline};
+use crate::shard::state::ShardMachine;
 
 /// How many shards a cluster may have.
 pub const SHARDS_MAX: u32 = 4096;
@@ -106,7 +105,7 @@ type Membership = Option<(ClusterId, NodeId)>;
 #[derive(Default)]
 struct Slot {
     group: Option<Group<ShardMachine>>,
-    leading: Option<Arc<Leading>>,
+    leading: Option<Arc<ShardLeader>>,
     /// Whether `leading` may act just now.
     acts: bool,
     leader: Option<NodeId>,
@@ -291,7 +290,7 @@ impl Router {
     }
 
     /// Begins to lead a shard (`leading` acts at once), or has ended to.
-    pub fn lead(&self, shard: ShardId, leading: Option<Arc<Leading>>) {
+    pub fn lead(&self, shard: ShardId, leading: Option<Arc<ShardLeader>>) {
         self.with_slot(shard, |slot| {
             slot.acts = leading.is_some();
             slot.leading = leading;
@@ -311,24 +310,24 @@ impl Router {
     }
 
     /// The leadership of a shard, if this node leads it.
-    pub fn leading(&self, shard: ShardId) -> Option<Arc<Leading>> {
+    pub fn leading(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
         let slots = self.shards.read();
         let slot = slots.get(shard.0 as usize).filter(|slot| slot.acts)?;
         slot.leading.clone()
     }
 
     /// The leadership of a shard, also while it is in doubt or coming to its end.
-    pub fn holding(&self, shard: ShardId) -> Option<Arc<Leading>> {
+    pub fn holding(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
         self.shards.read().get(shard.0 as usize)?.leading.clone()
     }
 
     /// Every shard that this node leads.
-    pub fn led_shards(&self) -> Vec<Arc<Leading>> {
+    pub fn led_shards(&self) -> Vec<Arc<ShardLeader>> {
         self.shards.read().iter().filter(|slot| slot.acts).filter_map(|slot| slot.leading.clone()).collect()
     }
 
     /// Every leadership of this node, also those in doubt.
-    pub fn held_shards(&self) -> Vec<Arc<Leading>> {
+    pub fn held_shards(&self) -> Vec<Arc<ShardLeader>> {
         self.shards.read().iter().filter_map(|slot| slot.leading.clone()).collect()
     }
 
@@ -388,6 +387,16 @@ impl Router {
         Leader { shard, term, node }
     }
 
+    /// Tells a manager to repeat its request at the shard's leader, which may be this router again.
+    pub fn redirect(&self, shard: ShardId, manager: &ManagerHandle, request: RequestId) {
+        manager.send(ToManager::NotLeader { request, leader: self.leader(shard) });
+    }
+
+    /// The oldest protocol version among the routers. Nothing newer may be written to a Raft log.
+    pub fn feature_level(&self) -> u32 {
+        self.meta().map_or(0, |meta| meta.read(|machine| machine.0.level()))
+    }
+
     /// Whom this node takes for the leaders of all shards.
     pub fn leaders(&self) -> Vec<Leader> {
         (0..self.shards()).map(|shard| self.leader(ShardId(shard))).collect()
@@ -405,7 +414,7 @@ impl Router {
     /// Answers a step of SASL. Runs beside the account's other events: deriving keys takes milliseconds.
     pub fn authenticate(
         self: &Arc<Self>,
-        leading: Arc<Leading>,
+        leading: Arc<ShardLeader>,
         manager: Arc<ManagerHandle>,
         request: RequestId,
         question: Question,

@@ -12,11 +12,8 @@ use vesta_xmpp::{Envelope, Flags, Jid, Postmark, PresenceType, StanzaError, Stan
 
 use crate::links::parcel::Parcel;
 use crate::router::Router;
-use crate::shard::leading::{Leading, Refused};
-use crate::shard::message_id::MessageId;
-use crate::shard::outbox::again;
-use crate::shard::spreading::{NotNow, Spread};
-use crate::shard::work::{Arrived, Token, Work};
+use crate::shard::delivery::{AckGuard, Arrived, Broadcast, MessageId, again};
+use crate::shard::leader::{NotNow, Refused, ShardLeader, Work};
 
 impl Router {
     /// Gives a stanza to the owner of its `to`: here, or through the link to the router that leads its shard. What can't be routed
@@ -24,7 +21,7 @@ impl Router {
     pub fn route(self: &Arc<Self>, arrived: Arrived) {
         let Some(to) = &arrived.stanza.to else {
             tracing::error!(kind = ?arrived.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
-            return arrived.token.done();
+            return arrived.guard.done();
         };
         if !self.hosts.reaches(to.domain()) {
             return self.fail(arrived, &Condition::RemoteServerNotFound.into());
@@ -49,17 +46,17 @@ impl Router {
     }
 
     /// Gives something to a leadership of this router. `false`: that is over, and it goes elsewhere.
-    pub fn submit(self: &Arc<Self>, leading: &Arc<Leading>, parcel: Parcel) -> bool {
+    pub fn submit(self: &Arc<Self>, leading: &Arc<ShardLeader>, parcel: Parcel) -> bool {
         match parcel {
             Parcel::One(arrived) => self.submit_one(leading, arrived),
-            Parcel::Spread(spread) => match leading.spread(&spread) {
+            Parcel::Broadcast(broadcast) => match leading.broadcast(&broadcast) {
                 Ok(()) => {
-                    spread.token.done();
+                    broadcast.guard.done();
                     true
                 }
                 Err(NotNow) => {
-                    if !spread.token.comes_again() {
-                        self.forward(leading.shard, Parcel::Spread(spread));
+                    if !broadcast.guard.comes_again() {
+                        self.forward(leading.shard, Parcel::Broadcast(broadcast));
                     }
                     false
                 }
@@ -67,20 +64,20 @@ impl Router {
         }
     }
 
-    fn submit_one(self: &Arc<Self>, leading: &Arc<Leading>, arrived: Arrived) -> bool {
+    fn submit_one(self: &Arc<Self>, leading: &Arc<ShardLeader>, arrived: Arrived) -> bool {
         let Some(to) = arrived.stanza.to.clone() else {
-            arrived.token.done();
+            arrived.guard.done();
             return true;
         };
         match leading.submit(&to, Work::Inbound(arrived)) {
             Ok(()) => {}
             Err(Refused::Over(work)) => {
-                leading.hand_on(*work);
+                leading.forward_to_next_leader(*work);
                 return false;
             }
             Err(Refused::Full(work)) => leading.refuse(match *work {
                 // Its sender is told with the client's frame: should this router be lost, either neither has happened or both.
-                Work::Inbound(arrived) => Work::Inbound(Arrived { token: arrived.token.out_of_lane(), ..arrived }),
+                Work::Inbound(arrived) => Work::Inbound(Arrived { guard: arrived.guard.out_of_lane(), ..arrived }),
                 work => work,
             }),
         }
@@ -88,8 +85,8 @@ impl Router {
     }
 
     /// Gives a stanza without `to` to each of these full JIDs: once to the leader of each shard. `term`: of the room's leader, who says it.
-    pub fn spread(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, token: Token) {
-        self.metrics.spread(stanza);
+    pub fn broadcast(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, guard: AckGuard) {
+        self.metrics.broadcast(stanza);
         self.metrics.fan_out(stanza.kind, to.len());
         let mut by_shard: HashMap<ShardId, Vec<Jid>> = HashMap::default();
         for to in to.iter().filter(|to| self.hosts.reaches(to.domain())) {
@@ -97,10 +94,10 @@ impl Router {
         }
         for (shard, recipients) in by_shard {
             self.metrics.routed();
-            let (stanza, recipients, token) = (stanza.clone(), recipients.into(), token.clone());
-            self.send(shard, Parcel::Spread(Spread { stanza, recipients, token, term }));
+            let (stanza, recipients, guard) = (stanza.clone(), recipients.into(), guard.clone());
+            self.send(shard, Parcel::Broadcast(Broadcast { stanza, recipients, guard, term }));
         }
-        token.done();
+        guard.done();
     }
 
     /// What a client's frame is known by at the session that it comes to. Nothing where nobody else can lead: nobody would send it again.
@@ -118,18 +115,18 @@ impl Router {
         self.route(Arrived {
             stanza: Arc::new(Envelope { flags: Flags::REPEATED, ..probe }),
             ingress: None,
-            token: Token::none(),
+            guard: AckGuard::none(),
         });
     }
 
     /// No manager has taken a message that somebody waits for, and its shard is not led here any more. Whoever sent it sends it
     /// again to the next leader, in its order; where that is this router itself, this is it.
-    pub fn return_undone(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, token: Token) {
-        match token.session_frame() {
+    pub fn return_undone(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, guard: AckGuard) {
+        match guard.session_frame() {
             // Who has missed something in a room finds it there.
-            Some(_) if MessageId::to_account(&stanza).is_none() => token.done(),
+            Some(_) if MessageId::to_account(&stanza).is_none() => guard.done(),
             Some(ingress) => {
-                self.forward(shard, Parcel::One(Arrived { stanza: again(stanza), ingress: Some(ingress), token }));
+                self.forward(shard, Parcel::One(Arrived { stanza: again(stanza), ingress: Some(ingress), guard }));
             }
             None => {}
         }
@@ -146,26 +143,26 @@ impl Router {
 
     /// A stanza can't be routed: its sender is told, and that is that. Where it is a frame of a client's, the two go together: should this
     /// router be lost, either neither has happened or both.
-    pub fn fail(self: &Arc<Self>, Arrived { stanza, ingress, token }: Arrived, error: &StanzaError) {
-        if token.is_left_to_others() {
+    pub fn fail(self: &Arc<Self>, Arrived { stanza, ingress, guard }: Arrived, error: &StanzaError) {
+        if guard.is_left_to_others() {
             return;
         }
-        token.fail(error.condition);
+        guard.fail(error.condition);
         // No client has asked: see `Router::probe`.
         if ingress.is_none() && stanza.kind == StanzaType::Presence(PresenceType::Probe) {
-            return token.done();
+            return guard.done();
         }
         let is_kept = |answer: Envelope| {
             // What follows from the frame elsewhere comes without its mark, and from somebody else: a room, for instance.
-            let frame = token.session_frame().filter(|_| ingress.is_some());
+            let frame = guard.session_frame().filter(|_| ingress.is_some());
             let Some(IngressId { session, epoch, .. }) = frame else { return false };
-            token.answer(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
+            guard.answer(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
         };
         match stanza.error(error).is_some_and(is_kept) {
             true => self.metrics.bounced(),
             false => self.bounce(&stanza, error),
         }
-        token.done();
+        guard.done();
     }
 
     /// Sends an error back to the sender of a stanza, if it may be answered.
@@ -173,7 +170,7 @@ impl Router {
         self.metrics.bounced();
         let Some(answer) = stanza.error(error) else { return };
         if answer.to.as_ref().is_some_and(|to| self.hosts.reaches(to.domain())) {
-            self.route(Arrived { stanza: Arc::new(answer), ingress: None, token: Token::none() });
+            self.route(Arrived { stanza: Arc::new(answer), ingress: None, guard: AckGuard::none() });
         }
     }
 }

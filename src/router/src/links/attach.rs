@@ -2,11 +2,11 @@
 
 use std::cmp::Ordering;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 use tokio::sync::mpsc;
 use tracing::Instrument;
 use vesta_engine::SessionKey;
+use vesta_telemetry::Trace;
 use vesta_wire::attach::{Announced, Inbound, OLDEST, RequestId, ToManager, ToRouter, VERSION};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
@@ -17,12 +17,9 @@ use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, St
 use super::managers::{ManagerHandle, Next};
 use crate::clock;
 use crate::router::Router;
-use crate::shard::delivery::{Announcement, Progress};
-use crate::shard::inbox::Arrival;
-use crate::shard::leading::{Leading, ShardMachine};
-use crate::shard::resuming::{self, Resume};
-use crate::shard::salvage;
-use crate::shard::work::{Token, Work};
+use crate::shard::delivery::{AckGuard, Announcement, Arrival, Progress};
+use crate::shard::failover::{Event, Resume};
+use crate::shard::leader::{ShardLeader, Work};
 
 /// How many frames are taken from a link at once.
 const BATCH: usize = 256;
@@ -80,10 +77,8 @@ impl<'a> Attached<'a> {
     /// How many of the manager's sessions are in the shards that this router leads.
     fn sessions(&self) -> u64 {
         let name = &self.handle.name;
-        let in_shard = |leading: &Arc<Leading>| {
-            let found =
-                |machine: &ShardMachine| machine.0.managers().find(|(it, _)| *it == name).map(|(_, count)| count);
-            leading.group.read(found).unwrap_or_default()
+        let in_shard = |leading: &Arc<ShardLeader>| {
+            leading.state.read(|state| state.managers().find(|(it, _)| *it == name).map_or(0, |(_, count)| count))
         };
         self.router.led_shards().iter().map(in_shard).sum()
     }
@@ -97,8 +92,8 @@ impl Drop for Attached<'_> {
         held.retain(|leading| leading.delivery.link_lost(&self.handle, &on_their_way));
         for lost in on_their_way {
             match held.iter().any(|leading| leading.delivery.has_sent(&lost)) {
-                true => lost.token.done(),
-                false => self.router.return_undone(lost.shard, lost.stanza, lost.token),
+                true => lost.guard.done(),
+                false => self.router.return_undone(lost.shard, lost.stanza, lost.guard),
             }
         }
         let (manager, sessions) = (&self.handle.name, self.sessions());
@@ -119,8 +114,8 @@ async fn write(router: &Arc<Router>, handle: &Arc<ManagerHandle>) {
                 let sent = router
                     .holding(session.shard)
                     .and_then(|leading| leading.delivery.send_next(session.number, handle, permit));
-                if let Some(token) = sent {
-                    token.done();
+                if let Some(guard) = sent {
+                    guard.done();
                     handle.lag(session);
                 }
             }
@@ -164,9 +159,9 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
         }
         ToRouter::Resume { request, account, session, digest, handled, stream } => {
             if let Some(leading) = leading_of(router, handle, request, &account) {
-                let (manager, wish) = (handle.clone(), leading.wishes.fetch_add(1, Relaxed) + 1);
-                let resume = Resume { wish, manager, request, number: session, digest, handled, stream };
-                resuming::begin(&leading, account, resume);
+                let (manager, attempt) = (handle.clone(), leading.failover.next_attempt());
+                let resume = Resume { attempt, manager, request, number: session, digest, handled, stream };
+                leading.failover.resume_when_settled(account, resume);
             }
         }
         ToRouter::Restore { session, epoch, last, stanzas } => {
@@ -178,7 +173,7 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
             if let Some(leading) = router.holding(session.shard)
                 && leading.delivery.set_state(session.number, epoch, state, since_before)
             {
-                resuming::refresh(&leading, SessionKey { number: session.number, epoch: epoch.0 });
+                leading.failover.refresh(SessionKey { number: session.number, epoch: epoch.0 });
             }
         }
         ToRouter::Detached { session, epoch } => detached(router, session, epoch),
@@ -206,8 +201,8 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
         ToRouter::Taken { receipt, refused } => {
             for refused in handle.taken(receipt, &refused) {
                 match router.holding(refused.shard).is_some_and(|leading| leading.delivery.refused(&refused)) {
-                    true => refused.token.done(),
-                    false => router.return_undone(refused.shard, refused.stanza, refused.token),
+                    true => refused.guard.done(),
+                    false => router.return_undone(refused.shard, refused.stanza, refused.guard),
                 }
             }
         }
@@ -224,11 +219,11 @@ fn leading_of(
     handle: &ManagerHandle,
     request: RequestId,
     account: &BareJid,
-) -> Option<Arc<Leading>> {
+) -> Option<Arc<ShardLeader>> {
     let shard = shard_of(account.as_str(), router.shards());
     let leading = router.leading(shard);
     if leading.is_none() {
-        handle.send(ToManager::NotLeader { request, leader: router.leader(shard) });
+        router.redirect(shard, handle, request);
     }
     leading
 }
@@ -244,7 +239,7 @@ fn inbound(
 ) {
     let Some(leading) = router.holding(session.shard) else { return };
     let key = SessionKey { number: session.number, epoch: epoch.0 };
-    let Some(sender) = leading.session(key) else {
+    let Some(sender) = leading.state.session(key) else {
         // The end of a session that is gone: there is nothing left to do.
         if let Inbound::Ended(_) = event {
             handle.accept(session, epoch, sequence);
@@ -268,18 +263,18 @@ fn inbound(
         return;
     }
     let ingress = IngressId { session, epoch, sequence, part: 0 };
-    let token = || Token::of_session(&leading, ingress);
+    let guard = || AckGuard::of_session(&leading, ingress, Trace::NONE);
     let work = match event {
         Inbound::Stanza(mut stanza, trace) => {
             if arrived == Some(Arrival::Repeated) {
                 Arc::make_mut(&mut stanza).flags.set(Flags::REPEATED);
             }
-            let token = Token::of_traced_session(&leading, ingress, trace);
-            Work::Outbound { ingress, stanza: postmarked(router, stanza, ingress), token }
+            let guard = AckGuard::of_session(&leading, ingress, trace);
+            Work::Outbound { ingress, stanza: postmarked(router, stanza, ingress), guard }
         }
-        Inbound::Rejected(answer) => Work::Rejected { session: key, answer, token: token() },
+        Inbound::Rejected(answer) => Work::Rejected { session: key, answer, guard: guard() },
         Inbound::Resumable(resumable) => {
-            Work::MakeResumable { session: key, place: sequence, resumable, token: token() }
+            Work::MakeResumable { session: key, place: sequence, resumable, guard: guard() }
         }
         Inbound::Ended(reason) => {
             let said_by = Some((handle.clone(), sequence));
@@ -306,8 +301,8 @@ fn postmarked(router: &Router, mut stanza: Arc<Envelope>, ingress: IngressId) ->
 fn detached(router: &Router, session: SessionId, epoch: Epoch) {
     let Some(leading) = router.holding(session.shard) else { return };
     let key = SessionKey { number: session.number, epoch: epoch.0 };
-    if let Some(account) = leading.account_of(key) {
-        leading.submit_or_refuse(&account, Work::Detach { session: session.number, epoch });
+    if let Some(account) = leading.state.account_of(key) {
+        leading.submit_or_refuse(&account, Work::Failover(Event::Detach(key)));
     }
 }
 
@@ -322,25 +317,25 @@ fn announce(
     let answer = |outcome| handle.send(ToManager::Announced { session, epoch, outcome });
     let not_leader = || answer(Announced::NotLeader(router.leader(session.shard)));
     let Some(leading) = router.leading(session.shard) else { return not_leader() };
-    match term.cmp(&leading.term()) {
+    match term.cmp(&leading.state.term()) {
         // Its manager is told of this leadership, and announces the session again: with what it has been sent meanwhile.
         Ordering::Less => return,
         Ordering::Greater => return not_leader(),
         Ordering::Equal => {}
     }
     let key = SessionKey { number: session.number, epoch: epoch.0 };
-    let is_known = leading.group.read(|machine| {
-        machine.0.record(key).is_some_and(|record| record.session.jid == *jid && record.manager == handle.name)
+    let is_known = leading.state.read(|state| {
+        state.record(key).is_some_and(|record| record.session.jid == *jid && record.manager == handle.name)
     });
     if !is_known {
-        let Some(session) = salvage::last_seen(&leading, key, jid) else { return answer(Announced::Unknown) };
+        let Some(session) = leading.failover.lost_session(key, jid) else { return answer(Announced::Unknown) };
         return leading.submit_or_refuse(jid, Work::Unknown { session, manager: handle.clone() });
     }
     match leading.delivery.announced(key, handle.clone(), progress) {
         Some(Announcement { accepted, lacks }) => {
-            answer(Announced::Continues { term: leading.term(), accepted, lacks });
-            if leading.is_taken_for_lost(key) {
-                leading.submit_or_refuse(jid, Work::Attach { session: key });
+            answer(Announced::Continues { term: leading.state.term(), accepted, lacks });
+            if leading.state.is_taken_for_lost(key) {
+                leading.submit_or_refuse(jid, Work::Failover(Event::Attach(key)));
             }
         }
         None => not_leader(),

@@ -24,8 +24,8 @@ use super::parcel::{self, Parcel, Pending};
 use crate::clock;
 use crate::metrics::{Copies, queues};
 use crate::router::Router;
-use crate::shard::leading::Leading;
-use crate::shard::work::{Arrived, Token};
+use crate::shard::delivery::{AckGuard, Arrived};
+use crate::shard::leader::ShardLeader;
 
 /// The most stanzas that wait for other routers, in all (P7). More come back as errors.
 pub const PENDING_MAX: usize = 65_536;
@@ -158,7 +158,7 @@ impl Lanes {
     ///
     /// # Errors
     /// It comes back: others have to go before it.
-    pub fn pass(self: &Arc<Self>, leading: &Leading, parcel: Parcel) -> Result<Parcel, Parcel> {
+    pub fn pass(self: &Arc<Self>, leading: &ShardLeader, parcel: Parcel) -> Result<Parcel, Parcel> {
         self.with(leading.shard, |lane| {
             if !lane.is_clear_for(own_place(leading)) {
                 return Err(parcel);
@@ -168,7 +168,7 @@ impl Lanes {
     }
 
     /// The next stanza that may go to this router's own leadership.
-    fn next_own(self: &Arc<Self>, leading: &Leading) -> Option<Parcel> {
+    fn next_own(self: &Arc<Self>, leading: &ShardLeader) -> Option<Parcel> {
         self.with(leading.shard, |lane| {
             lane.next_for(own_place(leading))?;
             let pending = lane.take_next()?;
@@ -176,11 +176,11 @@ impl Lanes {
         })
     }
 
-    fn send_own(self: &Arc<Self>, leading: &Leading, lane: &mut Lane<Pending>, pending: Pending) -> Parcel {
+    fn send_own(self: &Arc<Self>, leading: &ShardLeader, lane: &mut Lane<Pending>, pending: Pending) -> Parcel {
         let number = OWN_NUMBERS + self.sent_own.fetch_add(1, Ordering::Relaxed);
         let (lanes, shard, is_let_go) = (Arc::downgrade(self), leading.shard, AtomicBool::new(false));
-        let token = Token::of_lane(Own { lanes, shard, number, is_let_go }, pending.parcel.token().trace());
-        let parcel = pending.for_leader(token);
+        let guard = AckGuard::of_lane(Own { lanes, shard, number, is_let_go }, pending.parcel.guard().trace());
+        let parcel = pending.for_leader(guard);
         lane.sent(own_place(leading), number, pending.leaves());
         parcel
     }
@@ -223,8 +223,8 @@ impl Lanes {
     }
 }
 
-fn own_place(leading: &Leading) -> Place {
-    Place { node: None, term: leading.term() }
+fn own_place(leading: &ShardLeader) -> Place {
+    Place { node: None, term: leading.state.term() }
 }
 
 /// A stanza on its way to this router's own leadership of its shard.
@@ -254,9 +254,9 @@ impl Own {
     }
 
     /// The leadership has not taken it, and is not to get it again. Returns who had waited for it before it was sent there.
-    pub fn take_back(&self) -> Token {
+    pub fn take_back(&self) -> AckGuard {
         let pending = self.tell(|lane| lane.answered(self.number)).flatten();
-        pending.map(|pending| pending.parcel.into_token()).unwrap_or_default()
+        pending.map(|pending| pending.parcel.into_guard()).unwrap_or_default()
     }
 
     /// It is not. It goes again with the next tick, or when there is another leader: at once it would come to the same end.
@@ -351,7 +351,7 @@ impl Task {
     }
 
     /// To this router's own leadership.
-    fn submit_next(&mut self, leading: &Arc<Leading>) -> Sent {
+    fn submit_next(&mut self, leading: &Arc<ShardLeader>) -> Sent {
         let is_taken = self.lanes.next_own(leading).is_some_and(|parcel| self.router.submit(leading, parcel));
         if is_taken { Sent::OnItsWay } else { Sent::NotNow }
     }
@@ -372,11 +372,13 @@ impl Task {
             let Some(pending) = lane.next_for(place) else { return false };
             let (ingress, stanza, recipients, term) = match &pending.parcel {
                 Parcel::One(arrived) => (arrived.ingress, arrived.stanza.clone(), Vec::new(), Term(0)),
-                Parcel::Spread(spread) => (None, spread.stanza.clone(), spread.recipients.to_vec(), spread.term),
+                Parcel::Broadcast(broadcast) => {
+                    (None, broadcast.stanza.clone(), broadcast.recipients.to_vec(), broadcast.term)
+                }
             };
             let Ok(permit) = sender.try_reserve() else { return false };
             peer.copies.sent(&stanza);
-            let trace = pending.parcel.token().trace();
+            let trace = pending.parcel.guard().trace();
             permit.send(ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace });
             if let Some(pending) = lane.take_next() {
                 lane.sent(place, number, pending.leaves());
@@ -487,7 +489,7 @@ impl Task {
         let (released, given_up) =
             self.lanes.with(shard, |lane| (parcel::release(lane, now), parcel::give_up(lane, now, is_crowded)));
         // Not under the lock: what is done may be in a lane, too.
-        released.into_iter().for_each(Token::done);
+        released.into_iter().for_each(AckGuard::done);
         given_up.into_iter().for_each(|pending| pending.parcel.fail(&self.router, &late));
     }
 
@@ -559,7 +561,7 @@ mod tests {
         let (lanes, shard) = (Lanes::default(), ShardId(0));
         let probe = || Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Probe)));
         for _ in 0..=CROWD {
-            let arrived = Arrived { stanza: probe(), ingress: None, token: Token::none() };
+            let arrived = Arrived { stanza: probe(), ingress: None, guard: AckGuard::none() };
             lanes.push(shard, Parcel::One(arrived)).expect("room");
         }
         let jid = |text: &str| Jid::parse(text).expect("a JID");

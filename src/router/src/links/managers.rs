@@ -13,15 +13,15 @@ use parking_lot::Mutex;
 use smallvec::SmallVec;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
+use vesta_engine::SessionKey;
 use vesta_telemetry::Level;
 use vesta_wire::attach::{Target, ToManager, VERSION};
 use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, ShardId, Term};
-use vesta_xmpp::Envelope;
 use vesta_xmpp::hash::HashMap;
+use vesta_xmpp::{Envelope, StreamError};
 
 use crate::metrics::{Copies, queues};
-use crate::shard::message_id::MessageId;
-use crate::shard::work::Token;
+use crate::shard::delivery::{AckGuard, MessageId};
 
 /// Control frames that may wait for room on one link. More end the link: its manager does not read.
 const CONTROL_MAX: usize = 65_536;
@@ -75,7 +75,7 @@ pub struct OnItsWay {
     /// Its sessions, and its place in each.
     pub targets: SmallVec<[Target; 1]>,
     /// Who waits for it to come.
-    pub token: Token,
+    pub guard: AckGuard,
 }
 
 #[derive(Debug, Default)]
@@ -154,7 +154,7 @@ impl ManagerHandle {
         for (number, stanza) in come {
             match refused.contains(&number) {
                 true => undone.push(stanza),
-                false => stanza.token.done(),
+                false => stanza.guard.done(),
             }
         }
         undone
@@ -183,20 +183,20 @@ impl ManagerHandle {
     }
 
     /// Somebody else waits, too, until the manager has a message to one of the shard's accounts, if it is on its way.
-    pub fn await_message(&self, shard: ShardId, message: MessageId, token: &Token) {
+    pub fn await_message(&self, shard: ShardId, message: MessageId, guard: &AckGuard) {
         let Some(on_the_way) = &self.on_the_way else { return };
         let mut on_the_way = on_the_way.lock();
         let is_it = |it: &&mut OnItsWay| it.shard == shard && message.is(&it.stanza);
-        on_the_way.stanzas.iter_mut().map(|(_, stanza)| stanza).filter(is_it).for_each(|it| it.token.join(token));
+        on_the_way.stanzas.iter_mut().map(|(_, stanza)| stanza).filter(is_it).for_each(|it| it.guard.join(guard));
     }
 
     /// Likewise for the last stanza that is on its way to a session.
-    pub fn await_last(&self, session: SessionId, token: &Token) {
+    pub fn await_last(&self, session: SessionId, guard: &AckGuard) {
         let Some(on_the_way) = &self.on_the_way else { return };
         let is_to_it =
             |it: &OnItsWay| it.shard == session.shard && it.targets.iter().any(|to| to.session == session.number);
         if let Some((_, last)) = on_the_way.lock().stanzas.iter_mut().rfind(|(_, it)| is_to_it(it)) {
-            last.token.join(token);
+            last.guard.join(guard);
         }
     }
 
@@ -233,19 +233,19 @@ impl ManagerHandle {
 
     /// Sends a stanza if there is room now, as [`ManagerHandle::deliver`] does. `false`: there is no room, or the link is gone; the stanza
     /// must stay in its outbox.
-    pub fn try_deliver(&self, frame: ToManager, token: &Token) -> bool {
+    pub fn try_deliver(&self, frame: ToManager, guard: &AckGuard) -> bool {
         let waiting = self.waiting.lock();
         if !waiting.control.is_empty() {
             return false;
         }
         let Ok(permit) = self.sender.try_reserve() else { return false };
-        self.deliver(permit, frame, token)
+        self.deliver(permit, frame, guard)
     }
 
     /// Sends a stanza, and keeps its token until the manager has it. `false`: the link is gone.
-    pub fn deliver(&self, permit: mpsc::Permit<'_, ToManager>, mut frame: ToManager, token: &Token) -> bool {
+    pub fn deliver(&self, permit: mpsc::Permit<'_, ToManager>, mut frame: ToManager, guard: &AckGuard) -> bool {
         if let ToManager::Deliver { stanza, trace, .. } = &mut frame {
-            *trace = token.trace();
+            *trace = guard.trace();
             self.copies.sent(stanza);
         }
         if let (Some(on_the_way), ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) =
@@ -258,10 +258,10 @@ impl ManagerHandle {
             }
             on_the_way.last += 1;
             *receipt = on_the_way.last;
-            if token.is_awaited() {
+            if guard.is_awaited() {
                 let targets = targets.iter().cloned().collect();
-                let (shard, term, stanza, token) = (*shard, *term, stanza.clone(), token.clone());
-                let stanza = OnItsWay { shard, term, stanza, targets, token };
+                let (shard, term, stanza, guard) = (*shard, *term, stanza.clone(), guard.clone());
+                let stanza = OnItsWay { shard, term, stanza, targets, guard };
                 on_the_way.stanzas.push_back((*receipt, stanza));
                 if on_the_way.stanzas.len() > ON_THE_WAY_MAX {
                     self.overflow();
@@ -270,6 +270,15 @@ impl ManagerHandle {
         }
         permit.send(frame);
         true
+    }
+
+    /// Closes a session's stream with an error.
+    pub fn close(&self, shard: ShardId, key: SessionKey, error: StreamError) {
+        self.send(ToManager::Close {
+            session: SessionId { shard, number: key.number },
+            epoch: Epoch(key.epoch),
+            error,
+        });
     }
 
     /// Has the writer send what the session's outbox holds.
@@ -477,7 +486,7 @@ mod tests {
             let leader = vesta_wire::attach::Leader { shard: ShardId(shard), term: Default::default(), node: None };
             link.send(ToManager::Leaders(vec![leader]));
         }
-        assert!(!link.try_deliver(ToManager::Pong, &Token::none()));
+        assert!(!link.try_deliver(ToManager::Pong, &AckGuard::none()));
         let mut shards = Vec::new();
         while shards.len() < 3 {
             if let Some(ToManager::Leaders(leaders)) = receiver.recv().await {
@@ -544,7 +553,7 @@ mod tests {
         let (link, _receiver) = handle(8);
         let receipts: [(u64, &[u64], bool); 3] = [(1, &[], true), (2, &[2], false), (3, &[], true)];
         for (receipt, refused, is_all_taken) in receipts {
-            assert!(link.try_deliver(message(), &Token::none()));
+            assert!(link.try_deliver(message(), &AckGuard::none()));
             let (all_taken, _) = tokio::join!(link.all_taken(), async { link.taken(receipt, refused) });
             assert_eq!(all_taken, is_all_taken, "{receipt}");
         }
@@ -554,8 +563,8 @@ mod tests {
     #[tokio::test]
     async fn a_manager_that_gives_no_receipts_loses_its_link() {
         let (link, _receiver) = handle(ON_THE_WAY_MAX + 1);
-        let mut awaited = Token::none();
-        awaited.join(&Token::none());
+        let mut awaited = AckGuard::none();
+        awaited.join(&AckGuard::none());
         for _ in 0..=ON_THE_WAY_MAX {
             assert!(link.try_deliver(message(), &awaited));
         }

@@ -15,9 +15,8 @@ use vesta_xmpp::{Envelope, StanzaError, StanzaType};
 
 use super::forward::PENDING_MAX;
 use crate::router::Router;
-use crate::shard::leading::Refused;
-use crate::shard::spreading::Spread;
-use crate::shard::work::{Arrived, Token, Work, overloaded};
+use crate::shard::delivery::{AckGuard, Arrived, Broadcast};
+use crate::shard::leader::{Refused, Work, overloaded};
 
 /// How many stanzas are taken at once.
 const BATCH: usize = 256;
@@ -142,20 +141,20 @@ fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwn
     if to.is_none() && recipients.is_empty() {
         return failed(Condition::BadRequest.into());
     }
-    let token = Token::of_router(answers, number, shard, trace);
+    let guard = AckGuard::of_router(answers, number, shard, trace);
     if !answers.takes(shard, restarts) {
         return;
     }
     let Some(leading) = router.leading(shard) else { return };
     let Some(to) = to else {
         learn_leader(router, node, &stanza, term);
-        let spread = Spread { stanza, recipients: recipients.into(), token, term };
-        if leading.spread(&spread).is_ok() {
-            spread.token.done();
+        let broadcast = Broadcast { stanza, recipients: recipients.into(), guard, term };
+        if leading.broadcast(&broadcast).is_ok() {
+            broadcast.guard.done();
         }
         return;
     };
-    match leading.submit(&to, Work::Inbound(Arrived { stanza, ingress, token })) {
+    match leading.submit(&to, Work::Inbound(Arrived { stanza, ingress, guard })) {
         Ok(()) | Err(Refused::Over(_)) => {}
         // Its sender is told by the router that it came from, with the client's frame: should this one be lost, either neither has happened
         // or both.
@@ -163,8 +162,8 @@ fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwn
             router.metrics.refused("stanza");
             failed(overloaded());
             if let Work::Inbound(arrived) = *work {
-                arrived.token.fail(Condition::ResourceConstraint);
-                arrived.token.done();
+                arrived.guard.fail(Condition::ResourceConstraint);
+                arrived.guard.done();
             }
         }
     }

@@ -9,9 +9,7 @@ use vesta_xmpp::{BareJid, Flags, Jid, StanzaError, StanzaType};
 use super::lane::Lane;
 use crate::clock;
 use crate::router::Router;
-use crate::shard::outbox::STANZAS_MAX;
-use crate::shard::spreading::Spread;
-use crate::shard::work::{Arrived, Token};
+use crate::shard::delivery::{AckGuard, Arrived, Broadcast, STANZAS_MAX};
 
 /// How long a stanza waits for its shard's leader before it comes back as an error. Its time stands still while a leader has it, and while
 /// the leader that it came from is in doubt: the next one would see to it once more, behind what was sent later (P3).
@@ -42,23 +40,23 @@ impl Pending {
 
     fn has_waited(&self, time: Duration, now: Instant) -> bool {
         self.waited + now.saturating_duration_since(self.since) >= time
-            && self.parcel.token().origin_acts_for(PATIENCE, now)
+            && self.parcel.guard().origin_acts_for(PATIENCE, now)
     }
 
     fn waits_too_long(&self, now: Instant, is_crowded: bool) -> bool {
-        let is_of_room = matches!(self.parcel, Parcel::Spread(_));
+        let is_of_room = matches!(self.parcel, Parcel::Broadcast(_));
         self.has_waited(if is_of_room && !is_crowded { ROOM_PATIENCE } else { PATIENCE }, now)
     }
 
     /// The parcel as it goes to its leader, with somebody else to wait for it.
-    pub fn for_leader(&self, token: Token) -> Parcel {
+    pub fn for_leader(&self, guard: AckGuard) -> Parcel {
         match &self.parcel {
             Parcel::One(Arrived { stanza, ingress, .. }) => {
-                Parcel::One(Arrived { stanza: stanza.clone(), ingress: *ingress, token })
+                Parcel::One(Arrived { stanza: stanza.clone(), ingress: *ingress, guard })
             }
-            Parcel::Spread(Spread { stanza, recipients, term, .. }) => {
+            Parcel::Broadcast(Broadcast { stanza, recipients, term, .. }) => {
                 let (stanza, recipients, term) = (stanza.clone(), recipients.clone(), *term);
-                Parcel::Spread(Spread { stanza, recipients, token, term })
+                Parcel::Broadcast(Broadcast { stanza, recipients, guard, term })
             }
         }
     }
@@ -67,8 +65,8 @@ impl Pending {
     pub fn leaves(mut self) -> Self {
         self.waited += clock::instant().saturating_duration_since(self.since);
         // Should it come back, nobody knows who of many has it.
-        if let Parcel::Spread(spread) = &mut self.parcel {
-            spread.mark_again();
+        if let Parcel::Broadcast(broadcast) = &mut self.parcel {
+            broadcast.mark_again();
         }
         self
     }
@@ -88,7 +86,7 @@ pub enum Parcel {
     /// A stanza for one account.
     One(Arrived),
     /// A stanza for many.
-    Spread(Spread),
+    Broadcast(Broadcast),
 }
 
 impl Parcel {
@@ -96,7 +94,7 @@ impl Parcel {
     fn way(&self) -> Option<(Jid, BareJid)> {
         match self {
             Parcel::One(Arrived { stanza, .. }) => Some((stanza.from.clone()?, stanza.to.as_ref()?.to_bare())),
-            Parcel::Spread(_) => None,
+            Parcel::Broadcast(_) => None,
         }
     }
 
@@ -104,51 +102,51 @@ impl Parcel {
     fn is_said(&self) -> bool {
         match self {
             Parcel::One(_) => false,
-            Parcel::Spread(spread) => matches!(spread.stanza.kind, StanzaType::Message(_)),
+            Parcel::Broadcast(broadcast) => matches!(broadcast.stanza.kind, StanzaType::Message(_)),
         }
     }
 
     /// The ack guard of the frame that caused it.
-    pub fn token(&self) -> &Token {
+    pub fn guard(&self) -> &AckGuard {
         match self {
-            Parcel::One(arrived) => &arrived.token,
-            Parcel::Spread(spread) => &spread.token,
+            Parcel::One(arrived) => &arrived.guard,
+            Parcel::Broadcast(broadcast) => &broadcast.guard,
         }
     }
 
     /// Who waits for it to be done.
-    pub fn into_token(self) -> Token {
+    pub fn into_guard(self) -> AckGuard {
         match self {
-            Parcel::One(arrived) => arrived.token,
-            Parcel::Spread(spread) => spread.token,
+            Parcel::One(arrived) => arrived.guard,
+            Parcel::Broadcast(broadcast) => broadcast.guard,
         }
     }
 
     /// Nothing more is to be done about it.
     pub fn done(self) {
-        self.into_token().done();
+        self.into_guard().done();
     }
 
     /// It can't be done: a sender is told. Of many recipients some may have it; those who are left out see a gap, and not an error.
     pub fn fail(self, router: &Arc<Router>, error: &StanzaError) {
         match self {
             Parcel::One(arrived) => router.fail(arrived, error),
-            Parcel::Spread(spread) => {
-                tracing::warn!(%error, recipients = spread.recipients.len(), "room broadcast dropped for some occupants; check `vesta ctl cluster status`");
-                spread.token.done();
+            Parcel::Broadcast(broadcast) => {
+                tracing::warn!(%error, recipients = broadcast.recipients.len(), "room broadcast dropped for some occupants; check `vesta ctl cluster status`");
+                broadcast.guard.done();
             }
         }
     }
 }
 
 /// What rooms say waits on, but whoever has spoken waits no longer: returns what those are to be told by.
-pub fn release(lane: &mut Lane<Pending>, now: Instant) -> Vec<Token> {
+pub fn release(lane: &mut Lane<Pending>, now: Instant) -> Vec<AckGuard> {
     let late = lane.idle_mut().filter(|it| it.has_waited(PATIENCE, now));
-    let tokens = late.filter_map(|it| match &mut it.parcel {
-        Parcel::Spread(spread) => Some(std::mem::take(&mut spread.token)),
+    let guards = late.filter_map(|it| match &mut it.parcel {
+        Parcel::Broadcast(broadcast) => Some(std::mem::take(&mut broadcast.guard)),
         Parcel::One(_) => None,
     });
-    tokens.filter(Token::is_awaited).collect()
+    guards.filter(AckGuard::is_awaited).collect()
 }
 
 /// Takes out what has waited for too long, oldest first, with all that the same senders have sent to the same accounts since: it must not
@@ -186,13 +184,13 @@ mod tests {
         let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
         (stanza.from, stanza.to) = (jid(&format!("{name}@example.com/phone")), jid("juliet@example.com"));
         stanza.id = Some(id.into());
-        Pending::new(Parcel::One(Arrived { stanza: Arc::new(stanza), ingress: None, token: Token::none() }))
+        Pending::new(Parcel::One(Arrived { stanza: Arc::new(stanza), ingress: None, guard: AckGuard::none() }))
     }
 
     fn ids(pending: Vec<Pending>) -> Vec<String> {
         let id = |it: &Pending| match &it.parcel {
             Parcel::One(arrived) => arrived.stanza.id.as_deref().unwrap_or_default().to_owned(),
-            Parcel::Spread(_) => panic!("there is none"),
+            Parcel::Broadcast(_) => panic!("there is none"),
         };
         pending.iter().map(id).collect()
     }
@@ -219,17 +217,17 @@ mod tests {
     #[test]
     fn what_a_room_says_names_the_term_of_its_leader() {
         let stanza = Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Unavailable)));
-        let spread = Spread { stanza, recipients: Arc::default(), token: Token::none(), term: Term(7) };
-        let parcel = Pending::new(Parcel::Spread(spread)).for_leader(Token::none());
-        assert!(matches!(parcel, Parcel::Spread(Spread { term: Term(7), .. })), "{parcel:?}");
+        let broadcast = Broadcast { stanza, recipients: Arc::default(), guard: AckGuard::none(), term: Term(7) };
+        let parcel = Pending::new(Parcel::Broadcast(broadcast)).for_leader(AckGuard::none());
+        assert!(matches!(parcel, Parcel::Broadcast(Broadcast { term: Term(7), .. })), "{parcel:?}");
     }
 
     /// P7: as long as there is room for it, here and at the clients.
     #[test]
     fn what_rooms_say_waits_for_longer() {
         let of_room = |kind| {
-            let (stanza, recipients, token) = (Arc::new(Envelope::new(kind)), Arc::default(), Token::none());
-            Pending::new(Parcel::Spread(Spread { stanza, recipients, token, term: Term(1) }))
+            let (stanza, recipients, guard) = (Arc::new(Envelope::new(kind)), Arc::default(), AckGuard::none());
+            Pending::new(Parcel::Broadcast(Broadcast { stanza, recipients, guard, term: Term(1) }))
         };
         let said = || of_room(StanzaType::Message(MessageType::Groupchat));
         let mut lane = Lane::default();

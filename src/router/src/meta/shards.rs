@@ -21,9 +21,9 @@ use super::state::{MetaState, Placement};
 use crate::links::attach;
 use crate::raft::{ChangeError, Group, Leadership, RaftHost};
 use crate::router::Router;
-use crate::shard::leading::{Leading, ShardMachine};
-use crate::shard::state::ShardState;
-use crate::shard::{owing, salvage, testimony, waiting};
+use crate::shard::failover::quorum_recovery;
+use crate::shard::leader::ShardLeader;
+use crate::shard::state::{ShardMachine, ShardState};
 
 /// What the disk of a router that was let go remembers.
 pub(super) const LET_GO: &str = "let-go";
@@ -60,7 +60,7 @@ pub async fn keep(router: Arc<Router>, host: RaftHost) {
             // What it knows stays on the disk: if the replica is opened again, it has forgotten no vote (D1).
             host.close_group(placement.group).await;
             if let Some(replica) = replica.filter(|_| wanted.get(&shard).is_some_and(|it| it.voters == [own])) {
-                left.extend(salvage::left_in(&replica).map(|left| (shard, left)));
+                left.extend(quorum_recovery::left_in(&replica).map(|left| (shard, left)));
             }
         }
         for (shard, placement) in wanted {
@@ -100,7 +100,7 @@ fn held_by(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, Placement> {
 /// opened anew once more.
 fn left_before(host: &RaftHost, own: NodeId, placement: &Placement) -> Option<ShardState> {
     let mut newest_first = placement.before.iter().rev().filter(|_| placement.voters == [own]);
-    newest_first.find_map(|before| salvage::left_on_disk(host, *before))
+    newest_first.find_map(|before| quorum_recovery::left_on_disk(host, *before))
 }
 
 /// Opens one replica. `false`: it can't be opened, the router ends. `left`: what this node knows of the shard's last generation, if it is to
@@ -153,7 +153,7 @@ async fn follow(
         if now.leading
             && let Some(all) = &left
         {
-            if salvage::inherit(shard, &group, all).await {
+            if quorum_recovery::inherit(shard, &group, all).await {
                 left = None;
             } else {
                 // Or until the replica is closed.
@@ -162,8 +162,8 @@ async fn follow(
             continue;
         }
         match router.holding(shard) {
-            Some(led) if led.fence.term != now.term.0 => {
-                tracing::info!(%shard, term = led.fence.term, "shard leadership ended");
+            Some(led) if led.state.fence.term != now.term.0 => {
+                tracing::info!(%shard, term = led.state.fence.term, "shard leadership ended");
                 tell(&router, shard, generation, Leadership { leading: false, ..now });
                 end(&router, &led).await;
                 // Looks again: this node may lead in the new term.
@@ -174,10 +174,7 @@ async fn follow(
                 taking_over.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
                 router.metrics.leaderships.inc();
                 let fence = Fence { shard: shard.0, generation, term: now.term.0 };
-                let leading = Arc::new(Leading::new(router.clone(), fence, group.clone()));
-                owing::begin(&leading);
-                waiting::begin(&leading);
-                router.lead(shard, Some(leading));
+                router.lead(shard, Some(ShardLeader::begin(router.clone(), fence, group.clone())));
             }
             None => {}
         }
@@ -195,7 +192,7 @@ async fn follow(
     }
 }
 
-async fn end(router: &Router, led: &Arc<Leading>) {
+async fn end(router: &Router, led: &Arc<ShardLeader>) {
     router.set_acts(led.shard, false);
     led.end().await;
     router.lead(led.shard, None);
@@ -203,21 +200,21 @@ async fn end(router: &Router, led: &Arc<Leading>) {
 
 /// A leader whom no majority has answered for a while waits: nobody else leads in its term, so that it goes on where it was as soon
 /// as one answers.
-pub(crate) fn set_acting(router: &Router, led: &Arc<Leading>, acts: bool) {
+pub(crate) fn set_acting(router: &Router, led: &Arc<ShardLeader>, acts: bool) {
     if !router.set_acts(led.shard, acts) {
         return;
     }
     if acts {
-        tracing::info!(shard = %led.shard, term = led.fence.term, "shard quorum restored; resuming as its leader");
+        tracing::info!(shard = %led.shard, term = led.state.fence.term, "shard quorum restored; resuming as its leader");
         led.resume();
     } else {
-        led.hold();
+        led.suspend();
         match led.is_in_doubt() {
             true => {
-                tracing::warn!(shard = %led.shard, term = led.fence.term, "no quorum responds; suspending the shard's leadership. Check the other routers")
+                tracing::warn!(shard = %led.shard, term = led.state.fence.term, "no quorum responds; suspending the shard's leadership. Check the other routers")
             }
             false => {
-                tracing::info!(shard = %led.shard, term = led.fence.term, "suspending the shard's leadership for a transfer")
+                tracing::info!(shard = %led.shard, term = led.state.fence.term, "suspending the shard's leadership for a transfer")
             }
         }
     }
@@ -246,7 +243,7 @@ async fn try_change(router: &Router, change: ShardChange) -> Result<Outcome, Adm
     let leads_on = change.voters.iter().any(|voter| voter.node == router.node())
         && change.leader.is_none_or(|leader| leader == router.node());
     if !leads_on {
-        testimony::give_all(&leading).await;
+        leading.failover.save_all_checkpoints().await;
     }
     group.reshape(&change.voters, &[], all_taken(&leading)).await.map_err(failed)?;
     let heir = change.voters.iter().find(|voter| Some(voter.node) == change.leader && voter.node != router.node());
@@ -281,13 +278,13 @@ pub async fn hand_over(router: &Router) {
 }
 
 /// Hands one of them over, and waits until what waited there is on its way to the next leader.
-pub(crate) async fn hand_over_one(own: NodeId, leading: &Arc<Leading>) {
-    testimony::give_all(leading).await;
-    let mut heirs: Vec<_> = leading.group.status().voters.into_iter().filter(|voter| *voter != own).collect();
-    heirs.sort_by_key(|heir| leading.group.silence(*heir).unwrap_or(Duration::MAX));
+pub(crate) async fn hand_over_one(own: NodeId, leading: &Arc<ShardLeader>) {
+    leading.failover.save_all_checkpoints().await;
+    let mut heirs: Vec<_> = leading.state.group.status().voters.into_iter().filter(|voter| *voter != own).collect();
+    heirs.sort_by_key(|heir| leading.state.group.silence(*heir).unwrap_or(Duration::MAX));
     for heir in heirs {
         let span = info_span!("hand over a shard", vesta.shard = leading.shard.0, vesta.heir = heir.0);
-        match leading.group.transfer_leadership(heir, all_taken(leading)).instrument(span).await {
+        match leading.state.group.transfer_leadership(heir, all_taken(leading)).instrument(span).await {
             Ok(()) | Err(ChangeError::NotLeader(_)) => return leading.handed_on().await,
             Err(error) => {
                 tracing::warn!(shard = %leading.shard, %heir, %error, "shard leadership transfer failed; this router stays the leader or an election follows")
@@ -298,7 +295,7 @@ pub(crate) async fn hand_over_one(own: NodeId, leading: &Arc<Leading>) {
 
 /// Begins nothing more, and waits until connection managers have what this leadership has sent: once they have heard of the next one they
 /// refuse it, and what nobody waits for would be lost.
-async fn all_taken(leading: &Arc<Leading>) {
+async fn all_taken(leading: &Arc<ShardLeader>) {
     leading.set_hands_over();
     set_acting(&leading.router, leading, false);
     let links = leading.router.managers.links();

@@ -84,7 +84,7 @@ pub struct RouterMetrics {
     pruned: Counter,
     routed: Counter,
     forwarded: Counter,
-    spread: Counter,
+    broadcast: Counter,
     copies: Counter,
     bounced: Counter,
     overflowed: Counter,
@@ -122,7 +122,7 @@ impl RouterMetrics {
             ("archive_entries_pruned", "Archived messages deleted after their retention period", &self.pruned),
             ("stanzas_routed", "Stanzas routed to their recipient's shard", &self.routed),
             ("stanzas_forwarded", "Stanzas forwarded to other routers", &self.forwarded),
-            ("stanzas_spread", "Room messages broadcast to occupants", &self.spread),
+            ("stanzas_spread", "Room messages broadcast to occupants", &self.broadcast),
             (
                 "stanzas_spread_copies",
                 "Copies of room messages sent to other routers and connection managers",
@@ -226,9 +226,9 @@ impl RouterMetrics {
     }
 
     /// A stanza goes to many.
-    pub fn spread(&self, stanza: &Envelope) {
+    pub fn broadcast(&self, stanza: &Envelope) {
         if is_said_in_room(stanza) {
-            self.spread.inc();
+            self.broadcast.inc();
         }
     }
 

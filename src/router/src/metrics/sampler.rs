@@ -118,7 +118,8 @@ fn sample_shards(router: &Router) {
     gauges.shards.set(router.shards().into());
     gauges.leaderless.set(leaderless);
     gauges.apply_lag.set(lag as i64);
-    let counts: Vec<_> = router.led_shards().iter().map(|it| it.group.read(|it| it.0.entities().counts())).collect();
+    let counts: Vec<_> =
+        router.led_shards().iter().map(|it| it.state.read(|state| state.entities().counts())).collect();
     gauges.entities.set(counts.iter().map(|(entities, _)| *entities as i64).sum());
     gauges.records.set(counts.iter().map(|(_, records)| *records as i64).sum());
 }

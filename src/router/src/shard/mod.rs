@@ -1,38 +1,23 @@
-//! A shard: the sessions of the accounts and the records of the rooms that hash to it, replicated, and the work of its leader.
+//! A shard: the sessions and entities whose bare JIDs hash to it, and the work of its leader.
 //!
 //! ```text
-//!  replicated (every voter)            in memory of the leader
-//!  ┌──────────────────────┐   ┌─────────────────────────────────────────┐
-//!  │ state: who is bound  │   │ queue: the events of each account       │
-//!  │ entities: who is in  │   │ delivery: inbox and outbox per session  │
-//!  │ which room           │   │                                         │
-//!  │ codec: as log entries│   │                                         │
-//!  └──────────────────────┘   └─────────────────────────────────────────┘
+//! leader     runs each account's events in order, through the engine; exists only on the router that leads the shard
+//!    │
+//! failover   detached sessions, resumption, redelivery, deduplication, quorum recovery
+//!    │
+//! delivery   each session's inbox and outbox, and the ack guards that track a frame until its work is done
+//!
+//! state      what Raft replicates to every voter: sessions, entities' records, and what failover needs
 //! ```
 //!
-//! [`leading::Leading`] is made when this node becomes the leader and dropped when it no longer is; it holds the shard's fence.
+//! Each folder uses only those below it. `delivery` and `failover` call back into the leader through the traits
+//! [`delivery::FrameOwner`] and [`failover::Leader`].
+//!
+//! A client's frame enters its session's inbox, gets an ack guard, and becomes an event of its account. The engine processes the
+//! event, and its stanzas go to outboxes here or are routed to other shards, each with a clone of the guard. When the last clone is
+//! done, the frame is accepted. If the leader is lost before that, the manager sends the frame again to the next one.
 
-pub mod codec;
 pub mod delivery;
-pub mod deposit;
-pub mod entities;
-pub mod handing_on;
-pub mod held_back;
-pub mod inbox;
-pub mod leading;
-pub mod logging;
-pub mod message_id;
-pub mod outbox;
-pub mod overtaken;
-pub mod owing;
-pub mod ports;
-pub mod process;
-pub mod queue;
-pub mod resuming;
-pub mod salvage;
-pub mod spreading;
+pub mod failover;
+pub mod leader;
 pub mod state;
-pub mod testimony;
-pub mod turns;
-pub mod waiting;
-pub mod work;

@@ -167,7 +167,7 @@ async fn what_waits_goes_on_when_a_client_is_back_that_was_away() {
     first.give_receipts();
     first.take_frames_for(Duration::from_secs(1)).await;
     let leader = world.router(NAMES[0]).leading(phone.shard).expect("it leads");
-    assert!(leader.away.lock().contains(&juliet), "nobody looks");
+    assert!(leader.is_flush_deferred(&juliet), "nobody looks");
 
     let (phone, _) = second.resumes(&juliet, phone.number, DIGEST, 0).await.expect("the session is there");
     for id in &ids {

@@ -193,7 +193,7 @@ impl Phone {
 async fn what_was_handed_on_and_waits_still_does_not_come_again() {
     let it = Phone::aside().await;
     // The store takes nothing more from the leader.
-    let fence = it.world.router(NAMES[1]).leading(shard(&it.recipient)).expect("it leads the shard").fence;
+    let fence = it.world.router(NAMES[1]).leading(shard(&it.recipient)).expect("it leads the shard").state.fence;
     let successor = Fence { term: fence.term + 1, ..fence };
     it.world.store.log_state(successor, &it.recipient, 1).await.expect("it has a successor");
     it.comes_to_a_leader_that_dies().await;

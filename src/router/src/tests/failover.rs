@@ -311,7 +311,7 @@ async fn a_stanza_for_a_shard_without_a_majority_comes_back_in_the_end() {
     let lost = shard(&recipient);
     let padua = world.router(NAMES[1]);
     padua.set_acts(lost, false);
-    padua.holding(lost).expect("it leads").hold();
+    padua.holding(lost).expect("it leads").suspend();
     manager.says(sending, &chat(&recipient, "lost"));
     let answer = manager.next(sending).await;
     let error = answer.to_element().expect("readable");
@@ -364,7 +364,7 @@ async fn hand_to(world: &World, shard: ShardId, heir: &str) {
     soon("it leads", async {
         while world.leader(shard) != Some(heir) {
             if let Some(led) = world.leader(shard).and_then(|name| world.router(name).leading(shard)) {
-                let voters = led.group.membership().members;
+                let voters = led.state.group.membership().members;
                 // Where that can't be yet, it is asked again.
                 let _ = change(&led.router, ShardChange { shard, voters, leader }).await;
             }
@@ -506,7 +506,7 @@ async fn the_next_leader_takes_from_the_log_what_a_session_is_owed_and_nothing_m
     let leader = world.router(first.leader_but(shard(&recipient), NAMES[0]).await);
     let held = || {
         let leading = leader.leading(shard(&recipient))?;
-        let key = leading.group.read(|machine| machine.0.of_number(receiving.number).map(|it| it.session.key))?;
+        let key = leading.state.read(|state| state.of_number(receiving.number).map(|it| it.session.key))?;
         Some(leading.delivery.open(key, Sequence(0))).filter(|held| !held.is_empty())
     };
     soon("the log is read", async {
@@ -525,7 +525,7 @@ async fn a_handover_goes_to_its_end_without_whoever_asked_for_it() {
         Cast::apart(NAMES[0], NAMES[1]).await;
     let router = world.router(NAMES[1]);
     let led = router.leading(shard(&recipient)).expect("it leads");
-    let voters = led.group.membership().members;
+    let voters = led.state.group.membership().members;
     let leader = voters.iter().map(|voter| voter.node).find(|node| *node != router.node());
     // Its manager does not say that it has it, so that the handover waits.
     second.set_deaf(true);

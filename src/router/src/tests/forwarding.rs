@@ -15,8 +15,8 @@ use super::manager::Manager;
 use super::world::{NAMES, SHARDS, World, shard, soon};
 use crate::links::forward::PENDING_MAX;
 use crate::links::parcel::Parcel;
-use crate::shard::queue::WAITING_MAX;
-use crate::shard::work::{Arrived, Token};
+use crate::shard::delivery::{AckGuard, Arrived};
+use crate::shard::leader::WAITING_MAX;
 
 /// A router of the test's own making, that forwards to Verona.
 struct Sender {
@@ -129,7 +129,7 @@ async fn what_finds_its_account_s_queue_full_fails_where_it_came_from() {
     let world = World::of_one().await;
     let recipient = world.account_at(NAMES[0]).await;
     let mut sender = Sender::link(&world, &recipient).await;
-    world.router(NAMES[0]).leading(shard(&recipient)).expect("it leads").hold();
+    world.router(NAMES[0]).leading(shard(&recipient)).expect("it leads").suspend();
     let too_many = WAITING_MAX as u64 + 1;
     for number in 1..=too_many {
         sender.send(number, "patience", false).await;
@@ -164,7 +164,7 @@ async fn what_a_room_s_last_leader_says_is_shown_where_nobody_can_ask() {
     let somebody = |number: usize| Jid::parse(&format!("witch{number}@example.com/broom")).expect("a JID");
     for number in 0..=PENDING_MAX / 4 {
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe));
-        let arrived = Arrived { stanza: Arc::new(probe), ingress: None, token: Token::none() };
+        let arrived = Arrived { stanza: Arc::new(probe), ingress: None, guard: AckGuard::none() };
         verona.lanes.push(of_others, Parcel::One(arrived)).expect("room");
         verona.lanes.put_off(somebody(number), recipient.clone().into());
     }

@@ -136,7 +136,7 @@ async fn what_is_being_stored_is_not_overtaken_when_its_router_leads_again() {
     let other = manager.leader_but(shard(&recipient), NAMES[0]).await;
     let led = world.router(other).leading(shard(&recipient)).expect("it leads the shard");
     manager
-        .while_waiting("the first leader", led.group.transfer_leadership(verona.node(), std::future::ready(())))
+        .while_waiting("the first leader", led.state.group.transfer_leadership(verona.node(), std::future::ready(())))
         .await
         .expect("it takes over");
     manager.leader_but(shard(&recipient), other).await;
@@ -153,7 +153,7 @@ async fn what_is_being_stored_is_not_overtaken_when_its_router_leads_again() {
 async fn a_message_that_comes_to_a_leader_that_is_fenced_off_waits_for_the_next_one() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::together(NAMES[1], NAMES[0]).await;
     let verona = world.router(NAMES[0]);
-    let fence = verona.leading(shard(&recipient)).expect("it leads the shard").fence;
+    let fence = verona.leading(shard(&recipient)).expect("it leads the shard").state.fence;
     let successor = Fence { term: fence.term + 1, ..fence };
     world.store.log_state(successor, &recipient, 1).await.expect("it has a successor");
     let ids = ["log-1".to_owned(), "log-2".to_owned()];

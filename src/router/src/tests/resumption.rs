@@ -1,7 +1,6 @@
 //! XEP-0198 §5: sessions that go on at whatever manager, while routers and managers come and go.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use vesta_engine::SessionKey;
@@ -15,7 +14,7 @@ use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaType};
 use super::manager::{Manager, chat};
 use super::world::{GRACE, NAMES, World, shard};
 use crate::meta::shards::{hand_over_one, set_acting};
-use crate::shard::leading::Leading;
+use crate::shard::leader::ShardLeader;
 
 pub(super) const DIGEST: Digest = Digest([7; 32]);
 const NOT_FOUND: Refusal = Refusal::Failed { condition: Condition::ItemNotFound, handled: None };
@@ -150,18 +149,18 @@ async fn of_two_who_resume_at_once_the_later_one_has_the_session() {
 
 fn leading_sessions(router: &Arc<crate::Router>, account: &BareJid) -> usize {
     let leading = router.leading(shard(account)).expect("it leads");
-    leading.group.read(|machine| machine.0.records(account).count())
+    leading.state.read(|state| state.records(account).count())
 }
 
 /// Waits until some stream has asked a shard's leader for a session.
-async fn somebody_wishes_to_resume(leader: &Leading, manager: &mut Manager) {
-    while leader.wishes.load(Ordering::Relaxed) == 0 {
+async fn somebody_wishes_to_resume(leader: &ShardLeader, manager: &mut Manager) {
+    while leader.failover.attempts() == 0 {
         manager.take_frames_for(Duration::from_millis(1)).await;
     }
 }
 
 /// The stream of a session says goodbye while another one is about to go on with it.
-async fn leaves_when_another_resumes(leader: &Leading, manager: &mut Manager, session: SessionId) {
+async fn leaves_when_another_resumes(leader: &ShardLeader, manager: &mut Manager, session: SessionId) {
     somebody_wishes_to_resume(leader, manager).await;
     manager.take_frames_for(Duration::from_millis(100)).await;
     manager.leaves(session);
@@ -360,7 +359,7 @@ async fn a_session_goes_on_when_its_leader_is_killed_before_it_has_answered() {
     world.wires.set_late("cm-2", NAMES[0]);
     let leader = world.router(NAMES[0]).leading(session.shard).expect("it leads");
     let killing = async {
-        while leader.session(SessionKey { number: session.number, epoch: 2 }).is_none() {
+        while leader.state.session(SessionKey { number: session.number, epoch: 2 }).is_none() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         world.kill(NAMES[0]);

@@ -17,12 +17,9 @@ use super::manager::{Manager, chat};
 use super::module::BUG;
 use super::world::{NAMES, World, shard};
 use crate::administration::RouterAdministration;
-use crate::shard::inbox::Arrival;
-use crate::shard::leading::Leading;
-use crate::shard::outbox::{STANZAS_MAX, Unconfirmed};
-use crate::shard::queue::WAITING_MAX;
+use crate::shard::delivery::{AckGuard, Arrival, Arrived, STANZAS_MAX, Unconfirmed};
+use crate::shard::leader::{ShardLeader, WAITING_MAX, Work};
 use crate::shard::state::Command;
-use crate::shard::work::{Arrived, Token, Work};
 
 const VERONA: &str = NAMES[0];
 
@@ -141,10 +138,10 @@ async fn a_client_that_leaves_is_seen_to_leave_and_its_end_is_accepted() {
 }
 
 /// The first frame that a session's client has sent: for what it brings forth.
-fn first_frame(leader: &Arc<Leading>, session: SessionId) -> Token {
+fn first_frame(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard {
     let frame = IngressId { session, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
     assert_eq!(leader.delivery.arrive(session.number, frame.epoch, frame.sequence), Some(Arrival::Next));
-    Token::of_session(leader, frame)
+    AckGuard::of_session(leader, frame, Trace::NONE)
 }
 
 /// P7: a room has looked for its people just before one of them goes. Whoever has spoken there does not wait for that one for ever.
@@ -160,11 +157,11 @@ async fn nobody_waits_for_a_session_that_has_gone() {
     manager.all_accepted(leaving).await;
 
     let speaker = leader(speaking);
-    let token = first_frame(&speaker, speaking);
+    let guard = first_frame(&speaker, speaking);
     let room = Jid::parse("coven@rooms.example.com").expect("a JID");
     let said = Envelope { logged: 7, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room) };
-    leader(leaving).delivery.deliver(&[key(leaving)], &Arc::new(said), &token);
-    token.done();
+    leader(leaving).delivery.deliver(&[key(leaving)], &Arc::new(said), &guard);
+    guard.done();
     assert_eq!(speaker.delivery.settled(key(speaking)), None);
     manager.take_frames_for(Duration::from_secs(3)).await;
     assert!(speaker.delivery.settled(key(speaking)).is_some());
@@ -177,11 +174,11 @@ async fn who_speaks_is_told_of_no_error_that_is_for_somebody_else() {
     let mut manager = Manager::attach(&world, "cm-1").await;
     let speaking = manager.bind("romeo@example.com/orchard").await;
     let verona = world.router(VERONA);
-    let token = first_frame(&verona.leading(speaking.shard).expect("it leads"), speaking);
+    let guard = first_frame(&verona.leading(speaking.shard).expect("it leads"), speaking);
     let jid = |text: &str| Jid::parse(text).expect("a JID");
     let whispered = Envelope::new(StanzaType::Message(MessageType::Chat));
     let whispered = whispered.with_from(jid("coven@rooms.example.com/firstwitch")).with_to(jid("hecate@example.net"));
-    verona.route(Arrived { stanza: Arc::new(whispered), ingress: None, token });
+    verona.route(Arrived { stanza: Arc::new(whispered), ingress: None, guard });
     manager.nothing_more(speaking).await;
 }
 
@@ -195,16 +192,16 @@ async fn who_finds_a_neighbour_s_queue_full_is_told_before_the_frame_is_done() {
     let speaking = manager.bind_as(&accounts[0], None).await;
     let verona = world.router(VERONA);
     let leaders = [0, 1].map(|at| verona.leading(shard(&accounts[at])).expect("it leads"));
-    let token = first_frame(&leaders[0], speaking);
+    let guard = first_frame(&leaders[0], speaking);
     // Nothing that comes to either of them goes on.
-    leaders.iter().for_each(Leading::hold);
+    leaders.iter().for_each(ShardLeader::suspend);
     let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(manager.jid(speaking).clone());
     let stanza = Arc::new(message.with_to(accounts[1].clone()));
     for _ in 0..WAITING_MAX {
-        verona.route(Arrived { stanza: stanza.clone(), ingress: None, token: Token::none() });
+        verona.route(Arrived { stanza: stanza.clone(), ingress: None, guard: AckGuard::none() });
     }
     let frame = IngressId { session: speaking, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
-    verona.route(Arrived { stanza, ingress: Some(frame), token });
+    verona.route(Arrived { stanza, ingress: Some(frame), guard });
     assert!(manager.next(speaking).await.kind.is_error());
 }
 
@@ -232,7 +229,7 @@ async fn a_session_that_the_sweep_saw_while_it_was_bound_goes_on() {
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.online(&juliet(), "balcony").await;
     let leading = world.router(VERONA).leading(session.shard).expect("the only router leads");
-    let record = leading.group.read(|machine| machine.0.all().next().cloned()).expect("it is bound");
+    let record = leading.state.read(|state| state.all().next().cloned()).expect("it is bound");
     let key = record.session.key;
     let swept =
         Work::StreamEnded { session: key.number, epoch: Epoch(key.epoch), reason: EndReason::Lost, said_by: None };
@@ -305,10 +302,10 @@ async fn contacts_learn_of_an_end_that_nobody_told_them_of() {
     let session = manager.online(&juliet(), "balcony").await;
     let leading = world.router(VERONA).leading(shard(&juliet())).expect("the only router leads");
     let key = SessionKey { number: session.number, epoch: 1 };
-    leading.group.propose(Command::End { key }.encode()).await.expect("applied");
+    leading.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     sees_leave(&mut manager, contact, "juliet@example.com/balcony").await;
     manager.nothing_more(contact).await;
-    assert_eq!(leading.group.read(|machine| machine.0.all_departed().count()), 0, "and then it is forgotten");
+    assert_eq!(leading.state.read(|state| state.all_departed().count()), 0, "and then it is forgotten");
 }
 
 /// P1: nor does such an end take a message along that another session had, which ends before anybody notices.
@@ -328,7 +325,7 @@ async fn what_two_sessions_had_that_end_together_comes_to_who_came_later() {
     let laptop = manager.online(&juliet(), "laptop").await;
     let leading = world.router(VERONA).leading(shard(&juliet())).expect("the only router leads");
     let key = SessionKey { number: devices[0].number, epoch: 1 };
-    leading.group.propose(Command::End { key }.encode()).await.expect("applied");
+    leading.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     manager.leaves(devices[1]);
     manager.until(laptop, is_message).await;
     manager.nothing_more_but_presence(laptop).await;
@@ -345,10 +342,10 @@ async fn what_another_session_has_is_not_passed_on_to_the_next_leader() {
     let key = SessionKey { number: session.number, epoch: 1 };
     let undelivered = [("another's", 1), ("its own", 0)].map(|(id, others)| {
         let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(romeo()).with_to(juliet());
-        Unconfirmed { stanza: Arc::new(Envelope { id: Some(id.into()), ..message }), token: Token::none(), others }
+        Unconfirmed { stanza: Arc::new(Envelope { id: Some(id.into()), ..message }), guard: AckGuard::none(), others }
     });
-    let ended = leading.session(key).expect("it is bound");
-    leading.hand_on(Work::Ended { session: ended, undelivered: undelivered.into() });
+    let ended = leading.state.session(key).expect("it is bound");
+    leading.forward_to_next_leader(Work::Ended { session: ended, undelivered: undelivered.into() });
     let is_message = |stanza: &Envelope| matches!(stanza.kind, StanzaType::Message(_));
     assert_eq!(manager.until(session, is_message).await.id.as_deref(), Some("its own"));
     manager.nothing_more_but_presence(session).await;

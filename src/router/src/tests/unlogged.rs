@@ -142,6 +142,6 @@ fn deposited(world: &World, session: SessionId) -> usize {
     let router = world.router(world.leader(session.shard).unwrap_or(SENDER_S));
     router.group(session.shard).expect("each router has each shard").read(|machine| {
         let resumption = machine.0.of_number(session.number).and_then(|record| record.resumption.as_ref());
-        resumption.expect("the session can be resumed").deposit.len()
+        resumption.expect("the session can be resumed").unacked.len()
     })
 }

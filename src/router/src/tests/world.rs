@@ -144,7 +144,7 @@ impl Wires {
             .ok_or_else(|| LinkError::Unreachable { address: to.to_owned(), reason: "cut".into() })
     }
 
-    fn token(&self, name: &str) -> CancellationToken {
+    fn guard(&self, name: &str) -> CancellationToken {
         self.links.lock().entry(name.to_owned()).or_default().clone()
     }
 
@@ -152,7 +152,7 @@ impl Wires {
     fn link<A: Send + 'static, B: Send + 'static>(self: &Arc<Self>, from: &str, to: &str) -> (Link<A, B>, Link<B, A>) {
         let (near, relay_near) = link::pair();
         let (relay_far, far) = link::pair();
-        let (one, other, wires) = (self.token(from), self.token(to), self.clone());
+        let (one, other, wires) = (self.guard(from), self.guard(to), self.clone());
         let ends = [from.to_owned(), to.to_owned()];
         self.tasks.spawn(async move {
             tokio::select! {
@@ -508,7 +508,7 @@ impl World {
 
     /// Kills a router with all that it has given to the store and that is not written yet.
     pub(super) fn crash(&self, name: &str) {
-        let fences: Vec<_> = self.router(name).held_shards().iter().map(|led| led.fence).collect();
+        let fences: Vec<_> = self.router(name).held_shards().iter().map(|led| led.state.fence).collect();
         self.kill(name);
         self.store.lose(|fence| fences.contains(&fence));
     }
@@ -531,8 +531,9 @@ impl World {
     pub(super) fn acting(&self, shard: ShardId) -> Vec<(&'static str, Term)> {
         let leads = |name: &&'static str| {
             let node = self.node(name);
-            let leading = node.router.leading(shard).filter(|it| !node.death.is_cancelled() && it.group.leads_now())?;
-            Some((*name, leading.term()))
+            let leading =
+                node.router.leading(shard).filter(|it| !node.death.is_cancelled() && it.state.group.leads_now())?;
+            Some((*name, leading.state.term()))
         };
         self.names.lock().iter().filter_map(leads).collect()
     }

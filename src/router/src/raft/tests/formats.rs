@@ -18,10 +18,7 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, PresenceType, StanzaType};
 use super::super::codec;
 use super::super::types::{Entry, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Vote, log_id};
 use crate::meta::state::{FOUNDER, MetaCommand, MetaState, RouterEntry, Standing};
-use crate::shard::deposit::Deposit;
-use crate::shard::state::{Command, Departed, Resumption, ShardState};
-use crate::shard::testimony::Testimony;
-use crate::shard::turns::Turns;
+use crate::shard::state::{Checkpoint, Command, Departed, Resumption, ShardState, Unacked, WindowStart};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/formats");
 
@@ -49,10 +46,10 @@ fn shard_commands() -> Vec<Command> {
         received_before: 4,
         sent_before: 2,
         detached_at: None,
-        owed: Vec::new(),
-        deposit: Vec::new(),
+        pending_entries: Vec::new(),
+        unacked: Vec::new(),
         resumed_from: Default::default(),
-        testimony: Vec::new(),
+        checkpoint: Vec::new(),
     };
     let change = |change| Command::Change { key, change };
     let witch = |value| RecordChange { name: "firstwitch".into(), value };
@@ -60,9 +57,9 @@ fn shard_commands() -> Vec<Command> {
         entity: BareJid::parse("coven@rooms.example.com").expect("a bare JID"),
         changes,
     };
-    let turns = Turns { older: Timestamp(1_700_000_000_000), newest: Timestamp(1_700_000_300_000) };
+    let window_start = WindowStart { older: Timestamp(1_700_000_000_000), newest: Timestamp(1_700_000_300_000) };
     let mut earlier = ShardState::default();
-    earlier.apply(Command::Inherit { last_session: 6, turns, records: Vec::new(), departed: Vec::new() });
+    earlier.apply(Command::Inherit { last_session: 6, window_start, records: Vec::new(), departed: Vec::new() });
     earlier.apply(bind(5));
     let inherited = earlier.all().next().expect("it was bound").clone();
     vec![
@@ -76,16 +73,18 @@ fn shard_commands() -> Vec<Command> {
         change(SessionChange::RemoveDirected(romeo.clone())),
         change(SessionChange::AddDirected(romeo)),
         Command::Detach { key, at: Timestamp(1_700_000_002_000) },
-        Command::Testify { given: vec![Testimony { key, frames: vec![Bytes::from_static(b"frames of a link")] }] },
+        Command::Checkpoints {
+            checkpoints: vec![Checkpoint { key, frames: vec![Bytes::from_static(b"frames of a link")] }],
+        },
         Command::Resume {
             key,
             manager: manager("cm-2"),
             stream: StreamId(6),
-            owed: vec![LogId(7)],
+            pending_entries: vec![LogId(7)],
             from: "where it stood".into(),
         },
-        Command::Deposit { deposits: vec![Deposit { key, messages: vec!["a message".into()] }] },
-        Command::Withdraw { keys: vec![key] },
+        Command::Unacked { sessions: vec![Unacked { key, messages: vec!["a message".into()] }] },
+        Command::DropUnacked { keys: vec![key] },
         bind(7),
         Command::Forget { keys: vec![resumed] },
         Command::Change { key: next, change: SessionChange::Presence(None) },
@@ -94,10 +93,10 @@ fn shard_commands() -> Vec<Command> {
         in_room(vec![witch(Some(Bytes::from_static(b"<occupant/>")))]),
         in_room(vec![witch(None)]),
         in_room(vec![witch(Some(Bytes::from_static(b"<occupant role='visitor'/>")))]),
-        Command::Inherit { last_session: 9, turns, records: vec![inherited.clone()], departed: Vec::new() },
+        Command::Inherit { last_session: 9, window_start, records: vec![inherited.clone()], departed: Vec::new() },
         Command::Inherit {
             last_session: 9,
-            turns,
+            window_start,
             records: Vec::new(),
             departed: vec![Departed { record: inherited, replaced: false }],
         },

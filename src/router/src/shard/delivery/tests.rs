@@ -52,7 +52,7 @@ fn two_sessions_behind_one_manager_share_a_frame() {
     let other = SessionKey { number: 2, epoch: 1 };
     delivery.bound(KEY, link.clone());
     delivery.bound(other, link);
-    delivery.deliver(&[KEY, other], &message("a"), &Token::none());
+    delivery.deliver(&[KEY, other], &message("a"), &AckGuard::none());
     let Ok(ToManager::Deliver { targets, .. }) = receiver.try_recv() else { panic!("nothing came") };
     assert_eq!(targets.len(), 2);
     assert!(receiver.try_recv().is_err());
@@ -64,7 +64,7 @@ fn what_finds_the_link_full_is_sent_later_in_order() {
     let (link, mut receiver) = link(1);
     delivery.bound(KEY, link.clone());
     for id in ["a", "b", "c"] {
-        delivery.deliver(&[KEY], &message(id), &Token::none());
+        delivery.deliver(&[KEY], &message(id), &AckGuard::none());
     }
     assert_eq!(received(&mut receiver), [(1, 1, "a".into())]);
     let mut later = Vec::new();
@@ -72,7 +72,7 @@ fn what_finds_the_link_full_is_sent_later_in_order() {
         later.push(stanza.id.as_deref().unwrap_or_default().to_owned());
     }
     assert_eq!(later, ["b", "c"]);
-    delivery.deliver(&[KEY], &message("d"), &Token::none());
+    delivery.deliver(&[KEY], &message("d"), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 4, "d".into())]);
 }
 
@@ -80,7 +80,7 @@ fn what_finds_the_link_full_is_sent_later_in_order() {
 fn a_session_of_an_earlier_leader_gets_its_stanzas_once_it_is_announced() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.deliver(&[KEY], &message("a"), &Token::none());
+    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1)), None);
     let progress =
         Progress { received: Sequence(9), delivered: Sequence(9), accepted: Sequence(4), ..Progress::default() };
@@ -98,7 +98,7 @@ fn an_old_epoch_is_not_heard_and_what_was_meant_for_it_is_for_the_new_one() {
     delivery.bound(SessionKey { number: 1, epoch: 2 }, link);
     assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1)), None);
     delivery.confirm(1, Epoch(1), Sequence(1));
-    delivery.deliver(&[KEY], &message("a"), &Token::none());
+    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 1, "a".into())]);
 }
 
@@ -120,8 +120,8 @@ fn what_was_not_taken_is_given_back_when_the_session_ends() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     delivery.bound(KEY, link);
-    delivery.deliver(&[KEY], &message("a"), &Token::none());
-    delivery.deliver(&[KEY], &message("b"), &Token::none());
+    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
+    delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
     delivery.confirm(1, Epoch(1), Sequence(1));
     assert_eq!(left(delivery.ended(KEY, &[]).undelivered), [message("b")]);
 }
@@ -132,13 +132,13 @@ fn what_is_on_its_way_to_a_session_that_ends_is_still_waited_for() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     delivery.bound(KEY, link);
-    let mut awaited = Token::none();
-    awaited.join(&Token::none());
-    delivery.deliver(&[KEY], &message("nobody waits"), &Token::none());
+    let mut awaited = AckGuard::none();
+    awaited.join(&AckGuard::none());
+    delivery.deliver(&[KEY], &message("nobody waits"), &AckGuard::none());
     delivery.deliver(&[KEY], &message("in no log"), &awaited);
     delivery.deliver(&[KEY], &Arc::new(Envelope { logged: 10, ..Envelope::clone(&message("a")) }), &awaited);
     let undelivered = delivery.ended(KEY, &[]).undelivered;
-    assert_eq!(undelivered.iter().map(|it| it.token.is_awaited()).collect::<Vec<_>>(), [false, true, true]);
+    assert_eq!(undelivered.iter().map(|it| it.guard.is_awaited()).collect::<Vec<_>>(), [false, true, true]);
 }
 
 /// P1: its manager says that its stream is over, and takes nothing more for it.
@@ -149,15 +149,15 @@ fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again()
         let ((old, _old_frames), (new, _new_frames)) = (link(8), link(8));
         delivery.bound(KEY, old.clone());
         let stanza = Arc::new(Envelope { logged, ..Envelope::clone(&message("a")) });
-        let mut token = Token::none();
-        token.join(&Token::none());
-        delivery.deliver(&[KEY], &stanza, &token);
+        let mut guard = AckGuard::none();
+        guard.join(&AckGuard::none());
+        delivery.deliver(&[KEY], &stanza, &guard);
         let resumed = SessionKey { epoch: 2, ..KEY };
         delivery.resumed(resumed, new.clone(), 1, Sequence(0));
         while next(&delivery, &new).is_some() {}
 
         assert!(delivery.link_lost(&old, &old.set_gone()));
-        let is_awaited = delivery.with(KEY.number, Epoch(2), |held| held.outbox.last_token().is_some());
+        let is_awaited = delivery.with(KEY.number, Epoch(2), |mailbox| mailbox.outbox.last_guard().is_some());
         assert_eq!(is_awaited, Some(is_held));
     }
 }
@@ -167,8 +167,8 @@ fn what_comes_for_a_session_that_has_left_its_manager_waits_here() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.bound(KEY, link);
-    let mut awaited = Token::none();
-    awaited.join(&Token::none());
+    let mut awaited = AckGuard::none();
+    awaited.join(&AckGuard::none());
     let entry = |id, logged| Arc::new(Envelope { logged, ..Envelope::clone(&message(id)) });
     delivery.deliver(&[KEY], &entry("on its way", 10), &awaited);
     delivery.left(KEY);
@@ -188,14 +188,14 @@ fn a_message_is_not_taken_while_all_lag_or_have_just_left_that_were_handed_it() 
     let (one_for_both, one_for_each) = ([vec![KEY, other]], [vec![KEY], vec![other]]);
     // `None`: somebody is waited for.
     let are_taken = |handed: &[Vec<SessionKey>]| delivery.have_taken(&[KEY, other], handed).now_or_never();
-    delivery.deliver(&[KEY, other], &message("a"), &Token::none());
+    delivery.deliver(&[KEY, other], &message("a"), &AckGuard::none());
     assert_eq!(are_taken(&one_for_both), None);
     wide.taken(1, &[]);
     assert_eq!(are_taken(&one_for_both), Some(true));
     assert_eq!(are_taken(&one_for_each), None);
     narrow.taken(1, &[]);
     assert_eq!(are_taken(&one_for_each), Some(true));
-    delivery.deliver(&[KEY], &message("b"), &Token::none());
+    delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
     assert_eq!(are_taken(&one_for_each), Some(false), "there was no room");
     assert_eq!(are_taken(&one_for_both), Some(true));
     assert!(next(&delivery, &narrow).is_some());
@@ -216,7 +216,7 @@ fn a_stream_that_asks_to_be_bound_again_over_a_new_link_gets_everything_there() 
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (first, _receiver) = link(8);
     delivery.bound(KEY, first.clone());
-    delivery.deliver(&[KEY], &message("a"), &Token::none());
+    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     first.set_gone();
     delivery.link_lost(&first, &[]);
     let (second, mut receiver) = link(8);
@@ -225,7 +225,7 @@ fn a_stream_that_asks_to_be_bound_again_over_a_new_link_gets_everything_there() 
     let ToManager::Deliver { targets, .. } = frame else { panic!("{frame:?}") };
     assert_eq!(targets[0].sequence, Sequence(1));
     assert!(next(&delivery, &second).is_none());
-    delivery.deliver(&[KEY], &message("b"), &Token::none());
+    delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 2, "b".into())]);
     assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1)), Some(Arrival::Next));
 }
@@ -243,10 +243,10 @@ fn a_session_bound_over_a_link_that_has_gone_is_not_known_to_have_one() {
 #[test]
 fn a_full_outbox_ends_its_session_once_and_loses_nothing() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
-    delivery.deliver(&[KEY], &message("first"), &Token::none());
-    let more = crate::shard::outbox::STANZAS_MAX + 9;
+    delivery.deliver(&[KEY], &message("first"), &AckGuard::none());
+    let more = super::outbox::STANZAS_MAX + 9;
     let overflowing: usize = (0..more)
-        .filter_map(|_| delivery.deliver(&[KEY], &message("more"), &Token::none()))
+        .filter_map(|_| delivery.deliver(&[KEY], &message("more"), &AckGuard::none()))
         .map(|keys| keys.len())
         .sum();
     assert_eq!(overflowing, 1);
@@ -257,8 +257,8 @@ fn a_full_outbox_ends_its_session_once_and_loses_nothing() {
 #[test]
 fn all_that_a_full_outbox_holds_was_handed_to_nobody_else() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
-    for _ in 0..=crate::shard::outbox::STANZAS_MAX {
-        delivery.deliver(&[KEY], &message("a"), &Token::none());
+    for _ in 0..=super::outbox::STANZAS_MAX {
+        delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     }
     assert!(delivery.ended(KEY, &[]).undelivered.iter().all(|it| it.others == 0));
 }
@@ -269,7 +269,7 @@ fn who_is_the_last_to_hold_what_was_for_another_device_answers_for_it() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
     let gone = Jid::parse("juliet@example.com/gone").expect("a JID");
-    delivery.deliver(&[KEY, other], &Arc::new(Envelope::clone(&message("a")).with_to(gone)), &Token::none());
+    delivery.deliver(&[KEY, other], &Arc::new(Envelope::clone(&message("a")).with_to(gone)), &AckGuard::none());
     for (key, heirs, others) in [(KEY, vec![other], 1), (other, Vec::new(), 0)] {
         let undelivered = delivery.ended(key, &heirs).undelivered;
         assert_eq!(undelivered.iter().map(|it| it.others).collect::<Vec<_>>(), [others]);
@@ -281,11 +281,11 @@ fn after_the_end_nothing_is_delivered_and_what_was_not_sent_is_given_back() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(1);
     delivery.bound(KEY, link);
-    delivery.deliver(&[KEY], &message("sent"), &Token::none());
-    delivery.deliver(&[KEY], &message("not sent"), &Token::none());
+    delivery.deliver(&[KEY], &message("sent"), &AckGuard::none());
+    delivery.deliver(&[KEY], &message("not sent"), &AckGuard::none());
     let Left { key, stanzas, .. } = delivery.close().pop().expect("something was not sent");
     assert_eq!((key, left(stanzas)), (KEY, vec![message("not sent")]));
-    assert_eq!(delivery.deliver(&[KEY], &message("late"), &Token::none()), None);
+    assert_eq!(delivery.deliver(&[KEY], &message("late"), &AckGuard::none()), None);
     delivery.finish(1, Epoch(1), Sequence(1));
     assert_eq!(received(&mut receiver), [(1, 1, "sent".into())]);
 }
@@ -303,10 +303,10 @@ fn what_can_wait_goes_before_the_next_stanza_that_can_not() {
     let (link, mut receiver) = link(8);
     delivery.bound(KEY, link.clone());
     assert!(!delivery.set_state(1, Epoch(1), ClientState::Inactive, false));
-    delivery.deliver(&[KEY], &presence("away"), &Token::none());
-    delivery.deliver(&[KEY], &presence("xa"), &Token::none());
+    delivery.deliver(&[KEY], &presence("away"), &AckGuard::none());
+    delivery.deliver(&[KEY], &presence("xa"), &AckGuard::none());
     assert_eq!(received(&mut receiver), []);
-    delivery.deliver(&[KEY], &message("a"), &Token::none());
+    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     for expected in [Some((1, "xa")), Some((2, "a")), None] {
         let next = next(&delivery, &link).map(|frame| match frame {
             ToManager::Deliver { targets, stanza, .. } => (targets[0].sequence.0, stanza.id.clone().expect("an id")),
@@ -314,11 +314,11 @@ fn what_can_wait_goes_before_the_next_stanza_that_can_not() {
         });
         assert_eq!(next.as_ref().map(|(place, id)| (*place, &**id)), expected);
     }
-    delivery.deliver(&[KEY], &presence("dnd"), &Token::none());
+    delivery.deliver(&[KEY], &presence("dnd"), &AckGuard::none());
     assert!(!delivery.set_state(1, Epoch(1), ClientState::Active, false));
     assert!(next(&delivery, &link).is_some());
     assert!(next(&delivery, &link).is_none());
-    delivery.deliver(&[KEY], &presence("chat"), &Token::none());
+    delivery.deliver(&[KEY], &presence("chat"), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 4, "chat".into())]);
 }
 
@@ -336,7 +336,7 @@ fn a_leader_that_was_not_told_of_the_beginning_knows_that_presence_was_missed() 
 fn announcing_a_session_again_and_again_takes_no_room() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.deliver(&[KEY], &message("a"), &Token::none());
+    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     for _ in 0..3 {
         delivery.announced(KEY, link.clone(), Progress::default());
     }
@@ -359,10 +359,10 @@ fn an_older_entry_that_comes_after_a_younger_one_is_sent_all_the_same() {
         delivery.announced(KEY, link.clone(), progress);
     };
     announce(4, &[10]);
-    delivery.deliver(&[KEY], &entry("younger", 30), &Token::none());
+    delivery.deliver(&[KEY], &entry("younger", 30), &AckGuard::none());
     announce(5, &[10, 30]);
     for (id, logged) in [("younger", 30), ("older", 20), ("older", 20), ("had before", 10)] {
-        delivery.deliver(&[KEY], &entry(id, logged), &Token::none());
+        delivery.deliver(&[KEY], &entry(id, logged), &AckGuard::none());
     }
     assert_eq!(received(&mut receiver), [(1, 5, "younger".into()), (1, 6, "older".into())]);
 }
@@ -377,7 +377,7 @@ fn an_older_entry_comes_also_from_the_leader_after_the_next() {
     for (id, logged) in [("younger", 30), ("older", 20), ("had before", 10)] {
         let mut entry = Envelope { logged, ..Envelope::clone(&message(id)) };
         entry.flags.set(Flags::AGAIN);
-        delivery.deliver(&[KEY], &Arc::new(entry), &Token::none());
+        delivery.deliver(&[KEY], &Arc::new(entry), &AckGuard::none());
     }
     assert_eq!(received(&mut receiver), [(1, 3, "older".into())]);
 }
@@ -389,7 +389,7 @@ fn what_has_waited_is_not_handed_on_again_to_who_has_it() {
         for (id, logged) in [("waits for long", 10), ("had before", 20), ("waits", 30)] {
             let mut waited = Envelope { logged, ..Envelope::clone(&message(id)) };
             waited.flags.set(Flags::DELAY);
-            delivery.deliver(&[KEY], &Arc::new(waited), &Token::none());
+            delivery.deliver(&[KEY], &Arc::new(waited), &AckGuard::none());
         }
     };
     let progress = Progress { received: Sequence(2), entries: Entries::new(15, [20, 40]), ..Progress::default() };
@@ -420,7 +420,7 @@ fn what_has_waited_is_not_handed_on_to_who_has_a_copy() {
     delivery.bound(KEY, link);
     let send = |id: &str, logged, flags| {
         let stanza = Envelope { logged, flags, ..Envelope::clone(&message(id)) };
-        delivery.deliver(&[KEY], &Arc::new(stanza), &Token::none());
+        delivery.deliver(&[KEY], &Arc::new(stanza), &AckGuard::none());
     };
     send("first copy", 10, Flags::COPY);
     send("second copy", 20, Flags::COPY);
@@ -447,7 +447,7 @@ fn what_comes_again_is_sent_to_who_has_but_a_copy_that_its_client_has_not_got() 
     delivery.confirm(KEY.number, Epoch(1), Sequence(1));
     let comes = [("first", 10, Flags::AGAIN), ("second", 20, Flags::AGAIN), ("copy", 20, Flags::AGAIN | Flags::COPY)];
     for (id, logged, flags) in comes {
-        delivery.deliver(&[KEY], &entry(id, logged, flags), &Token::none());
+        delivery.deliver(&[KEY], &entry(id, logged, flags), &AckGuard::none());
     }
     assert_eq!(received(&mut receiver), [(1, 3, "second".into())]);
 }
@@ -461,8 +461,8 @@ fn who_is_passed_over_with_a_message_answers_for_it() {
     delivery.bound(KEY, link.clone());
     delivery.bound(other, link);
     let entry = |flags| Arc::new(Envelope { logged: 10, flags, ..Envelope::clone(&message("a")) });
-    delivery.deliver(&[KEY, other], &entry(Flags::default()), &Token::none());
-    delivery.deliver(&[KEY], &entry(Flags::AGAIN), &Token::none());
+    delivery.deliver(&[KEY, other], &entry(Flags::default()), &AckGuard::none());
+    delivery.deliver(&[KEY], &entry(Flags::AGAIN), &AckGuard::none());
     let undelivered = delivery.ended(KEY, &[]).undelivered;
     assert_eq!(undelivered.iter().map(|it| it.others).collect::<Vec<_>>(), [0], "once, and for nobody else");
 }
@@ -476,7 +476,7 @@ fn what_absent_sessions_hold_is_shared_in_its_order() {
     let all = ["1", "2", "3"].map(|id| Arc::new(Envelope::clone(&message(id)).with_to(juliet.clone())));
     let takers: [&[SessionKey]; 3] = [&[other], &[KEY, other], &[KEY, other]];
     for (stanza, targets) in all.iter().zip(takers) {
-        delivery.deliver(targets, stanza, &Token::none());
+        delivery.deliver(targets, stanza, &AckGuard::none());
     }
     assert_eq!(delivery.share(&[KEY, other]), all);
     assert!(delivery.share(&[KEY, other]).is_empty(), "it is with somebody else as well now");
@@ -510,7 +510,7 @@ fn what_a_room_s_old_leader_says_behind_the_new_one_is_not_heard() {
     // Who enters again is told the subject again, also where the room was made anew and its ids are lower.
     let anew = [("again", 12, Flags::COPY), ("anew", 1, Flags::COPY), ("c", 2, none)];
     for (id, logged, flags) in comes.into_iter().chain(anew) {
-        delivery.deliver(&[KEY], &said(id, logged, flags), &Token::none());
+        delivery.deliver(&[KEY], &said(id, logged, flags), &AckGuard::none());
     }
     let heard: Vec<_> = received(&mut receiver).into_iter().map(|(.., id)| id).collect();
     assert_eq!(heard, ["enters", "a", "b", "again", "anew", "c"]);
@@ -523,7 +523,7 @@ fn what_a_room_s_old_leader_says_before_the_session_is_announced_is_heard_once()
     let (link, _receiver) = link(8);
     let none = Flags::default();
     for (id, logged, flags) in [("a", 11, none), ("b", 12, none), ("a", 11, Flags::AGAIN), ("b", 12, Flags::AGAIN)] {
-        delivery.deliver(&[KEY], &said(id, logged, flags), &Token::none());
+        delivery.deliver(&[KEY], &said(id, logged, flags), &AckGuard::none());
     }
     let heard = Heard(RoomEntry::of(&said("a", 11, none)).into_iter().collect());
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });
@@ -539,7 +539,7 @@ fn retransmitted_subject_of_a_join_is_delivered() {
     let (link, mut receiver) = link(8);
     delivery.bound(KEY, link);
     let flags = Flags::WELCOME | Flags::COPY | Flags::AGAIN;
-    delivery.deliver(&[KEY], &said("subject", 10, flags), &Token::none());
+    delivery.deliver(&[KEY], &said("subject", 10, flags), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 1, "subject".into())]);
 }
 
@@ -549,7 +549,7 @@ fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     for (id, logged) in [("newer", 12), ("older", 11)] {
-        delivery.deliver(&[KEY], &said(id, logged, Flags::AGAIN), &Token::none());
+        delivery.deliver(&[KEY], &said(id, logged, Flags::AGAIN), &AckGuard::none());
     }
     let heard = Heard(RoomEntry::of(&said("last", 10, Flags::default())).into_iter().collect());
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });

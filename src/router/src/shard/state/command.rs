@@ -7,10 +7,7 @@ use vesta_engine::{SessionChange, SessionKey, Timestamp};
 use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::{BareJid, FullJid};
 
-use super::super::deposit::Deposit;
-use super::super::testimony::Testimony;
-use super::super::turns::Turns;
-use super::{Departed, Record, Resumption};
+use super::{Departed, Record, Resumption, WindowStart};
 
 /// A change of the state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,24 +40,24 @@ pub enum Command {
         at: Timestamp,
     },
     /// Something that is for these sessions is with the leader alone, or is not any more.
-    Owe {
+    TrackRedeliveries {
         /// Which, and what.
-        debts: Vec<Debt>,
+        redeliveries: Vec<Redelivery>,
     },
     /// The same of messages that are in no log.
-    Deposit {
+    Unacked {
         /// Which, and what.
-        deposits: Vec<Deposit>,
+        sessions: Vec<Unacked>,
     },
     /// The managers of these sessions have all that the shard has kept in their place.
-    Withdraw {
+    DropUnacked {
         /// Which.
         keys: Vec<SessionKey>,
     },
     /// The managers of these sessions are lost.
-    Testify {
+    Checkpoints {
         /// What they would say.
-        given: Vec<Testimony>,
+        checkpoints: Vec<Checkpoint>,
     },
     /// Another stream takes a session over, in its next epoch. Whoever proposes this has seen the proof.
     Resume {
@@ -70,8 +67,8 @@ pub enum Command {
         manager: ManagerName,
         /// The stream there. The same stream resuming again gets the epoch that it has.
         stream: StreamId,
-        /// See [`Resumption::owed`].
-        owed: Vec<LogId>,
+        /// See [`Resumption::pending_entries`].
+        pending_entries: Vec<LogId>,
         /// See [`Resumption::resumed_from`].
         from: Bytes,
     },
@@ -104,13 +101,13 @@ pub enum Command {
         /// The last session number that was given there.
         last_session: u64,
         /// What was known of the time.
-        turns: Turns,
+        window_start: WindowStart,
         /// Its sessions.
         records: Vec<Record>,
         /// Those that had ended.
         departed: Vec<Departed>,
     },
-    /// It is this time by the leader's clock ([`crate::shard::turns`]).
+    /// It is this time by the leader's clock ([`crate::shard::window_start`]).
     Turn {
         /// The time.
         at: Timestamp,
@@ -144,11 +141,29 @@ pub enum Outcome {
 
 /// Which entries of its account's log a session is owed from now on, and which no longer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Debt {
+pub struct Redelivery {
     /// The session.
     pub key: SessionKey,
     /// What only the leader has for it.
     pub more: Vec<LogId>,
     /// What it has got.
     pub got: Vec<LogId>,
+}
+
+/// All that the shard keeps for one session from now on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unacked {
+    /// Which.
+    pub key: SessionKey,
+    /// Oldest first, as [`stanza_to_bytes`] writes them.
+    pub messages: Vec<Bytes>,
+}
+
+/// What is remembered of one session.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Checkpoint {
+    /// Which.
+    pub key: SessionKey,
+    /// An announcement, and what goes with it, as [`ToRouter::to_bytes`] writes them.
+    pub frames: Vec<Bytes>,
 }

@@ -51,10 +51,10 @@ fn resumption() -> Resumption {
         received_before: 1,
         sent_before: 0,
         detached_at: None,
-        owed: Vec::new(),
-        deposit: Vec::new(),
+        pending_entries: Vec::new(),
+        unacked: Vec::new(),
         resumed_from: Default::default(),
-        testimony: Vec::new(),
+        checkpoint: Vec::new(),
     }
 }
 
@@ -63,7 +63,7 @@ fn resume(state: &mut ShardState, key: SessionKey, by: &str, stream: u64) -> Out
         key,
         manager: manager(by),
         stream: StreamId(stream),
-        owed: vec![LogId(8)],
+        pending_entries: vec![LogId(8)],
         from: Bytes::new(),
     })
 }
@@ -90,22 +90,24 @@ fn what_a_session_is_owed_is_remembered_until_it_has_it() {
     let mut state = ShardState::default();
     let session = key(&bind(&mut state, "juliet@example.com/balcony", 1));
     state.apply(Command::MakeResumable { key: session, resumption: resumption() });
-    let owed = |state: &ShardState, key| state.record(key).and_then(|it| Some(it.resumption.as_ref()?.owed.clone()));
-    let owe = |key, more: &[u64], got: &[u64]| Command::Owe {
-        debts: vec![Debt {
+    let pending_entries = |state: &ShardState, key| {
+        state.record(key).and_then(|it| Some(it.resumption.as_ref()?.pending_entries.clone()))
+    };
+    let track_redelivery = |key, more: &[u64], got: &[u64]| Command::TrackRedeliveries {
+        redeliveries: vec![Redelivery {
             key,
             more: more.iter().copied().map(LogId).collect(),
             got: got.iter().copied().map(LogId).collect(),
         }],
     };
-    state.apply(owe(session, &[7, 5], &[]));
-    state.apply(owe(session, &[5, 6], &[7]));
-    assert_eq!(owed(&state, session), Some(vec![LogId(5), LogId(6)]));
+    state.apply(track_redelivery(session, &[7, 5], &[]));
+    state.apply(track_redelivery(session, &[5, 6], &[7]));
+    assert_eq!(pending_entries(&state, session), Some(vec![LogId(5), LogId(6)]));
     let next = SessionKey { epoch: 2, ..session };
     assert_eq!(resume(&mut state, session, "cm-2", 4), Outcome::Resumed { session: next });
-    assert_eq!(owed(&state, next), Some(vec![LogId(8)]), "its new manager may not have it yet");
-    state.apply(owe(next, &[], &[8]));
-    assert_eq!(owed(&state, next), Some(Vec::new()));
+    assert_eq!(pending_entries(&state, next), Some(vec![LogId(8)]), "its new manager may not have it yet");
+    state.apply(track_redelivery(next, &[], &[8]));
+    assert_eq!(pending_entries(&state, next), Some(Vec::new()));
 }
 
 #[test]

@@ -163,6 +163,7 @@ impl<P: Person> Stage<P> {
     fn is_taken_for_away(&self, account: &BareJid) -> bool {
         let shard = shard(account);
         let leading = self.world.leader(shard).and_then(|name| self.world.router(name).leading(shard));
-        leading.is_some_and(|leading| leading.group.read(|it| it.0.records(account).any(|it| it.detached().is_some())))
+        leading
+            .is_some_and(|leading| leading.state.read(|state| state.records(account).any(|it| it.detached().is_some())))
     }
 }

@@ -21,7 +21,7 @@ use vesta_telemetry::Level;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Jid};
 
-use super::work::Work;
+use super::Work;
 
 /// The most events that wait for one account (P7). More are refused, where they may be ([`Work::may_be_refused`]); their senders
 /// are told.
@@ -60,7 +60,7 @@ pub enum Phase {
     #[default]
     Open,
     /// They wait.
-    Held,
+    Suspended,
     /// They wait; stanzas to the account are handed on.
     Stranded,
     /// They are handed on: nothing is worked at any more.
@@ -96,7 +96,7 @@ pub enum Turn {
     /// Work at it.
     Process(Work),
     /// Hand it on.
-    HandOn(Work),
+    Forward(Work),
 }
 
 impl Queues {
@@ -104,7 +104,7 @@ impl Queues {
     pub fn push(&self, jid: &Jid, work: Work) -> Pushed {
         let mut inner = self.inner.lock();
         let Inner { phase, slots, .. } = &mut *inner;
-        if phase.hands_on(&work) && slots.get(jid.bare_str()).is_none_or(|slot| !slot.running) {
+        if phase.forwards(&work) && slots.get(jid.bare_str()).is_none_or(|slot| !slot.running) {
             return Pushed::Over(Box::new(work));
         }
         let slot = match slots.get_mut(jid.bare_str()) {
@@ -137,7 +137,7 @@ impl Queues {
         let slot = inner.slots.get_mut(jid)?;
         let next = match phase {
             Phase::Open => slot.waiting.pop_front().map(Turn::Process),
-            Phase::Held | Phase::Stranded | Phase::Over => slot.take_handed_on(phase).map(Turn::HandOn),
+            Phase::Suspended | Phase::Stranded | Phase::Over => slot.take_forwarded(phase).map(Turn::Forward),
         };
         if next.is_some() {
             return next;
@@ -161,17 +161,18 @@ impl Queues {
     }
 
     /// From now on events are worked at, wait, or are handed on. Returns the accounts whose waiting events the caller must run.
+    #[expect(clippy::vec_box, reason = "the caches move between slots and runners in their boxes")]
     pub fn enter(&self, phase: Phase) -> Vec<Box<Account>> {
         let mut inner = self.inner.lock();
         if inner.phase == Phase::Over {
             return Vec::new();
         }
         // It was held for long: that is not so any more.
-        if phase == Phase::Stranded && inner.phase != Phase::Held {
+        if phase == Phase::Stranded && inner.phase != Phase::Suspended {
             return Vec::new();
         }
         inner.phase = phase;
-        if phase == Phase::Held {
+        if phase == Phase::Suspended {
             return Vec::new();
         }
         let idle = inner.slots.iter_mut().filter(|(_, slot)| !slot.running && !slot.waiting.is_empty());
@@ -221,12 +222,12 @@ impl Inner {
 impl Phase {
     /// Whether events wait.
     pub fn is_in_doubt(self) -> bool {
-        matches!(self, Phase::Held | Phase::Stranded)
+        matches!(self, Phase::Suspended | Phase::Stranded)
     }
 
-    fn hands_on(self, work: &Work) -> bool {
+    fn forwards(self, work: &Work) -> bool {
         match self {
-            Phase::Open | Phase::Held => false,
+            Phase::Open | Phase::Suspended => false,
             Phase::Stranded => matches!(work, Work::Inbound(_)),
             Phase::Over => true,
         }
@@ -243,8 +244,8 @@ impl Slot {
         self.account.as_ref().is_some_and(|account| account.is_logging())
     }
 
-    fn take_handed_on(&mut self, phase: Phase) -> Option<Work> {
-        let at = self.waiting.iter().position(|work| phase.hands_on(work))?;
+    fn take_forwarded(&mut self, phase: Phase) -> Option<Work> {
+        let at = self.waiting.iter().position(|work| phase.forwards(work))?;
         self.waiting.remove(at)
     }
 
@@ -308,8 +309,8 @@ mod tests {
     use vesta_xmpp::stream_error::StreamCondition;
 
     use super::*;
-    use crate::shard::logging::Durable;
-    use crate::shard::work::{Arrived, Token};
+    use crate::shard::delivery::{AckGuard, Arrived};
+    use crate::shard::leader::writes::Durable;
 
     fn juliet() -> BareJid {
         BareJid::parse("juliet@example.com").expect("a JID")
@@ -325,7 +326,7 @@ mod tests {
 
     fn message() -> Work {
         let stanza = vesta_xmpp::Envelope::new(vesta_xmpp::StanzaType::Message(vesta_xmpp::MessageType::Chat));
-        Work::Inbound(Arrived { stanza: std::sync::Arc::new(stanza), ingress: None, token: Token::none() })
+        Work::Inbound(Arrived { stanza: std::sync::Arc::new(stanza), ingress: None, guard: AckGuard::none() })
     }
 
     fn durable(number: u64) -> Work {
@@ -336,7 +337,7 @@ mod tests {
             logged: vesta_engine::Logged::nothing(),
             outcome: Ok(()),
             ingress: Some(ingress),
-            token: Token::none(),
+            guard: AckGuard::none(),
         }))
     }
 
@@ -355,7 +356,7 @@ mod tests {
         while let Some(turn) = queues.next(&juliet(), &mut account, || false) {
             all.push(match turn {
                 Turn::Process(work) => (number(&work), false),
-                Turn::HandOn(work) => (number(&work), true),
+                Turn::Forward(work) => (number(&work), true),
             });
         }
         all
@@ -400,7 +401,7 @@ mod tests {
     fn held_events_wait_and_run_in_order_when_the_leadership_is_sure_again() {
         let queues = Queues::default();
         let account = start(&queues, ended(1));
-        assert_eq!(queues.enter(Phase::Held).len(), 0);
+        assert_eq!(queues.enter(Phase::Suspended).len(), 0);
         assert!(matches!(queues.push(&juliet(), ended(2)), Pushed::Waits));
         assert_eq!(run(&queues, account), []);
         assert!(matches!(queues.push(&juliet(), ended(3)), Pushed::Waits));
@@ -427,14 +428,14 @@ mod tests {
         let account = start(&queues, ended(1));
         queues.push(&juliet(), ended(2));
         queues.push(&juliet(), message());
-        queues.enter(Phase::Held);
+        queues.enter(Phase::Suspended);
         assert!(matches!(queues.push(&juliet(), message()), Pushed::Waits));
         assert_eq!(run(&queues, account), []);
         let account = queues.enter(Phase::Stranded).pop().expect("something waits");
         let mut account = Some(account);
         for _ in 0..2 {
             let turn = queues.next(&juliet(), &mut account, || true);
-            assert!(matches!(turn, Some(Turn::HandOn(Work::Inbound(_)))), "{turn:?}");
+            assert!(matches!(turn, Some(Turn::Forward(Work::Inbound(_)))), "{turn:?}");
         }
         assert!(queues.next(&juliet(), &mut account, || true).is_none());
         assert!(matches!(queues.push(&juliet(), message()), Pushed::Over(_)));
@@ -446,7 +447,7 @@ mod tests {
     #[test]
     fn what_was_held_is_handed_on_when_the_leadership_ends_after_all() {
         let queues = Queues::default();
-        queues.enter(Phase::Held);
+        queues.enter(Phase::Suspended);
         queues.push(&juliet(), ended(1));
         let account = queues.enter(Phase::Over).pop().expect("something waits");
         assert_eq!(run(&queues, account), [(1, true)]);

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use vesta_engine::SessionKey;
 
 use super::Delivery;
@@ -37,8 +36,8 @@ impl Delivery {
     /// Whether neither a session's client nor its manager is there.
     fn is_away(&self, key: SessionKey) -> bool {
         let sessions = self.sessions.lock();
-        let held = sessions.as_ref().and_then(|sessions| sessions.get(&key.number));
-        held.is_none_or(|held| held.link.is_none() && held.is_away)
+        let mailbox = sessions.as_ref().and_then(|sessions| sessions.get(&key.number));
+        mailbox.is_none_or(|mailbox| mailbox.link.is_none() && mailbox.is_away)
     }
 
     /// Waits until a session's manager has all that the session was handed. `false`: some of it is here alone.
@@ -51,7 +50,7 @@ impl Delivery {
     /// A session's link, if all was sent over it that the session was handed.
     fn link_of(&self, key: SessionKey) -> Option<Arc<ManagerHandle>> {
         let sessions = self.sessions.lock();
-        let held = sessions.as_ref()?.get(&key.number)?;
-        held.link.clone().filter(|_| !held.outbox.has_unsent())
+        let mailbox = sessions.as_ref()?.get(&key.number)?;
+        mailbox.link.clone().filter(|_| !mailbox.outbox.has_unsent())
     }
 }

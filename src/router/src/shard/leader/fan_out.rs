@@ -16,57 +16,37 @@ use vesta_wire::Term;
 use vesta_wire::ids::shard_of;
 use vesta_xmpp::{Envelope, Flags, Jid, StanzaType};
 
-use super::leading::{Leading, ShardMachine};
-use super::outbox::again;
-use super::queue::Phase;
-use super::work::{Arrived, Token, Work};
-
-/// A stanza without `to`, and its recipients: full JIDs of accounts of one shard.
-#[derive(Clone, Debug)]
-pub struct Spread {
-    /// The stanza.
-    pub stanza: Arc<Envelope>,
-    /// To whom.
-    pub recipients: Arc<[Jid]>,
-    /// Who waits for it to be done.
-    pub token: Token,
-    /// The term of the room's leader that says it.
-    pub term: Term,
-}
-
-impl Spread {
-    /// It may be on its way once more: those who have it are passed over.
-    pub fn mark_again(&mut self) {
-        self.stanza = again(self.stanza.clone());
-    }
-}
+use super::queues::Phase;
+use super::{ShardLeader, Work};
+use crate::shard::delivery::{AckGuard, Arrived, Broadcast, again};
+use crate::shard::state::ShardState;
 
 /// The leadership is over or in doubt: the stanza is for whoever leads next. Some may have it already.
 #[derive(Debug)]
 pub struct NotNow;
 
-impl Leading {
+impl ShardLeader {
     /// Hands a stanza to its recipients.
     ///
     /// # Errors
     /// See [`NotNow`].
-    pub fn spread(self: &Arc<Self>, spread: &Spread) -> Result<(), NotNow> {
+    pub fn broadcast(self: &Arc<Self>, broadcast: &Broadcast) -> Result<(), NotNow> {
         if self.queues.phase() != Phase::Open {
             return Err(NotNow);
         }
-        let Spread { stanza, recipients, token, term } = spread;
-        let Some(sender) = self.out_of_date(stanza, *term) else { return self.show(stanza, recipients, token) };
+        let Broadcast { stanza, recipients, guard, term } = broadcast;
+        let Some(sender) = self.out_of_date(stanza, *term) else { return self.show(stanza, recipients, guard) };
         // Where nobody would ask, presence is shown as it comes: mostly it is true still.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         let asks = is_presence && self.router.lanes.takes_questions(recipients.len());
         if stanza.flags.has(Flags::WELCOME) {
-            self.show(&again(stanza.clone()), recipients, token)?;
+            self.show(&again(stanza.clone()), recipients, guard)?;
         } else if asks {
             // Not done before what was said earlier: somebody's entering would come again without their leaving.
             let sessions = self.sessions_of(recipients).into_iter().flatten();
-            sessions.for_each(|key| self.delivery.await_last(key.number, token));
+            sessions.for_each(|key| self.delivery.await_last(key.number, guard));
         } else {
-            self.show(stanza, recipients, token)?;
+            self.show(stanza, recipients, guard)?;
         }
         if asks {
             recipients.iter().for_each(|recipient| self.router.probe(recipient.clone(), sender.clone()));
@@ -74,7 +54,7 @@ impl Leading {
         Ok(())
     }
 
-    fn show(self: &Arc<Self>, stanza: &Arc<Envelope>, recipients: &[Jid], token: &Token) -> Result<(), NotNow> {
+    fn show(self: &Arc<Self>, stanza: &Arc<Envelope>, recipients: &[Jid], guard: &AckGuard) -> Result<(), NotNow> {
         let mut straight: SmallVec<[SessionKey; 16]> = SmallVec::new();
         let mut behind: SmallVec<[&Jid; 4]> = SmallVec::new();
         for (recipient, key) in recipients.iter().zip(self.sessions_of(recipients)) {
@@ -83,20 +63,20 @@ impl Leading {
                 None => behind.push(recipient),
             }
         }
-        if !self.deliver(&straight, stanza, token) {
+        if !self.deliver(&straight, stanza, guard) {
             return Err(NotNow);
         }
         for recipient in behind {
             let stanza = Arc::new(Envelope::clone(stanza).with_to(recipient.clone()));
-            let arrived = Arrived { stanza, ingress: None, token: token.clone() };
+            let arrived = Arrived { stanza, ingress: None, guard: guard.clone() };
             self.submit_or_refuse(recipient, Work::Inbound(arrived));
         }
         Ok(())
     }
 
     fn sessions_of(&self, recipients: &[Jid]) -> Vec<Option<SessionKey>> {
-        let key = |machine: &ShardMachine, jid| machine.0.with_jid(jid).map(|record| record.session.key);
-        self.group.read(|machine| recipients.iter().map(|jid| key(machine, jid)).collect())
+        let key = |state: &ShardState, jid| state.with_jid(jid).map(|record| record.session.key);
+        self.state.read(|state| recipients.iter().map(|jid| key(state, jid)).collect())
     }
 
     /// Whose presence or welcome it is, where it comes late from a leader of the room that is over. The next one may have told something newer

@@ -21,12 +21,10 @@ use vesta_wire::ShardId;
 use vesta_wire::raft::GroupId;
 use vesta_xmpp::{Envelope, FullJid, PresenceType, StanzaType};
 
-use super::entities::in_pieces;
-use super::leading::{Leading, ShardMachine};
-use super::state::{Command, Record, ShardState};
-use super::turns::Turns;
+use super::Failover;
 use crate::clock;
 use crate::raft::{Group, RaftHost};
+use crate::shard::state::{Command, Record, ShardMachine, ShardState, WindowStart, in_pieces};
 
 /// How many sessions one proposal speaks of: with their presence and what is remembered of them they may weigh less than a message between
 /// nodes.
@@ -67,7 +65,7 @@ fn with(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -> ShardSta
 
 /// Whether a group has all that it is to begin with, or was led without: a bequest ends with the numbers, and every leader soon tells the time.
 fn has_begun(state: &ShardState) -> bool {
-    state.last_session() > 0 || state.turns() != Turns::default()
+    state.last_session() > 0 || state.window_start() != WindowStart::default()
 }
 
 /// Has a new group begin with that, if it has not begun yet. To be done before anybody leads the shard. `false`: the group could not agree on all
@@ -77,7 +75,7 @@ pub async fn inherit(shard: ShardId, group: &Group<ShardMachine>, left: &ShardSt
         return true;
     }
     let (sessions, entities) = (left.len(), left.entities().all().count());
-    for command in bequest(left) {
+    for command in recovery_commands(left) {
         if let Err(error) = group.propose(command.encode()).await {
             tracing::warn!(%shard, %error, "cannot commit a recovered shard's state; retrying");
             return false;
@@ -87,30 +85,14 @@ pub async fn inherit(shard: ShardId, group: &Group<ShardMachine>, left: &ShardSt
     true
 }
 
-/// A session that a manager announces and that was lost with an earlier generation of the shard, as its contacts may see it still: whether it
-/// was available nobody knows any more. `None`: it was not lost so. Where the whole cluster was founded anew, the contacts log in again too.
-pub fn last_seen(leading: &Leading, key: SessionKey, jid: &FullJid) -> Option<Arc<Session>> {
-    let is_left = |state: &ShardState| state.of_number(key.number).is_some() || state.departed(key).is_some();
-    let is_opened_anew = leading.fence.generation > leading.life;
-    if !is_opened_anew || key.number > leading.sessions_before() || leading.group.read(|machine| is_left(&machine.0)) {
-        return None;
-    }
-    let (now, stanza) = (clock::now(), Envelope::new(StanzaType::Presence(PresenceType::Available)));
-    Some(Arc::new(Session {
-        key,
-        jid: jid.clone(),
-        bound_at: now,
-        available: Some(Available { priority: 0, stanza: Arc::new(stanza.with_from(jid.clone())), since: now }),
-        interested: false,
-        carbons: false,
-        reads_archive: None,
-        directed: BTreeSet::new(),
-    }))
-}
-
 /// The commands that make an empty state this one. Whoever has the last one has them all.
-fn bequest(left: &ShardState) -> Vec<Command> {
-    let inherit = |records, departed| Command::Inherit { last_session: 0, turns: Turns::default(), records, departed };
+fn recovery_commands(left: &ShardState) -> Vec<Command> {
+    let inherit = |records, departed| Command::Inherit {
+        last_session: 0,
+        window_start: WindowStart::default(),
+        records,
+        departed,
+    };
     let records: Vec<Record> = left.all().cloned().collect();
     let departed: Vec<_> = left.all_departed().cloned().collect();
     let mut commands: Vec<_> = records.chunks(AT_ONCE).map(|records| inherit(records.to_vec(), Vec::new())).collect();
@@ -119,9 +101,32 @@ fn bequest(left: &ShardState) -> Vec<Command> {
         let change = |changes| Command::ChangeRecords { entity: entity.clone(), changes };
         commands.extend(in_pieces(changes).into_iter().map(change));
     }
-    let (last_session, turns) = (left.last_session(), left.turns());
-    commands.push(Command::Inherit { last_session, turns, records: Vec::new(), departed: Vec::new() });
+    let (last_session, window_start) = (left.last_session(), left.window_start());
+    commands.push(Command::Inherit { last_session, window_start, records: Vec::new(), departed: Vec::new() });
     commands
+}
+
+impl Failover {
+    /// A session that a manager announces and that was lost with an earlier generation of the shard, as its contacts may see it still: whether it
+    /// was available nobody knows any more. `None`: it was not lost so. Where the whole cluster was founded anew, the contacts log in again too.
+    pub fn lost_session(&self, key: SessionKey, jid: &FullJid) -> Option<Arc<Session>> {
+        let is_left = |state: &ShardState| state.of_number(key.number).is_some() || state.departed(key).is_some();
+        let is_opened_anew = self.state.fence.generation > self.state.life;
+        if !is_opened_anew || key.number > self.state.sessions_before() || self.state.read(|state| is_left(state)) {
+            return None;
+        }
+        let (now, stanza) = (clock::now(), Envelope::new(StanzaType::Presence(PresenceType::Available)));
+        Some(Arc::new(Session {
+            key,
+            jid: jid.clone(),
+            bound_at: now,
+            available: Some(Available { priority: 0, stanza: Arc::new(stanza.with_from(jid.clone())), since: now }),
+            interested: false,
+            carbons: false,
+            reads_archive: None,
+            directed: BTreeSet::new(),
+        }))
+    }
 }
 
 #[cfg(test)]
@@ -131,8 +136,8 @@ mod tests {
     use vesta_wire::{ManagerName, StreamId};
     use vesta_xmpp::BareJid;
 
-    use super::super::state::Outcome;
     use super::*;
+    use crate::shard::state::Outcome;
 
     #[test]
     fn a_new_group_begins_with_all_that_is_left() {
@@ -156,7 +161,7 @@ mod tests {
         left.apply(Command::ChangeRecords { entity: room, changes: (0..=AT_ONCE).map(record).collect() });
 
         let mut begun = ShardState::default();
-        for command in bequest(&left) {
+        for command in recovery_commands(&left) {
             assert!(!has_begun(&begun), "whoever stops here has to begin again");
             assert!(command.encode().len() < 1024 * 1024, "no follower gets what is too large for a message");
             assert_eq!(begun.apply(command.clone()), begun.apply(command), "a repeated one changes nothing");

@@ -12,8 +12,7 @@ use vesta_wire::attach::Digest;
 use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid};
 
-use super::super::state::{Departed, Record, Resumption};
-use super::super::turns::Turns;
+use super::super::{Departed, Record, Resumption, WindowStart};
 use super::{CodecError, missing};
 
 #[derive(Clone, PartialEq, Message)]
@@ -91,18 +90,18 @@ pub(super) enum CommandKind {
     #[prost(message, tag = "14")]
     ReadsArchive(ReadsArchiveMessage),
     #[prost(message, tag = "15")]
-    Owe(OweMessage),
+    TrackRedeliveries(RedeliveriesMessage),
     #[prost(message, tag = "16")]
     Inherit(SnapshotMessage),
     /// Milliseconds since 1970.
     #[prost(uint64, tag = "17")]
     Turn(u64),
     #[prost(message, tag = "18")]
-    Testify(TestifyMessage),
+    Checkpoints(CheckpointsMessage),
     #[prost(message, tag = "19")]
-    Deposit(DepositsMessage),
+    Unacked(UnackedListMessage),
     #[prost(message, tag = "20")]
-    Withdraw(KeysMessage),
+    DropUnacked(KeysMessage),
 }
 
 /// An entity, and records of it.
@@ -149,7 +148,7 @@ pub(super) struct ResumeMessage {
     pub(super) stream: u64,
     /// 4 was the first of them.
     #[prost(fixed64, repeated, tag = "5")]
-    pub(super) owed: Vec<u64>,
+    pub(super) pending_entries: Vec<u64>,
     #[prost(bytes = "bytes", tag = "6")]
     pub(super) from: Bytes,
 }
@@ -169,23 +168,23 @@ pub(super) struct ResumptionMessage {
     pub(super) detached_at_ms: Option<u64>,
     /// 6 was the first of them.
     #[prost(fixed64, repeated, tag = "7")]
-    pub(super) owed: Vec<u64>,
+    pub(super) pending_entries: Vec<u64>,
     #[prost(bytes = "bytes", repeated, tag = "8")]
-    pub(super) testimony: Vec<Bytes>,
+    pub(super) checkpoint: Vec<Bytes>,
     #[prost(bytes = "bytes", repeated, tag = "9")]
-    pub(super) deposit: Vec<Bytes>,
+    pub(super) unacked: Vec<Bytes>,
     #[prost(bytes = "bytes", tag = "10")]
     pub(super) resumed_from: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct DepositsMessage {
+pub(super) struct UnackedListMessage {
     #[prost(message, repeated, tag = "1")]
-    pub(super) deposits: Vec<DepositMessage>,
+    pub(super) sessions: Vec<UnackedMessage>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct DepositMessage {
+pub(super) struct UnackedMessage {
     #[prost(message, optional, tag = "1")]
     pub(super) key: Option<KeyMessage>,
     #[prost(bytes = "bytes", repeated, tag = "2")]
@@ -193,19 +192,19 @@ pub(super) struct DepositMessage {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct OweMessage {
+pub(super) struct RedeliveriesMessage {
     #[prost(message, repeated, tag = "1")]
-    pub(super) debts: Vec<DebtMessage>,
+    pub(super) redeliveries: Vec<RedeliveryMessage>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct TestifyMessage {
+pub(super) struct CheckpointsMessage {
     #[prost(message, repeated, tag = "1")]
-    pub(super) given: Vec<TestimonyMessage>,
+    pub(super) checkpoints: Vec<CheckpointMessage>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct TestimonyMessage {
+pub(super) struct CheckpointMessage {
     #[prost(message, optional, tag = "1")]
     pub(super) key: Option<KeyMessage>,
     /// As `to_router` frames.
@@ -214,7 +213,7 @@ pub(super) struct TestimonyMessage {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct DebtMessage {
+pub(super) struct RedeliveryMessage {
     #[prost(message, optional, tag = "1")]
     pub(super) key: Option<KeyMessage>,
     /// 2 was the first of them.
@@ -358,8 +357,8 @@ impl EntityMessage {
 }
 
 impl SnapshotMessage {
-    pub(super) fn turns(&self) -> Turns {
-        Turns { older: Timestamp(self.older_turn_ms), newest: Timestamp(self.newest_turn_ms) }
+    pub(super) fn window_start(&self) -> WindowStart {
+        WindowStart { older: Timestamp(self.older_turn_ms), newest: Timestamp(self.newest_turn_ms) }
     }
 }
 
@@ -405,9 +404,9 @@ impl ResumptionMessage {
             received_before: self.received_before,
             sent_before: self.sent_before,
             detached_at: self.detached_at_ms.map(Timestamp),
-            owed: entries(self.owed),
-            deposit: self.deposit,
-            testimony: self.testimony,
+            pending_entries: entries(self.pending_entries),
+            unacked: self.unacked,
+            checkpoint: self.checkpoint,
             resumed_from: self.resumed_from,
         })
     }
@@ -421,9 +420,9 @@ impl From<&Resumption> for ResumptionMessage {
             received_before: resumption.received_before,
             sent_before: resumption.sent_before,
             detached_at_ms: resumption.detached_at.map(|at| at.0),
-            owed: numbers(&resumption.owed),
-            deposit: resumption.deposit.clone(),
-            testimony: resumption.testimony.clone(),
+            pending_entries: numbers(&resumption.pending_entries),
+            unacked: resumption.unacked.clone(),
+            checkpoint: resumption.checkpoint.clone(),
             resumed_from: resumption.resumed_from.clone(),
         }
     }

@@ -10,20 +10,20 @@ use std::sync::Arc;
 use vesta_xmpp::{Envelope, Flags};
 
 /// The most stanzas that wait (P7). One more sends them all.
-pub const HELD_BACK_MAX: usize = 256;
+pub const BUFFERED_MAX: usize = 256;
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
-pub struct HeldBack {
+pub struct CsiBuffer {
     stanzas: Vec<Arc<Envelope>>,
     /// Whether an earlier leader held something back that nobody knows of any more.
     pub missed: bool,
 }
 
-impl HeldBack {
+impl CsiBuffer {
     /// How full the buffer is.
     pub fn level(&self) -> vesta_telemetry::Level {
-        vesta_telemetry::Level::of(self.stanzas.len(), HELD_BACK_MAX)
+        vesta_telemetry::Level::of(self.stanzas.len(), BUFFERED_MAX)
     }
 
     /// Nothing yet. `missed`: an earlier leader may have held something back.
@@ -44,7 +44,7 @@ impl HeldBack {
         let is_out_of_date =
             |older: &Envelope| discriminant(&older.kind) == discriminant(&stanza.kind) && older.from == stanza.from;
         self.stanzas.retain(|older| !is_out_of_date(older));
-        if self.stanzas.len() >= HELD_BACK_MAX {
+        if self.stanzas.len() >= BUFFERED_MAX {
             return false;
         }
         self.stanzas.push(stanza.clone());
@@ -78,42 +78,42 @@ mod tests {
 
     #[test]
     fn copies_of_chat_states_are_left_out() {
-        let mut held = HeldBack::default();
-        assert!(held.keep(&message(Flags::CHAT_STATE | Flags::COPY)));
-        assert!(held.take().is_empty());
+        let mut mailbox = CsiBuffer::default();
+        assert!(mailbox.keep(&message(Flags::CHAT_STATE | Flags::COPY)));
+        assert!(mailbox.take().is_empty());
     }
 
     #[test]
     fn the_last_presence_and_chat_state_of_each_sender_wait() {
-        let mut held = HeldBack::default();
+        let mut mailbox = CsiBuffer::default();
         let (romeo, nurse) = ("romeo@example.net/orchard", "nurse@example.com/house");
-        assert!(held.keep(&presence(romeo, "away")));
-        assert!(held.keep(&message(Flags::CHAT_STATE)));
-        assert!(held.keep(&presence(nurse, "dnd")));
-        assert!(held.keep(&presence(romeo, "xa")));
-        assert!(held.keep(&message(Flags::CHAT_STATE | Flags::THREAD)));
+        assert!(mailbox.keep(&presence(romeo, "away")));
+        assert!(mailbox.keep(&message(Flags::CHAT_STATE)));
+        assert!(mailbox.keep(&presence(nurse, "dnd")));
+        assert!(mailbox.keep(&presence(romeo, "xa")));
+        assert!(mailbox.keep(&message(Flags::CHAT_STATE | Flags::THREAD)));
         let expected = [presence(nurse, "dnd"), presence(romeo, "xa"), message(Flags::CHAT_STATE | Flags::THREAD)];
-        assert_eq!(held.take(), expected);
-        assert!(held.take().is_empty());
+        assert_eq!(mailbox.take(), expected);
+        assert!(mailbox.take().is_empty());
     }
 
     #[test]
     fn what_matters_does_not_wait() {
-        let mut held = HeldBack::default();
+        let mut mailbox = CsiBuffer::default();
         for flags in [Flags::BODY, Flags::CHAT_STATE | Flags::BODY, Flags::CHAT_STATE | Flags::OTHER, Flags::MARKER] {
-            assert!(!held.keep(&message(flags)), "{flags:?}");
+            assert!(!mailbox.keep(&message(flags)), "{flags:?}");
         }
         let subscribe = Envelope::new(StanzaType::Presence(PresenceType::Subscribe));
-        assert!(!held.keep(&Arc::new(subscribe)));
+        assert!(!mailbox.keep(&Arc::new(subscribe)));
     }
 
     #[test]
     fn so_many_wait_and_no_more() {
-        let mut held = HeldBack::default();
-        for number in 0..HELD_BACK_MAX {
-            assert!(held.keep(&presence(&format!("room@example.com/{number}"), "away")));
+        let mut mailbox = CsiBuffer::default();
+        for number in 0..BUFFERED_MAX {
+            assert!(mailbox.keep(&presence(&format!("room@example.com/{number}"), "away")));
         }
-        assert!(held.keep(&presence("room@example.com/0", "xa")), "in the place of another one");
-        assert!(!held.keep(&presence("room@example.com/one-more", "away")));
+        assert!(mailbox.keep(&presence("room@example.com/0", "xa")), "in the place of another one");
+        assert!(!mailbox.keep(&presence("room@example.com/one-more", "away")));
     }
 }

@@ -5,67 +5,61 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use vesta_engine::SessionKey;
-use vesta_wire::attach::{RequestId, ToManager};
+use vesta_wire::attach::ToManager;
 use vesta_wire::ids::shard_of;
 use vesta_xmpp::{Flags, Jid, PresenceType, StanzaType};
 
-use super::leading::Leading;
-use super::outbox::{Unconfirmed, again};
-use super::work::{Arrived, Token, Work, overloaded};
-use crate::links::managers::ManagerHandle;
+use super::{ShardLeader, Work, overloaded};
 use crate::links::parcel::Parcel;
+use crate::shard::delivery::{AckGuard, Arrived, Unconfirmed, again};
+use crate::shard::failover::Event;
 
-impl Leading {
+impl ShardLeader {
     /// The leadership is over: an event goes to whoever can do something about it.
-    pub fn hand_on(&self, work: Work) {
+    pub fn forward_to_next_leader(&self, work: Work) {
         match work {
             // Dropped undone, it is refused: its lane takes it to the next leader, in order with what is behind it.
-            Work::Inbound(arrived) if arrived.token.comes_again() => {}
+            Work::Inbound(arrived) if arrived.guard.comes_again() => {}
             Work::Inbound(arrived) => self.pass(arrived),
             Work::Logged(durable) => {
                 if let Some(arrived) = durable.into_arrived() {
-                    self.hand_on(Work::Inbound(arrived));
+                    self.forward_to_next_leader(Work::Inbound(arrived));
                 }
             }
             // Dropped undone: the manager sends both to the next leader. A lost manager's session ends there too.
             Work::Outbound { .. } | Work::Rejected { .. } | Work::MakeResumable { .. } | Work::StreamEnded { .. } => {}
-            // Said again to the next leader; a lost manager's session is detached there.
-            Work::Detach { .. } | Work::Attach { .. } | Work::Unknown { .. } => {}
-            // The next leader knows that it has missed something too.
-            Work::Refresh { .. } | Work::Repay { .. } => {}
-            // The next leader asks for whom something waits.
-            Work::HandOn => {}
-            Work::Bind { manager, request, .. } | Work::Register { manager, request, .. } => {
-                self.not_leader(&manager, request);
+            Work::Failover(Event::Resume { resume, .. }) => {
+                self.router.redirect(self.shard, &resume.manager, resume.request)
             }
-            Work::Resume { resume, .. } => self.not_leader(&resume.manager, resume.request),
+            // The next leader learns of these from the managers and from the replicated state.
+            Work::Failover(_) | Work::Unknown { .. } => {}
+            // The next leader asks for whom something waits.
+            Work::FlushOffline => {}
+            Work::Bind { manager, request, .. } | Work::Register { manager, request, .. } => {
+                self.router.redirect(self.shard, &manager, request);
+            }
             // The next leader finds the session departed and tells its contacts. What others were handed they have, or answer for.
             Work::Ended { undelivered, .. } => {
                 let is_message = |it: &Unconfirmed| matches!(it.stanza.kind, StanzaType::Message(_));
-                for Unconfirmed { stanza, token, others } in undelivered.into_iter().filter(is_message) {
-                    if token.is_awaited() {
-                        self.router.return_undone(self.shard, stanza, token);
+                for Unconfirmed { stanza, guard, others } in undelivered.into_iter().filter(is_message) {
+                    if guard.is_awaited() {
+                        self.router.return_undone(self.shard, stanza, guard);
                     } else if others == 0 && stanza.to.is_some() {
-                        self.pass(Arrived { stanza: again(stanza), ingress: None, token });
+                        self.pass(Arrived { stanza: again(stanza), ingress: None, guard });
                     }
                 }
             }
             // The stream must end (T20); the next leader finds that nobody announces its session.
             Work::Close { session, epoch, error } => {
                 let key = SessionKey { number: session, epoch: epoch.0 };
-                let manager = self.group.read(|machine| machine.0.record(key).map(|record| record.manager.clone()));
+                let manager = self.state.read(|state| state.record(key).map(|record| record.manager.clone()));
                 if let Some(link) = manager.and_then(|manager| self.router.managers.link(&manager)) {
-                    self.send_close(&link, key, error);
+                    link.close(self.shard, key, error);
                 }
             }
             // The dropped sender tells the administrator.
             Work::Administer { .. } => {}
         }
-    }
-
-    /// Has a manager ask the shard's leader, or here again after a while.
-    pub fn not_leader(&self, manager: &ManagerHandle, request: RequestId) {
-        manager.send(ToManager::NotLeader { request, leader: self.router.leader(self.shard) });
     }
 
     /// Answers an event that found its account's queue full.
@@ -86,8 +80,8 @@ impl Leading {
                 "register"
             }
             // The manager asks again a little later.
-            Work::Resume { resume, .. } => {
-                self.not_leader(&resume.manager, resume.request);
+            Work::Failover(Event::Resume { resume, .. }) => {
+                self.router.redirect(self.shard, &resume.manager, resume.request);
                 "resume"
             }
             // The dropped sender tells the administrator.
@@ -98,12 +92,9 @@ impl Leading {
             | Work::Logged(_)
             | Work::Rejected { .. }
             | Work::MakeResumable { .. }
-            | Work::Detach { .. }
-            | Work::Attach { .. }
+            | Work::Failover(_)
             | Work::Unknown { .. }
-            | Work::Repay { .. }
-            | Work::Refresh { .. }
-            | Work::HandOn
+            | Work::FlushOffline
             | Work::Close { .. }
             | Work::Ended { .. } => "session",
         });
@@ -111,14 +102,14 @@ impl Leading {
 
     /// What a session was never sent is sent after it, to the next leader: to its full JID, since other sessions have it already.
     pub(super) fn send_after(&self, key: SessionKey, stanzas: Vec<Unconfirmed>) {
-        let Some(session) = self.session(key) else { return };
+        let Some(session) = self.state.session(key) else { return };
         let mut asked = BTreeSet::new();
         // A push without `from` is of the leader's own making: it is made anew when the roster is read again.
-        for Unconfirmed { stanza, token, .. } in stanzas.into_iter().filter(|it| it.stanza.from.is_some()) {
+        for Unconfirmed { stanza, guard, .. } in stanzas.into_iter().filter(|it| it.stanza.from.is_some()) {
             // A copy (XEP-0280) is made anew when its message comes again.
             let is_welcome = stanza.flags.has(Flags::WELCOME);
-            if token.is_awaited() && (is_welcome || !stanza.flags.has(Flags::COPY)) {
-                self.router.return_undone(self.shard, stanza, token);
+            if guard.is_awaited() && (is_welcome || !stanza.flags.has(Flags::COPY)) {
+                self.router.return_undone(self.shard, stanza, guard);
                 continue;
             }
             match stanza.kind {
@@ -134,9 +125,9 @@ impl Leading {
             }
             let stanza = Arc::new(Arc::unwrap_or_clone(stanza).with_to(session.jid.clone()));
             // Dropped undone where another router has it sent again.
-            let token = if token.session_frame().is_some() { token } else { Token::none() };
+            let guard = if guard.session_frame().is_some() { guard } else { AckGuard::none() };
             // Its manager may have it all the same: where the link was lost, nobody has said so.
-            self.router.lanes.push_left(self.shard, Arrived { stanza: again(stanza), ingress: None, token });
+            self.router.lanes.push_left(self.shard, Arrived { stanza: again(stanza), ingress: None, guard });
         }
         // Presence may be out of date by now: its senders are asked for what is true (RFC 6121 §4.3).
         asked.into_iter().for_each(|sender| self.router.probe(session.jid.clone(), sender));
@@ -146,11 +137,11 @@ impl Leading {
     /// opposite since; unlike a message, nobody would know them for old. They are dropped undone, so that what nobody has told yet comes again.
     pub(super) fn take_back_presence(&self) {
         let shards = self.router.shards();
-        self.router.lanes.discard(|Arrived { stanza, token, .. }| {
+        self.router.lanes.discard(|Arrived { stanza, guard, .. }| {
             let StanzaType::Presence(kind) = stanza.kind else { return false };
             let is_own = stanza.from.as_ref().is_some_and(|from| shard_of(from.bare_str(), shards) == self.shard);
             // Of a session's end the next leader tells unasked.
-            token.is_left_to_others() || (is_own && (token.is_awaited() || kind == PresenceType::Unavailable))
+            guard.is_left_to_others() || (is_own && (guard.is_awaited() || kind == PresenceType::Unavailable))
         });
     }
 

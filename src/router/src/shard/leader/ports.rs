@@ -10,21 +10,19 @@ use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::log::{LogId, Mark};
 use vesta_engine::ports::{Sessions, Undecided};
 use vesta_engine::recent::{Recent, before_a_turn};
-use vesta_engine::service::{self, RecordChange};
+use vesta_engine::service::RecordChange;
 use vesta_engine::store::{Change, Fence, Store, StoreError};
-use vesta_engine::{Hosts, Logged, Ports, Session, SessionChange, SessionKey, Timestamp};
+use vesta_engine::{Hosts, Logged, Ports, Session, SessionChange, SessionKey, Timestamp, service};
 use vesta_wire::Epoch;
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError};
 use vesta_wire::forward::IngressId;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, Postmark, StreamError};
 
-use super::entities::in_pieces;
-use super::leading::{Leading, RETRY_AFTER};
-use super::message_id::MessageId;
-use super::state::{Command, Outcome, Record};
-use super::waiting;
-use super::work::{Arrived, Token, Work};
+use super::events::RETRY_AFTER;
+use super::{ShardLeader, Work};
 use crate::clock;
+use crate::shard::delivery::{AckGuard, Arrived, MessageId};
+use crate::shard::state::{Command, Outcome, Record, in_pieces};
 
 /// How often it is looked whether a session has room for more of what waits.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
@@ -37,9 +35,9 @@ const OPAQUE_IDS_LEVEL: u32 = 6;
 /// See the module's documentation.
 pub struct ShardPorts<'a> {
     /// The shard's leader.
-    leading: &'a Arc<Leading>,
+    leader: &'a Arc<ShardLeader>,
     /// Who waits for what the event brings forth.
-    token: Token,
+    guard: AckGuard,
     /// The client's frame that the event is, if it is one: what it brings forth is numbered after it.
     frame: Option<IngressId>,
     parts: AtomicU32,
@@ -55,24 +53,29 @@ pub struct ShardPorts<'a> {
 
 impl<'a> ShardPorts<'a> {
     /// For an event that nobody waits for.
-    pub fn new(leading: &'a Arc<Leading>) -> Self {
-        Self::with(leading, Token::none(), None, None)
+    pub fn new(leader: &'a Arc<ShardLeader>) -> Self {
+        Self::with(leader, AckGuard::none(), None, None)
     }
 
     /// For a stanza from a client.
-    pub fn of_frame(leading: &'a Arc<Leading>, token: &Token, ingress: IngressId) -> Self {
-        Self::with(leading, token.clone(), Some(ingress), Some(ingress))
+    pub fn of_frame(leader: &'a Arc<ShardLeader>, guard: &AckGuard, ingress: IngressId) -> Self {
+        Self::with(leader, guard.clone(), Some(ingress), Some(ingress))
     }
 
     /// For a stanza to the account.
-    pub fn of_stanza(leading: &'a Arc<Leading>, token: &Token, ingress: Option<IngressId>) -> Self {
-        Self::with(leading, token.clone(), None, ingress)
+    pub fn of_stanza(leader: &'a Arc<ShardLeader>, guard: &AckGuard, ingress: Option<IngressId>) -> Self {
+        Self::with(leader, guard.clone(), None, ingress)
     }
 
-    fn with(leading: &'a Arc<Leading>, token: Token, frame: Option<IngressId>, ingress: Option<IngressId>) -> Self {
+    fn with(
+        leader: &'a Arc<ShardLeader>,
+        guard: AckGuard,
+        frame: Option<IngressId>,
+        ingress: Option<IngressId>,
+    ) -> Self {
         Self {
-            leading,
-            token,
+            leader,
+            guard,
             frame,
             parts: AtomicU32::new(0),
             ingress,
@@ -90,7 +93,7 @@ impl<'a> ShardPorts<'a> {
     /// The event's message has come before: whoever waits for the event waits until the managers of the account's sessions have that.
     fn await_message(&self, account: &BareJid, message: MessageId) {
         for session in self.sessions(account) {
-            self.leading.delivery.await_message(session.key.number, message, &self.token);
+            self.leader.delivery.await_message(session.key.number, message, &self.guard);
         }
     }
 
@@ -101,7 +104,7 @@ impl<'a> ShardPorts<'a> {
 
     /// The event is over. Whether it was to some effect: if not, the leadership had ended, and the event is the next leader's.
     pub fn finish(self) -> bool {
-        self.token.done();
+        self.guard.done();
         !self.is_futile.into_inner()
     }
 
@@ -109,11 +112,11 @@ impl<'a> ShardPorts<'a> {
     /// leader's, and nobody is told of an error.
     async fn insist(&self, command: Command) -> Result<Outcome, Undecided> {
         loop {
-            if let Ok(outcome) = self.leading.propose(command.clone()).await {
+            if let Ok(outcome) = self.leader.state.propose(command.clone()).await {
                 return Ok(outcome);
             }
             let pause = tokio::time::sleep(RETRY_AFTER);
-            if self.leading.over.run_until_cancelled(pause).await.is_none() {
+            if self.leader.state.over.run_until_cancelled(pause).await.is_none() {
                 self.is_futile.store(true, Ordering::Relaxed);
                 return Err(Undecided);
             }
@@ -136,11 +139,11 @@ impl<'a> ShardPorts<'a> {
 #[async_trait]
 impl Ports for ShardPorts<'_> {
     fn now(&self) -> Timestamp {
-        self.leading.time.now()
+        self.leader.failover.window.now()
     }
 
     fn remembers_since(&self) -> Timestamp {
-        let since = self.leading.group.read(|machine| machine.0.turns().since());
+        let since = self.leader.state.read(|state| state.window_start().since());
         since.unwrap_or_else(|| before_a_turn(self.now()))
     }
 
@@ -149,15 +152,15 @@ impl Ports for ShardPorts<'_> {
     }
 
     fn hosts(&self) -> &Hosts {
-        &self.leading.router.hosts
+        &self.leader.router.hosts
     }
 
     fn sessions(&self, account: &BareJid) -> Sessions {
-        self.leading.group.read(|machine| machine.0.records(account).map(|record| record.session.clone()).collect())
+        self.leader.state.read(|state| state.records(account).map(|record| record.session.clone()).collect())
     }
 
     fn session_count(&self, account: &BareJid) -> usize {
-        self.leading.group.read(|machine| machine.0.session_count(account))
+        self.leader.state.read(|state| state.session_count(account))
     }
 
     async fn change(
@@ -170,16 +173,16 @@ impl Ports for ShardPorts<'_> {
         match self.insist(Command::Change { key, change }).await? {
             Outcome::Changed => {
                 if is_presence {
-                    waiting::somebody_came(self.leading, account);
+                    self.leader.resume_offline_flush(account);
                 }
-                Ok(self.leading.session(key))
+                Ok(self.leader.state.session(key))
             }
             _ => Ok(None),
         }
     }
 
     fn deliver(&self, _account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>) {
-        if self.has_successor.load(Ordering::Relaxed) || !self.leading.deliver(targets, &stanza, &self.token) {
+        if self.has_successor.load(Ordering::Relaxed) || !self.leader.deliver(targets, &stanza, &self.guard) {
             self.is_futile.store(true, Ordering::Relaxed);
         }
     }
@@ -187,32 +190,32 @@ impl Ports for ShardPorts<'_> {
     fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>> {
         let is_away = |record: &&Record| record.detached().is_some();
         let away: Vec<_> = self
-            .leading
-            .group
-            .read(|machine| machine.0.records(account).filter(is_away).map(|record| record.session.key).collect());
-        self.leading.delivery.share(&away)
+            .leader
+            .state
+            .read(|state| state.records(account).filter(is_away).map(|record| record.session.key).collect());
+        self.leader.delivery.share(&away)
     }
 
     fn has_room(&self, takers: &[SessionKey]) -> bool {
-        let mut present = takers.iter().filter(|taker| !self.leading.is_detached(**taker));
-        present.any(|taker| self.leading.delivery.has_room(*taker))
+        let mut present = takers.iter().filter(|taker| !self.leader.state.is_detached(**taker));
+        present.any(|taker| self.leader.delivery.has_room(*taker))
     }
 
     async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool {
-        let taken = tokio::time::timeout(TAKEN_WITHIN, self.leading.delivery.have_taken(takers, handed));
-        let taken = self.leading.over.run_until_cancelled(taken).await;
+        let taken = tokio::time::timeout(TAKEN_WITHIN, self.leader.delivery.have_taken(takers, handed));
+        let taken = self.leader.state.over.run_until_cancelled(taken).await;
         // Managers that know of another leader by now have refused it.
-        matches!(taken, Some(Ok(true))) && self.leading.group.leads_now()
+        matches!(taken, Some(Ok(true))) && self.leader.state.group.leads_now()
     }
 
     fn hand_on_later(&self, account: &BareJid, handed: Vec<Vec<SessionKey>>) {
-        let (leading, account, takers_before) = (self.leading.clone(), account.clone(), self.takers(account));
-        self.leading.spawn(async move {
-            while leading.over.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.is_some() {
-                if waiting::is_left_to_who_comes(&leading, &account) {
+        let (leader, account, takers_before) = (self.leader.clone(), account.clone(), self.takers(account));
+        self.leader.spawn(async move {
+            while leader.state.over.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.is_some() {
+                if leader.defer_flush_while_detached(&account) {
                     return;
                 }
-                let ports = ShardPorts::new(&leading);
+                let ports = ShardPorts::new(&leader);
                 let takers = ports.takers(&account);
                 // Who has come since may be faster.
                 if takers.is_empty() || takers != takers_before {
@@ -223,13 +226,13 @@ impl Ports for ShardPorts<'_> {
                     break;
                 }
             }
-            leading.submit_or_refuse(&account, Work::HandOn);
+            leader.submit_or_refuse(&account, Work::FlushOffline);
         });
     }
 
     fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>) {
-        self.token.note_answer(&answer);
-        if !self.token.answer(session, &answer) {
+        self.guard.note_answer(&answer);
+        if !self.guard.answer(session, &answer) {
             self.deliver(account, &[session], answer);
         }
     }
@@ -244,9 +247,9 @@ impl Ports for ShardPorts<'_> {
         if self.has_successor.load(Ordering::Relaxed) {
             return;
         }
-        self.token.note_answer(&stanza);
+        self.guard.note_answer(&stanza);
         let ingress = self.next_part();
-        self.leading.router.route(Arrived { stanza, ingress, token: self.token.for_another() });
+        self.leader.router.route(Arrived { stanza, ingress, guard: self.guard.for_another() });
     }
 
     fn send_to_each(&self, stanza: &Arc<Envelope>, to: &[Jid]) {
@@ -254,8 +257,8 @@ impl Ports for ShardPorts<'_> {
             return;
         }
         if service::goes_to_sessions_alone(stanza.kind) {
-            let (term, token) = (self.leading.term(), self.token.for_another());
-            return self.leading.router.spread(stanza, to, term, token);
+            let (term, guard) = (self.leader.state.term(), self.guard.for_another());
+            return self.leader.router.broadcast(stanza, to, term, guard);
         }
         for to in to {
             self.route(Arc::new(Envelope::clone(stanza).with_to(to.clone())));
@@ -263,7 +266,7 @@ impl Ports for ShardPorts<'_> {
     }
 
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
-        self.leading.group.read(|machine| machine.0.entities().records(entity))
+        self.leader.state.read(|state| state.entities().records(entity))
     }
 
     async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), Undecided> {
@@ -277,11 +280,11 @@ impl Ports for ShardPorts<'_> {
     fn ingress(&self) -> Option<Mark> {
         let IngressId { session, sequence, part, .. } = self.ingress?;
         // Not the epoch: a session that is resumed goes on with its numbers.
-        Some(Mark::ingress(self.leading.life, session.shard.0, session.number, sequence.0, part))
+        Some(Mark::ingress(self.leader.state.life, session.shard.0, session.number, sequence.0, part))
     }
 
     fn await_entry(&self, account: &BareJid, entry: LogId) {
-        if entry != LogId(0) && self.token.is_awaited() {
+        if entry != LogId(0) && self.guard.is_awaited() {
             // Should it come yet again, that is waited for too.
             self.is_in_log.store(true, Ordering::Relaxed);
             self.await_message(account, MessageId::Logged(entry.0));
@@ -293,19 +296,19 @@ impl Ports for ShardPorts<'_> {
     }
 
     fn recent(&self) -> &Recent {
-        &self.leading.recent
+        &self.leader.failover.window.recent
     }
 
     fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged) {
         self.is_in_log.store(true, Ordering::Relaxed);
         // What was handed to nobody waits on.
         let changes = if self.is_futile.load(Ordering::Relaxed) { Vec::new() } else { changes };
-        self.leading.log(account, changes, logged, self.ingress, &self.token);
+        self.leader.log(account, changes, logged, self.ingress, &self.guard);
     }
 
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
         let command = AccountCommand { account: entity.clone(), action: AccountAction::Ask { is_set: true, payload } };
-        match self.leading.over.run_until_cancelled(self.leading.router.administer(command)).await {
+        match self.leader.state.over.run_until_cancelled(self.leader.router.administer(command)).await {
             Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(()),
             Some(Err(error)) => {
                 tracing::warn!(%entity, %error, "an internal request to a room failed; will retry");
@@ -316,15 +319,15 @@ impl Ports for ShardPorts<'_> {
     }
 
     fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds> {
-        &self.leading.router.archive_ids
+        &self.leader.router.archive_ids
     }
 
     fn issues_opaque_ids(&self) -> bool {
-        self.leading.level() >= OPAQUE_IDS_LEVEL
+        self.leader.router.feature_level() >= OPAQUE_IDS_LEVEL
     }
 
     async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError) {
-        self.leading.submit_or_refuse(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
+        self.leader.submit_or_refuse(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
     }
 
     async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) {
@@ -335,18 +338,14 @@ impl Ports for ShardPorts<'_> {
     }
 
     fn store(&self) -> &dyn Store {
-        &*self.leading.router.store
+        &*self.leader.router.store
     }
 
     fn fence(&self) -> Fence {
-        self.leading.fence
+        self.leader.state.fence
     }
 
     async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError> {
-        if !self.leading.has_fenced.load(Ordering::Acquire) {
-            self.store().log_state(self.leading.fence, account, 0).await?;
-            self.leading.has_fenced.store(true, Ordering::Release);
-        }
-        Ok(())
+        self.leader.fence_off(account).await
     }
 }

@@ -10,9 +10,13 @@
 //! leader that dies in between leaves nobody online who is not (P5), and neither does an end that was applied after its proposer
 //! had stopped waiting.
 
+mod codec;
 mod command;
+mod entities;
+mod replicated;
 #[cfg(test)]
 mod tests;
+mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,11 +30,10 @@ use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, FullJid, Jid};
 
-use super::deposit::Deposit;
-use super::entities::Entities;
-use super::testimony::Testimony;
-use super::turns::Turns;
-pub use command::{Command, Debt, Outcome};
+pub use command::{Checkpoint, Command, Outcome, Redelivery, Unacked};
+pub use entities::{Entities, in_pieces};
+pub use replicated::{Replicated, ShardMachine};
+pub use window::WindowStart;
 
 /// The most sessions an account may have: one more is refused with `resource-constraint` (RFC 6120 §7.6.2.1).
 pub const SESSIONS_PER_ACCOUNT_MAX: usize = 64;
@@ -63,11 +66,11 @@ pub struct Resumption {
     /// monotonic clocks, so that a clock that jumps ends no session: a new leader begins anew.
     pub detached_at: Option<Timestamp>,
     /// The entries of its account's log that a leader alone may have for the session, oldest first: see [`super::owing`].
-    pub owed: Vec<LogId>,
-    /// Likewise messages that are in no log: see [`super::deposit`].
-    pub deposit: Vec<Bytes>,
-    /// What its connection manager would say of it, were it not lost ([`super::testimony`]); nothing while it can speak for itself.
-    pub testimony: Vec<Bytes>,
+    pub pending_entries: Vec<LogId>,
+    /// Likewise messages that are in no log: see [`super::unacked`].
+    pub unacked: Vec<Bytes>,
+    /// What its connection manager would say of it, were it not lost ([`super::checkpoint`]); nothing while it can speak for itself.
+    pub checkpoint: Vec<Bytes>,
     /// Likewise where it stood when it was resumed a moment ago: its manager may not have heard of that.
     pub resumed_from: Bytes,
 }
@@ -80,7 +83,7 @@ impl Record {
 
     /// The same, or its manager is taken for lost.
     pub fn lost(&self) -> Option<&Resumption> {
-        self.resumption.as_deref().filter(|it| it.detached_at.is_some() || !it.testimony.is_empty())
+        self.resumption.as_deref().filter(|it| it.detached_at.is_some() || !it.checkpoint.is_empty())
     }
 }
 
@@ -109,7 +112,7 @@ pub struct ShardState {
     /// How many sessions each manager holds.
     managers: HashMap<ManagerName, u64>,
     entities: Entities,
-    turns: Turns,
+    window_start: WindowStart,
 }
 
 impl ShardState {
@@ -123,36 +126,38 @@ impl ShardState {
             Command::MakeResumable { key, mut resumption } => self.change(key, |record| {
                 // What it is owed may have been remembered since whoever proposes this has looked.
                 if let Some(before) = record.resumption.take() {
-                    (resumption.owed, resumption.deposit) = (before.owed, before.deposit);
+                    (resumption.pending_entries, resumption.unacked) = (before.pending_entries, before.unacked);
                 }
                 record.resumption = Some(Box::new(resumption));
             }),
             Command::Detach { key, at } => self.change_resumption(key, |resumption| {
                 resumption.detached_at.get_or_insert(at);
             }),
-            Command::Owe { debts } => {
-                debts.into_iter().for_each(|debt| self.owe(debt));
+            Command::TrackRedeliveries { redeliveries } => {
+                redeliveries.into_iter().for_each(|redelivery| self.track_redelivery(redelivery));
                 Outcome::Changed
             }
-            Command::Deposit { deposits } => {
-                for Deposit { key, messages } in deposits {
-                    self.change_resumption(key, |resumption| resumption.deposit = messages);
+            Command::Unacked { sessions } => {
+                for Unacked { key, messages } in sessions {
+                    self.change_resumption(key, |resumption| resumption.unacked = messages);
                 }
                 Outcome::Changed
             }
-            Command::Withdraw { keys } => {
+            Command::DropUnacked { keys } => {
                 for key in keys {
-                    self.change_resumption(key, |it| (it.deposit, it.resumed_from) = Default::default());
+                    self.change_resumption(key, |it| (it.unacked, it.resumed_from) = Default::default());
                 }
                 Outcome::Changed
             }
-            Command::Testify { given } => {
-                for Testimony { key, frames } in given {
-                    self.change_resumption(key, |resumption| resumption.testimony = frames);
+            Command::Checkpoints { checkpoints } => {
+                for Checkpoint { key, frames } in checkpoints {
+                    self.change_resumption(key, |resumption| resumption.checkpoint = frames);
                 }
                 Outcome::Changed
             }
-            Command::Resume { key, manager, stream, owed, from } => self.resume(key, (manager, stream), owed, from),
+            Command::Resume { key, manager, stream, pending_entries, from } => {
+                self.resume(key, (manager, stream), pending_entries, from)
+            }
             Command::End { key } => self.end(key),
             Command::Forget { keys } => {
                 for key in keys {
@@ -170,11 +175,11 @@ impl ShardState {
                 Outcome::Changed
             }
             Command::Turn { at } => {
-                self.turns.turn(at);
+                self.window_start.turn(at);
                 Outcome::Changed
             }
-            Command::Inherit { last_session, turns, records, departed } => {
-                self.inherit(last_session, turns, records);
+            Command::Inherit { last_session, window_start, records, departed } => {
+                self.inherit(last_session, window_start, records);
                 departed.into_iter().for_each(|departed| self.keep(departed));
                 Outcome::Changed
             }
@@ -200,19 +205,19 @@ impl ShardState {
         })
     }
 
-    fn owe(&mut self, Debt { key, more, mut got }: Debt) {
+    fn track_redelivery(&mut self, Redelivery { key, more, mut got }: Redelivery) {
         got.sort_unstable();
         self.change_resumption(key, |resumption| {
-            resumption.owed.extend(more);
-            resumption.owed.retain(|entry| got.binary_search(entry).is_err());
-            resumption.owed.sort_unstable();
-            resumption.owed.dedup();
+            resumption.pending_entries.extend(more);
+            resumption.pending_entries.retain(|entry| got.binary_search(entry).is_err());
+            resumption.pending_entries.sort_unstable();
+            resumption.pending_entries.dedup();
         });
     }
 
-    fn inherit(&mut self, last_session: u64, turns: Turns, records: Vec<Record>) {
-        if turns != Turns::default() {
-            self.turns = turns;
+    fn inherit(&mut self, last_session: u64, window_start: WindowStart, records: Vec<Record>) {
+        if window_start != WindowStart::default() {
+            self.window_start = window_start;
         }
         self.last_session = self.last_session.max(last_session);
         for record in records {
@@ -226,7 +231,7 @@ impl ShardState {
         &mut self,
         key: SessionKey,
         (manager, stream): (ManagerName, StreamId),
-        owed: Vec<LogId>,
+        pending_entries: Vec<LogId>,
         from: Bytes,
     ) -> Outcome {
         let Some(record) = self.sessions.get_mut(&key.number) else { return Outcome::Unknown };
@@ -237,9 +242,9 @@ impl ShardState {
             return Outcome::Unknown;
         };
         resumption.detached_at = None;
-        resumption.owed = owed;
+        resumption.pending_entries = pending_entries;
         resumption.resumed_from = from;
-        resumption.testimony = Vec::new();
+        resumption.checkpoint = Vec::new();
         let session = Arc::make_mut(&mut record.session);
         session.key.epoch += 1;
         let resumed = session.key;
@@ -398,8 +403,8 @@ impl ShardState {
     }
 
     /// Since when it is to be known what has come.
-    pub fn turns(&self) -> Turns {
-        self.turns
+    pub fn window_start(&self) -> WindowStart {
+        self.window_start
     }
 
     /// For snapshots: the last number that was given.
@@ -409,12 +414,12 @@ impl ShardState {
 
     /// From a snapshot.
     pub(super) fn from_parts(
-        (last_session, turns): (u64, Turns),
+        (last_session, window_start): (u64, WindowStart),
         records: impl IntoIterator<Item = Record>,
         departed: impl IntoIterator<Item = Departed>,
         entities: Entities,
     ) -> Self {
-        let mut state = Self { last_session, entities, turns, ..Self::default() };
+        let mut state = Self { last_session, entities, window_start, ..Self::default() };
         for record in records {
             state.insert(record);
         }

@@ -12,17 +12,13 @@ use vesta_wire::StreamId;
 use vesta_xmpp::Jid;
 
 use messages::{
-    BindMessage, BoundMessage, CarbonsMessage, ChangeMessage, CommandKind, CommandMessage, DebtMessage,
-    DepartedMessage, DepositMessage, DepositsMessage, DetachMessage, EntityMessage, KeyMessage, KeysMessage,
-    MakeResumableMessage, OutcomeKind, OutcomeMessage, OweMessage, ReadsArchiveMessage, RecordMessage, ResumeMessage,
-    SnapshotMessage, TestifyMessage, TestimonyMessage, entries, full_jid, jid, key, numbers,
+    BindMessage, BoundMessage, CarbonsMessage, ChangeMessage, CheckpointMessage, CheckpointsMessage, CommandKind,
+    CommandMessage, DepartedMessage, DetachMessage, EntityMessage, KeyMessage, KeysMessage, MakeResumableMessage,
+    OutcomeKind, OutcomeMessage, ReadsArchiveMessage, RecordMessage, RedeliveriesMessage, RedeliveryMessage,
+    ResumeMessage, SnapshotMessage, UnackedListMessage, UnackedMessage, entries, full_jid, jid, key, numbers,
 };
 
-use super::deposit::Deposit;
-use super::entities::Entities;
-use super::state::{Command, Debt, Outcome, ShardState};
-use super::testimony::Testimony;
-use super::turns::Turns;
+use super::{Checkpoint, Command, Entities, Outcome, Redelivery, ShardState, Unacked, WindowStart};
 
 /// Bytes that are no command, outcome or snapshot: a bug, or a node that is too old for what it reads.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -55,24 +51,26 @@ impl Command {
                 resumption: Some(resumption.into()),
             }),
             Command::Detach { key, at } => CommandKind::Detach(DetachMessage { key: Some((*key).into()), at_ms: at.0 }),
-            Command::Owe { debts } => {
-                let message = |debt: &Debt| DebtMessage {
-                    key: Some(debt.key.into()),
-                    more: numbers(&debt.more),
-                    got: numbers(&debt.got),
+            Command::TrackRedeliveries { redeliveries } => {
+                let message = |redelivery: &Redelivery| RedeliveryMessage {
+                    key: Some(redelivery.key.into()),
+                    more: numbers(&redelivery.more),
+                    got: numbers(&redelivery.got),
                 };
-                CommandKind::Owe(OweMessage { debts: debts.iter().map(message).collect() })
+                CommandKind::TrackRedeliveries(RedeliveriesMessage {
+                    redeliveries: redeliveries.iter().map(message).collect(),
+                })
             }
-            Command::Resume { key, manager, stream, owed, from } => CommandKind::Resume(ResumeMessage {
+            Command::Resume { key, manager, stream, pending_entries, from } => CommandKind::Resume(ResumeMessage {
                 key: Some((*key).into()),
                 manager: Some(manager.into()),
                 stream: stream.0,
-                owed: numbers(owed),
+                pending_entries: numbers(pending_entries),
                 from: from.clone(),
             }),
             Command::End { key } => CommandKind::End((*key).into()),
-            Command::Withdraw { keys } => {
-                CommandKind::Withdraw(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
+            Command::DropUnacked { keys } => {
+                CommandKind::DropUnacked(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
             }
             Command::Forget { keys } => {
                 CommandKind::Forget(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
@@ -81,23 +79,26 @@ impl Command {
             Command::ChangeRecords { entity, changes } => {
                 CommandKind::ChangeRecords(EntityMessage::new(entity, changes.clone()))
             }
-            Command::Deposit { deposits } => {
-                let message = |it: &Deposit| DepositMessage { key: Some(it.key.into()), messages: it.messages.clone() };
-                CommandKind::Deposit(DepositsMessage { deposits: deposits.iter().map(message).collect() })
+            Command::Unacked { sessions } => {
+                let message = |it: &Unacked| UnackedMessage { key: Some(it.key.into()), messages: it.messages.clone() };
+                CommandKind::Unacked(UnackedListMessage { sessions: sessions.iter().map(message).collect() })
             }
-            Command::Testify { given } => {
-                let message = |it: &Testimony| TestimonyMessage { key: Some(it.key.into()), frames: it.frames.clone() };
-                CommandKind::Testify(TestifyMessage { given: given.iter().map(message).collect() })
+            Command::Checkpoints { checkpoints } => {
+                let message =
+                    |it: &Checkpoint| CheckpointMessage { key: Some(it.key.into()), frames: it.frames.clone() };
+                CommandKind::Checkpoints(CheckpointsMessage { checkpoints: checkpoints.iter().map(message).collect() })
             }
             Command::Turn { at } => CommandKind::Turn(at.0),
-            Command::Inherit { last_session, turns, records, departed } => CommandKind::Inherit(SnapshotMessage {
-                last_session: *last_session,
-                older_turn_ms: turns.older.0,
-                newest_turn_ms: turns.newest.0,
-                records: records.iter().map(RecordMessage::from).collect(),
-                departed: departed.iter().map(DepartedMessage::from).collect(),
-                entities: Vec::new(),
-            }),
+            Command::Inherit { last_session, window_start, records, departed } => {
+                CommandKind::Inherit(SnapshotMessage {
+                    last_session: *last_session,
+                    older_turn_ms: window_start.older.0,
+                    newest_turn_ms: window_start.newest.0,
+                    records: records.iter().map(RecordMessage::from).collect(),
+                    departed: departed.iter().map(DepartedMessage::from).collect(),
+                    entities: Vec::new(),
+                })
+            }
         };
         CommandMessage { kind: Some(kind) }.encode_to_vec().into()
     }
@@ -124,21 +125,28 @@ impl Command {
             CommandKind::Detach(message) => {
                 Ok(Command::Detach { key: key(message.key)?, at: Timestamp(message.at_ms) })
             }
-            CommandKind::Owe(message) => {
-                let debt =
-                    |it: DebtMessage| Ok(Debt { key: key(it.key)?, more: entries(it.more), got: entries(it.got) });
-                Ok(Command::Owe { debts: message.debts.into_iter().map(debt).collect::<Result<_, CodecError>>()? })
+            CommandKind::TrackRedeliveries(message) => {
+                let redelivery = |it: RedeliveryMessage| {
+                    Ok(Redelivery { key: key(it.key)?, more: entries(it.more), got: entries(it.got) })
+                };
+                Ok(Command::TrackRedeliveries {
+                    redeliveries: message
+                        .redeliveries
+                        .into_iter()
+                        .map(redelivery)
+                        .collect::<Result<_, CodecError>>()?,
+                })
             }
             CommandKind::Resume(message) => Ok(Command::Resume {
                 key: key(message.key)?,
                 manager: message.manager.ok_or_else(|| missing("the manager"))?.into(),
                 stream: StreamId(message.stream),
-                owed: entries(message.owed),
+                pending_entries: entries(message.pending_entries),
                 from: message.from,
             }),
             CommandKind::End(key) => Ok(Command::End { key: key.into() }),
-            CommandKind::Withdraw(message) => {
-                Ok(Command::Withdraw { keys: message.keys.into_iter().map(SessionKey::from).collect() })
+            CommandKind::DropUnacked(message) => {
+                Ok(Command::DropUnacked { keys: message.keys.into_iter().map(SessionKey::from).collect() })
             }
             CommandKind::Forget(message) => {
                 Ok(Command::Forget { keys: message.keys.into_iter().map(SessionKey::from).collect() })
@@ -147,20 +155,20 @@ impl Command {
                 let (entity, changes) = message.decode()?;
                 Ok(Command::ChangeRecords { entity, changes })
             }
-            CommandKind::Deposit(message) => {
-                let deposit = |it: DepositMessage| Ok(Deposit { key: key(it.key)?, messages: it.messages });
-                let deposits = message.deposits.into_iter().map(deposit).collect::<Result<_, CodecError>>()?;
-                Ok(Command::Deposit { deposits })
+            CommandKind::Unacked(message) => {
+                let unacked = |it: UnackedMessage| Ok(Unacked { key: key(it.key)?, messages: it.messages });
+                let sessions = message.sessions.into_iter().map(unacked).collect::<Result<_, CodecError>>()?;
+                Ok(Command::Unacked { sessions })
             }
-            CommandKind::Testify(message) => {
-                let testimony = |it: TestimonyMessage| Ok(Testimony { key: key(it.key)?, frames: it.frames });
-                let given = message.given.into_iter().map(testimony).collect::<Result<_, CodecError>>()?;
-                Ok(Command::Testify { given })
+            CommandKind::Checkpoints(message) => {
+                let checkpoint = |it: CheckpointMessage| Ok(Checkpoint { key: key(it.key)?, frames: it.frames });
+                let checkpoints = message.checkpoints.into_iter().map(checkpoint).collect::<Result<_, CodecError>>()?;
+                Ok(Command::Checkpoints { checkpoints })
             }
             CommandKind::Turn(at) => Ok(Command::Turn { at: Timestamp(at) }),
             CommandKind::Inherit(left) => Ok(Command::Inherit {
                 last_session: left.last_session,
-                turns: left.turns(),
+                window_start: left.window_start(),
                 records: left.records.into_iter().map(RecordMessage::decode).collect::<Result<_, _>>()?,
                 departed: left.departed.into_iter().map(DepartedMessage::decode).collect::<Result<_, _>>()?,
             }),
@@ -245,7 +253,7 @@ impl ShardState {
         let records = self.all().map(RecordMessage::from).collect();
         let departed = self.all_departed().map(DepartedMessage::from).collect();
         let entities = self.entities().all().map(|(entity, records)| EntityMessage::new(entity, records)).collect();
-        let Turns { older, newest } = self.turns();
+        let WindowStart { older, newest } = self.window_start();
         SnapshotMessage {
             last_session: self.last_session(),
             records,
@@ -264,7 +272,7 @@ impl ShardState {
     /// See [`CodecError`].
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         let snapshot = SnapshotMessage::decode(bytes)?;
-        let turns = snapshot.turns();
+        let window_start = snapshot.window_start();
         let records = snapshot.records.into_iter().map(RecordMessage::decode).collect::<Result<Vec<_>, _>>()?;
         let departed = snapshot.departed.into_iter().map(DepartedMessage::decode).collect::<Result<Vec<_>, _>>()?;
         let mut entities = Entities::default();
@@ -272,7 +280,7 @@ impl ShardState {
             let (entity, records) = message.decode()?;
             entities.apply(entity, records);
         }
-        Ok(Self::from_parts((snapshot.last_session, turns), records, departed, entities))
+        Ok(Self::from_parts((snapshot.last_session, window_start), records, departed, entities))
     }
 }
 
@@ -297,7 +305,7 @@ mod tests {
     }
 
     fn commands() -> Vec<Command> {
-        let turns = Turns { older: Timestamp(5), newest: Timestamp(6) };
+        let window_start = WindowStart { older: Timestamp(5), newest: Timestamp(6) };
         let key = SessionKey { number: 3, epoch: 2 };
         let romeo = Jid::parse("romeo@example.net/orchard").expect("a JID");
         let change = |change| Command::Change { key, change };
@@ -317,23 +325,25 @@ mod tests {
                     received_before: 4,
                     sent_before: 2,
                     detached_at: Some(Timestamp(7)),
-                    owed: vec![LogId(6), LogId(8)],
-                    deposit: vec![Bytes::from_static(b"a message")],
-                    testimony: vec![Bytes::from_static(b"an announcement")],
+                    pending_entries: vec![LogId(6), LogId(8)],
+                    unacked: vec![Bytes::from_static(b"a message")],
+                    checkpoint: vec![Bytes::from_static(b"an announcement")],
                     resumed_from: Bytes::from_static(b"an earlier one"),
                 },
             },
             Command::Detach { key, at: Timestamp(8) },
-            Command::Deposit { deposits: vec![Deposit { key, messages: vec![Bytes::from_static(b"another")] }] },
-            Command::Owe { debts: vec![Debt { key, more: vec![LogId(9)], got: vec![LogId(6), LogId(7)] }] },
+            Command::Unacked { sessions: vec![Unacked { key, messages: vec![Bytes::from_static(b"another")] }] },
+            Command::TrackRedeliveries {
+                redeliveries: vec![Redelivery { key, more: vec![LogId(9)], got: vec![LogId(6), LogId(7)] }],
+            },
             Command::Resume {
                 key,
                 manager: ManagerName { name: "cm-2".into(), incarnation: 1 },
                 stream: StreamId(u64::MAX),
-                owed: vec![LogId(5)],
+                pending_entries: vec![LogId(5)],
                 from: Bytes::from_static(b"where it stood"),
             },
-            Command::Withdraw { keys: vec![key] },
+            Command::DropUnacked { keys: vec![key] },
             Command::End { key },
             Command::Forget { keys: vec![key, SessionKey { number: 4, epoch: 1 }] },
             change(SessionChange::Presence(None)),
@@ -350,9 +360,11 @@ mod tests {
                     RecordChange { name: "secondwitch".into(), value: None },
                 ],
             },
-            Command::Inherit { last_session: 1 << 32, turns, records: Vec::new(), departed: Vec::new() },
+            Command::Inherit { last_session: 1 << 32, window_start, records: Vec::new(), departed: Vec::new() },
             Command::Turn { at: Timestamp(9) },
-            Command::Testify { given: vec![Testimony { key, frames: vec![Bytes::from_static(b"another one")] }] },
+            Command::Checkpoints {
+                checkpoints: vec![Checkpoint { key, frames: vec![Bytes::from_static(b"another one")] }],
+            },
         ]
     }
 
@@ -387,7 +399,7 @@ mod tests {
         assert_eq!(read.all().collect::<Vec<_>>(), state.all().collect::<Vec<_>>());
         assert!(state.all_departed().count() > 0);
         assert_eq!(read.all_departed().collect::<Vec<_>>(), state.all_departed().collect::<Vec<_>>());
-        assert_eq!((read.last_session(), read.turns()), (state.last_session(), state.turns()));
+        assert_eq!((read.last_session(), read.window_start()), (state.last_session(), state.window_start()));
         assert_eq!(read.entities().all().count(), 1);
         assert_eq!(read.entities(), state.entities());
     }

@@ -4,7 +4,7 @@
 //! order without gaps; the manager confirms them cumulatively. After a change of leader the numbers are unknown until the
 //! manager announces the session; stanzas that come meanwhile wait without one.
 //!
-//! Until a manager has a stanza it is only here: whoever waits for it ([`Token`]) goes on waiting, and has it sent again to the next
+//! Until a manager has a stanza it is only here: whoever waits for it ([`AckGuard`]) goes on waiting, and has it sent again to the next
 //! leader should this one be lost.
 
 #[cfg(test)]
@@ -18,8 +18,7 @@ use vesta_wire::Sequence;
 use vesta_wire::heard::{Entries, Heard, RoomEntry};
 use vesta_xmpp::{Envelope, Flags, MessageType, Postmark, StanzaType};
 
-use super::message_id::MessageId;
-use super::work::Token;
+use super::{AckGuard, MessageId};
 
 /// The limit of an outbox: a client that is further behind loses its session, its stanzas are routed again (P7).
 pub const STANZAS_MAX: usize = 2_000;
@@ -38,7 +37,7 @@ pub struct Unconfirmed {
     /// The stanza.
     pub stanza: Arc<Envelope>,
     /// Of what brought it forth; of nothing where nobody waits for it any more.
-    pub token: Token,
+    pub guard: AckGuard,
     /// How many other sessions were handed it, but for those that have ended without having got it. Where there is one, it has it or answers
     /// for it.
     pub others: usize,
@@ -104,7 +103,7 @@ impl Load {
 }
 
 /// Those of stanzas that a manager has. To be ended outside of any lock: what they stand for may be done with that.
-pub type Released = Vec<Token>;
+pub type Released = Vec<AckGuard>;
 
 /// See the module's documentation. An idle one owns no heap memory.
 #[derive(Debug, Default)]
@@ -130,6 +129,7 @@ impl Outbox {
     }
 
     /// The outbox of a session that was bound just now: the first stanza gets number 1.
+    #[cfg(test)]
     pub fn fresh() -> Self {
         Self { first: Some(1), ..Self::default() }
     }
@@ -184,7 +184,7 @@ impl Outbox {
     fn append(&mut self, stanza: Arc<Envelope>, others: usize) {
         self.load.add(&stanza);
         self.entries.hear(&stanza);
-        self.stanzas.push_back(Unconfirmed { stanza, token: Token::none(), others });
+        self.stanzas.push_back(Unconfirmed { stanza, guard: AckGuard::none(), others });
     }
 
     /// Whoever had a message gives it up, since it is here already: should the session end before its client has got it, nobody else has.
@@ -217,30 +217,30 @@ impl Outbox {
     }
 
     /// Somebody waits until a manager has the last stanza.
-    pub fn hold(&mut self, token: Token) {
+    pub fn hold(&mut self, guard: AckGuard) {
         if let Some(last) = self.stanzas.back_mut() {
-            last.token = token;
+            last.guard = guard;
         }
     }
 
     /// Who waits until a manager has a message, if somebody does.
-    pub fn token_of(&mut self, message: MessageId) -> Option<&mut Token> {
-        let held = self.stanzas.iter_mut().find(|it| message.is(&it.stanza))?;
-        Some(&mut held.token).filter(|token| token.is_awaited())
+    pub fn guard_of(&mut self, message: MessageId) -> Option<&mut AckGuard> {
+        let mailbox = self.stanzas.iter_mut().find(|it| message.is(&it.stanza))?;
+        Some(&mut mailbox.guard).filter(|guard| guard.is_awaited())
     }
 
     /// Who waits for the last stanza that is waited for.
-    pub fn last_token(&mut self) -> Option<&mut Token> {
-        self.stanzas.iter_mut().map(|it| &mut it.token).rfind(|token| token.is_awaited())
+    pub fn last_guard(&mut self) -> Option<&mut AckGuard> {
+        self.stanzas.iter_mut().map(|it| &mut it.guard).rfind(|guard| guard.is_awaited())
     }
 
     /// A stanza that was sent at this place need not have come: it is waited for again, unless it is confirmed.
-    pub fn hold_sent(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, token: &Token) {
+    pub fn hold_sent(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, guard: &AckGuard) {
         let at = self.first.and_then(|first| usize::try_from(sequence.0.checked_sub(first)?).ok());
         if let Some(sent) = at.and_then(|at| self.stanzas.get_mut(at)).filter(|it| Arc::ptr_eq(&it.stanza, stanza)) {
-            match sent.token.is_awaited() {
-                true => sent.token.join(token),
-                false => sent.token = token.clone(),
+            match sent.guard.is_awaited() {
+                true => sent.guard.join(guard),
+                false => sent.guard = guard.clone(),
             }
         }
     }
@@ -251,9 +251,9 @@ impl Outbox {
     }
 
     /// Who waits for the last [`Outbox::next_unsent`]: from now on that is for the link to know.
-    pub fn take_token(&mut self) -> Token {
+    pub fn take_guard(&mut self) -> AckGuard {
         let last = self.sent.checked_sub(1).and_then(|last| self.stanzas.get_mut(last));
-        last.map(|last| std::mem::take(&mut last.token)).unwrap_or_default()
+        last.map(|last| std::mem::take(&mut last.guard)).unwrap_or_default()
     }
 
     /// Takes the next stanza to hand to the link, with its number. `None`: all are sent, or the numbers are not known.
@@ -280,9 +280,9 @@ impl Outbox {
         self.delivered = self.delivered.max(up_to.0.min(first - 1 + self.sent as u64));
         let confirmed = up_to.0.saturating_add(1).saturating_sub(first).min(self.sent as u64) as usize;
         let mut released = Released::new();
-        for Unconfirmed { stanza, token, .. } in self.stanzas.drain(..confirmed) {
+        for Unconfirmed { stanza, guard, .. } in self.stanzas.drain(..confirmed) {
             self.load.remove(&stanza);
-            released.extend(Some(token).filter(Token::is_awaited));
+            released.extend(Some(guard).filter(AckGuard::is_awaited));
         }
         self.first = Some(first + confirmed as u64);
         self.sent -= confirmed;
@@ -300,8 +300,8 @@ impl Outbox {
         self.delivered = self.delivered.max(delivered.0.min(received.0));
         let kept = received.0.saturating_add(1).saturating_sub(first);
         self.sent = usize::try_from(kept).unwrap_or(usize::MAX).min(self.sent);
-        let come = self.stanzas.iter_mut().take(self.sent).map(|come| std::mem::take(&mut come.token));
-        released.extend(come.filter(Token::is_awaited));
+        let come = self.stanzas.iter_mut().take(self.sent).map(|come| std::mem::take(&mut come.guard));
+        released.extend(come.filter(AckGuard::is_awaited));
         released
     }
 
@@ -325,7 +325,7 @@ impl Outbox {
         self.load = Load::default();
         self.stanzas.iter().for_each(|it| self.load.add(&it.stanza));
         let come: VecDeque<Unconfirmed> = come;
-        come.into_iter().map(|come| come.token).collect()
+        come.into_iter().map(|come| come.guard).collect()
     }
 
     /// Whether an entry of the account's log is known by itself to have been in it, or at the manager.
@@ -374,7 +374,7 @@ impl Outbox {
         stanzas.iter().for_each(|stanza| self.load.add(stanza));
         // Nobody knows any more who else was handed them, so that each session answers for them alone. Others that have them pass them over
         // should they come again.
-        let restored = stanzas.into_iter().map(|stanza| Unconfirmed { stanza, token: Token::none(), others: 0 });
+        let restored = stanzas.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), others: 0 });
         restored.rev().for_each(|stanza| self.stanzas.push_front(stanza));
     }
 
@@ -406,7 +406,7 @@ impl Outbox {
     /// Everything that was not sent, or was and need not have come ([`Outbox::hold_sent`]), oldest first.
     pub fn into_untaken(self) -> Vec<Unconfirmed> {
         let sent = self.sent;
-        let untaken = self.stanzas.into_iter().enumerate().filter(|(at, it)| *at >= sent || it.token.is_awaited());
+        let untaken = self.stanzas.into_iter().enumerate().filter(|(at, it)| *at >= sent || it.guard.is_awaited());
         untaken.map(|(_, it)| it).collect()
     }
 
@@ -417,7 +417,7 @@ impl Outbox {
 
     /// The entries of the account's log that somebody waits for until a manager has them, by their ids.
     pub fn awaited(&self) -> Vec<LogId> {
-        let awaited = self.stanzas.iter().filter(|it| it.token.is_awaited() && it.stanza.logged_by_account() > 0);
+        let awaited = self.stanzas.iter().filter(|it| it.guard.is_awaited() && it.stanza.logged_by_account() > 0);
         let mut awaited: Vec<_> = awaited.map(|it| LogId(it.stanza.logged_by_account())).collect();
         awaited.sort_unstable();
         awaited
@@ -426,7 +426,7 @@ impl Outbox {
     /// Nobody waits for these any longer.
     pub fn release(&mut self, is_safe: impl Fn(&Envelope) -> bool) -> Released {
         let safe = self.stanzas.iter_mut().filter(|it| is_safe(&it.stanza));
-        safe.map(|it| std::mem::take(&mut it.token)).filter(Token::is_awaited).collect()
+        safe.map(|it| std::mem::take(&mut it.guard)).filter(AckGuard::is_awaited).collect()
     }
 
     /// What the client has not got, if it has got everything up to `delivered`.

@@ -7,6 +7,7 @@
 //! The channel needs no bound of its own: what is on its way through it was in the store's queue, which has one, and the engine lets
 //! no more than some thousand entries of an account be under way (`vesta_engine::logging::LOGGING_MAX`).
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use tokio::runtime::Handle;
@@ -17,9 +18,8 @@ use vesta_telemetry::Span;
 use vesta_wire::forward::IngressId;
 use vesta_xmpp::BareJid;
 
-use super::leading::Leading;
-use super::ports::ShardPorts;
-use super::work::{Arrived, Token, Work};
+use super::{ShardLeader, ShardPorts, Work};
+use crate::shard::delivery::{AckGuard, Arrived};
 
 /// What the store has said of changes that it was handed.
 #[derive(Debug)]
@@ -31,22 +31,35 @@ pub struct Durable {
     /// Where the stanza came into the cluster.
     pub ingress: Option<IngressId>,
     /// Who waits for it.
-    pub token: Token,
+    pub guard: AckGuard,
 }
 
 impl Durable {
     /// The stanza to the account, as it came; `None` where there is none.
     pub fn into_arrived(self) -> Option<Arrived> {
         let stanza = self.logged.inbound()?.clone();
-        Some(Arrived { stanza, ingress: self.ingress, token: self.token })
+        Some(Arrived { stanza, ingress: self.ingress, guard: self.guard })
     }
 }
 
 /// The way from the store's threads. Its task runs from the first entry on.
 #[derive(Debug, Default)]
-pub struct Logs(OnceLock<mpsc::UnboundedSender<(BareJid, Box<Durable>)>>);
+pub(super) struct Writes {
+    completions: OnceLock<mpsc::UnboundedSender<(BareJid, Box<Durable>)>>,
+    /// Whether the store is known to reject the writes of earlier leaders.
+    has_fenced: AtomicBool,
+}
 
-impl Leading {
+impl ShardLeader {
+    /// Waits until no write of an earlier leader can still arrive.
+    pub async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError> {
+        if !self.router.config.is_alone() && !self.writes.has_fenced.load(Ordering::Acquire) {
+            self.router.store.log_state(self.state.fence, account, 0).await?;
+            self.writes.has_fenced.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
+
     /// Hands changes to the store; see [`vesta_engine::Ports::log`].
     pub fn log(
         self: &Arc<Self>,
@@ -54,18 +67,18 @@ impl Leading {
         changes: Vec<Change>,
         logged: Logged,
         ingress: Option<IngressId>,
-        token: &Token,
+        guard: &AckGuard,
     ) {
-        let sender = self.logs.0.get_or_init(|| {
+        let sender = self.writes.completions.get_or_init(|| {
             let (sender, receiver) = mpsc::unbounded_channel();
             self.spawn(run(self.clone(), receiver));
             sender
         });
         // Weak: the store must not keep a leadership alive that has ended.
-        let (sender, leading, runtime) = (sender.clone(), Arc::downgrade(self), Handle::current());
-        let (owner, token) = (account.clone(), token.clone());
+        let (sender, leader, runtime) = (sender.clone(), Arc::downgrade(self), Handle::current());
+        let (owner, guard) = (account.clone(), guard.clone());
         // Without changes, the store only keeps the order of earlier writes.
-        let span = if changes.is_empty() { Span::default() } else { Span::child_of(token.trace()) };
+        let span = if changes.is_empty() { Span::default() } else { Span::child_of(guard.trace()) };
         let done = move |outcome: Result<(), StoreError>| {
             let error = outcome.as_ref().err().map(|error| match error {
                 StoreError::Fenced => "fenced",
@@ -73,41 +86,41 @@ impl Leading {
                 StoreError::Broken(_) => "refused",
             });
             span.end("database write", error, &[]);
-            let durable = Box::new(Durable { logged, outcome, ingress, token });
+            let durable = Box::new(Durable { logged, outcome, ingress, guard });
             if let Err(mpsc::error::SendError((_, durable))) = sender.send((owner, durable))
-                && let Some(leading) = leading.upgrade()
+                && let Some(leader) = leader.upgrade()
             {
                 let _entered = runtime.enter();
-                leading.hand_on(Work::Logged(durable));
+                leader.forward_to_next_leader(Work::Logged(durable));
             }
         };
-        self.router.store.submit(self.fence, account, changes, Box::new(done));
+        self.router.store.submit(self.state.fence, account, changes, Box::new(done));
     }
 }
 
 /// Puts what the store says into the queues, until the leadership is over.
-async fn run(leading: Arc<Leading>, mut receiver: mpsc::UnboundedReceiver<(BareJid, Box<Durable>)>) {
-    while let Some(Some((account, durable))) = leading.over.run_until_cancelled(receiver.recv()).await {
-        leading.submit_or_refuse(&account, Work::Logged(durable));
+async fn run(leader: Arc<ShardLeader>, mut receiver: mpsc::UnboundedReceiver<(BareJid, Box<Durable>)>) {
+    while let Some(Some((account, durable))) = leader.state.over.run_until_cancelled(receiver.recv()).await {
+        leader.submit_or_refuse(&account, Work::Logged(durable));
     }
     receiver.close();
     while let Some((account, durable)) = receiver.recv().await {
-        leading.submit_or_refuse(&account, Work::Logged(durable));
+        leader.submit_or_refuse(&account, Work::Logged(durable));
     }
 }
 
 /// Processes what the store has said.
-pub async fn logged(leading: &Arc<Leading>, account: &mut Account, durable: Durable) {
-    let Durable { logged, outcome, ingress, token } = durable;
+pub async fn logged(leader: &Arc<ShardLeader>, account: &mut Account, durable: Durable) {
+    let Durable { logged, outcome, ingress, guard } = durable;
     let stanza = logged.inbound().cloned();
     let is_fenced = outcome == Err(StoreError::Fenced);
-    let ports = ShardPorts::of_stanza(leading, &token, ingress);
-    leading.router.engine.logged(account, logged, outcome, &ports).await;
+    let ports = ShardPorts::of_stanza(leader, &guard, ingress);
+    leader.router.engine.logged(account, logged, outcome, &ports).await;
     if ports.finish() && !is_fenced {
-        return token.done();
+        return guard.done();
     }
     // A newer leader sees to it. One that was only sent within this process would not come again by itself.
-    if let Some(stanza) = stanza.filter(|_| !token.comes_again()) {
-        leading.retry(&account.jid, Work::Inbound(Arrived { stanza, ingress, token }));
+    if let Some(stanza) = stanza.filter(|_| !guard.comes_again()) {
+        leader.retry(&account.jid, Work::Inbound(Arrived { stanza, ingress, guard }));
     }
 }

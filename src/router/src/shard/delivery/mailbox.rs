@@ -8,27 +8,26 @@ use vesta_wire::heard::{Entries, Heard, RoomEntry};
 use vesta_wire::{Epoch, Sequence, SessionId};
 use vesta_xmpp::{Envelope, Flags};
 
-use super::super::held_back::HeldBack;
-use super::super::inbox::Inbox;
-use super::super::outbox::{Outbox, Released, Unconfirmed};
-use super::super::work::Token;
-use super::Left;
+use super::csi::CsiBuffer;
+use super::inbox::Inbox;
+use super::outbox::{Outbox, Released};
+use super::{AckGuard, Left, Unconfirmed};
 use crate::links::managers::ManagerHandle;
 
-/// Whether the shard remembers what a session's lost manager had ([`super::super::testimony`]).
+/// Whether the shard remembers what a session's lost manager had ([`super::super::checkpoint`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Witness {
+pub(super) enum CheckpointState {
     /// No.
     None,
     /// It does, from this leader.
-    Given,
+    Saved,
     /// It does, and this leader knows it from there.
     Heard,
 }
 
 /// See the module's documentation.
 #[derive(Debug)]
-pub(super) struct Held {
+pub(super) struct Mailbox {
     pub(super) epoch: Epoch,
     /// `None` until the manager has announced the session: what was accepted before is not known.
     pub(super) inbox: Option<Inbox>,
@@ -39,23 +38,23 @@ pub(super) struct Held {
     pub(super) lagging: bool,
     /// Whether the session is about to end because its outbox is full: nothing is sent any more.
     pub(super) overflowing: bool,
-    /// Whether its client is away, or goes on over another stream: see [`Held::go_away`]. Until its manager announces it.
+    /// Whether its client is away, or goes on over another stream: see [`Mailbox::go_away`]. Until its manager announces it.
     pub(super) is_away: bool,
     /// What had come to the manager of the account's log when it first announced the session here.
     pub(super) announced: Entries,
     /// What it has of the rooms that it is in.
     pub(super) heard: Option<Box<Heard>>,
     /// What waits while the client is inactive (XEP-0352).
-    pub(super) held_back: Option<Box<HeldBack>>,
+    pub(super) csi_buffer: Option<Box<CsiBuffer>>,
     /// Who speaks for the session's manager, if that is lost.
-    pub(super) witness: Witness,
+    pub(super) checkpoint: CheckpointState,
     /// The number of the wish by which it was last resumed here; 0: it was not.
-    pub(super) wish: u64,
+    pub(super) attempt: u64,
     /// While the session is being resumed: told of each step towards its being [`Delivery::settled`].
     pub(super) fence: Option<Arc<Notify>>,
 }
 
-impl Held {
+impl Mailbox {
     /// A session that another leader has served before, not yet announced.
     pub(super) fn inherited(key: SessionKey) -> Self {
         Self {
@@ -68,9 +67,9 @@ impl Held {
             is_away: false,
             announced: Entries::default(),
             heard: None,
-            held_back: None,
-            witness: Witness::None,
-            wish: 0,
+            csi_buffer: None,
+            checkpoint: CheckpointState::None,
+            attempt: 0,
             fence: None,
         }
     }
@@ -90,12 +89,12 @@ impl Held {
 
     /// What was handed to a manager that is there is with it too.
     pub(super) fn into_left(self, number: u64) -> Left {
-        let (sent, mut stanzas) = match (self.link, self.witness) {
-            (None, Witness::None) => (self.outbox.sent().count(), self.outbox.into_unconfirmed()),
+        let (sent, mut stanzas) = match (self.link, self.checkpoint) {
+            (None, CheckpointState::None) => (self.outbox.sent().count(), self.outbox.into_unconfirmed()),
             _ => (0, self.outbox.into_untaken()),
         };
-        let held_back = self.held_back.map(|mut held_back| held_back.take()).unwrap_or_default();
-        stanzas.extend(held_back.into_iter().map(|stanza| Unconfirmed { stanza, token: Token::none(), others: 1 }));
+        let csi_buffer = self.csi_buffer.map(|mut csi_buffer| csi_buffer.take()).unwrap_or_default();
+        stanzas.extend(csi_buffer.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), others: 1 }));
         Left { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent }
     }
 
@@ -103,7 +102,7 @@ impl Held {
     pub(super) fn leave_manager(&mut self, id: SessionId) -> Option<Arc<ManagerHandle>> {
         self.lagging = false;
         let link = self.link.take()?;
-        link.on_its_way_to(id, |place, it| self.outbox.hold_sent(place, &it.stanza, &it.token));
+        link.on_its_way_to(id, |place, it| self.outbox.hold_sent(place, &it.stanza, &it.guard));
         Some(link)
     }
 
@@ -136,8 +135,8 @@ impl Held {
     }
 
     /// What was held back goes before the next stanza.
-    pub(super) fn send_held_back(&mut self, id: SessionId) {
-        let Some(stanzas) = self.held_back.as_mut().map(|held_back| held_back.take()) else { return };
+    pub(super) fn flush_csi_buffer(&mut self, id: SessionId) {
+        let Some(stanzas) = self.csi_buffer.as_mut().map(|csi_buffer| csi_buffer.take()) else { return };
         self.take_all(&stanzas);
         self.lag(id);
     }
@@ -151,9 +150,9 @@ impl Held {
 
     /// The client is active: nothing is held back any more. Returns whether an earlier leader may have held something back.
     pub(super) fn take_held_back(&mut self) -> bool {
-        let Some(mut held_back) = self.held_back.take() else { return false };
-        self.take_all(&held_back.take());
-        held_back.missed
+        let Some(mut csi_buffer) = self.csi_buffer.take() else { return false };
+        self.take_all(&csi_buffer.take());
+        csi_buffer.missed
     }
 
     /// Has the link's writer send what the outbox holds, unless it is at it.
@@ -176,7 +175,7 @@ impl Held {
 
     /// Its manager speaks for itself again: what the shard remembered may be out of date.
     pub(super) fn dismiss_witness(&mut self) {
-        if std::mem::replace(&mut self.witness, Witness::None) == Witness::Heard {
+        if std::mem::replace(&mut self.checkpoint, CheckpointState::None) == CheckpointState::Heard {
             self.inbox = None;
             self.outbox.forget_sent();
         }

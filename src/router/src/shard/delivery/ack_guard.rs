@@ -1,0 +1,283 @@
+//! The events of an account, and the token that tells when all that an inbound frame brought forth is done.
+
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
+
+use vesta_engine::SessionKey;
+use vesta_telemetry::{Span, Trace, Value};
+use vesta_wire::ShardId;
+use vesta_wire::forward::IngressId;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, MessageType, StanzaType};
+
+use crate::links::forward::Own;
+use crate::links::owner::Answers;
+
+/// A stanza on its way to the account of its `to`.
+#[derive(Debug)]
+pub struct Arrived {
+    /// The stanza.
+    pub stanza: Arc<Envelope>,
+    /// What it is recognised by when it comes twice; `None` for what a server made itself.
+    pub ingress: Option<IngressId>,
+    /// Who waits for it to be done.
+    pub guard: AckGuard,
+}
+
+/// Follows an inbound frame through everything that it brings forth. Each clone ends by [`AckGuard::done`]; when the last one has,
+/// the frame is accepted: what had to be stored is stored, what had to be handed to another shard is there.
+///
+/// A clone that is dropped otherwise (its queue is gone, the process ends) leaves the frame undone: a client's stays with its
+/// manager, a router's is refused, and each comes again to the next leader.
+#[derive(Clone, Debug, Default)]
+pub struct AckGuard(Option<Arc<Frame>>);
+
+struct Frame {
+    outcome: AtomicU8,
+    origin: Origin,
+    /// What the session is told when it is done.
+    answer: OnceLock<Arc<Envelope>>,
+    /// Covers all the work that a message causes from here on.
+    span: Span,
+    /// The error that the message was answered with.
+    error: OnceLock<Condition>,
+}
+
+/// Nothing was dropped yet.
+const GOING_WELL: u8 = 0;
+/// A clone was dropped undone.
+const UNDONE: u8 = 1;
+/// It counts as done whatever becomes of it.
+const GIVEN_UP: u8 = 2;
+
+/// The shard leader that a client's frame came in at.
+pub trait FrameOwner: Send + Sync {
+    /// Whether its leadership has ended.
+    fn is_over(&self) -> bool;
+    /// Whether it has been active for this long without a break, or has ended.
+    fn has_been_active_for(&self, time: Duration, now: Instant) -> bool;
+    /// All work that the frame caused is done. `answer` goes to the client before the frame is accepted.
+    fn frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>);
+}
+
+/// Where a frame came from, and so who is told when it is done.
+enum Origin {
+    /// A client's session. Weak: a frame on its way must not keep a leadership alive that has ended.
+    Session { leader: Weak<dyn FrameOwner>, ingress: IngressId },
+    /// Another router.
+    Router { answers: Arc<Answers>, number: u64, shard: ShardId },
+    /// This router, which has sent it to a leadership of its own.
+    Lane(Own),
+    /// Frames that wait for the same.
+    Several(Vec<AckGuard>),
+}
+
+impl AckGuard {
+    /// The guard of a client's frame.
+    pub fn of_session(leader: &Arc<impl FrameOwner + 'static>, ingress: IngressId, trace: Trace) -> Self {
+        Self::of(Origin::Session { leader: Arc::downgrade(leader) as _, ingress }, trace)
+    }
+
+    /// The token of a stanza that another router has sent as its frame `number`.
+    pub fn of_router(answers: &Arc<Answers>, number: u64, shard: ShardId, trace: Trace) -> Self {
+        Self::of(Origin::Router { answers: answers.clone(), number, shard }, trace)
+    }
+
+    /// The token of a stanza that this router has sent to a leadership of its own.
+    pub fn of_lane(own: Own, trace: Trace) -> Self {
+        Self::of(Origin::Lane(own), trace)
+    }
+
+    fn of(origin: Origin, trace: Trace) -> Self {
+        let (outcome, span) = (AtomicU8::new(GOING_WELL), Span::child_of(trace));
+        Self(Some(Arc::new(Frame { outcome, origin, answer: OnceLock::new(), span, error: OnceLock::new() })))
+    }
+
+    /// The trace context for work that this frame causes.
+    pub fn trace(&self) -> Trace {
+        match self.0.as_deref() {
+            Some(Frame { origin: Origin::Several(all), .. }) => all.first().map_or(Trace::NONE, AckGuard::trace),
+            Some(frame) => frame.span.trace(),
+            None => Trace::NONE,
+        }
+    }
+
+    /// Marks the frame's span as failed.
+    pub fn fail(&self, condition: Condition) {
+        if let Some(frame) = &self.0 {
+            frame.error.get_or_init(|| condition);
+        }
+    }
+
+    /// Marks the frame's span as failed if the frame is answered with this stanza and it is an error.
+    pub fn note_answer(&self, stanza: &Envelope) {
+        if stanza.kind == StanzaType::Message(MessageType::Error) {
+            self.fail(stanza.error_condition().unwrap_or(Condition::UndefinedCondition));
+        }
+    }
+
+    /// The token of something that nobody waits for.
+    pub fn none() -> Self {
+        Self(None)
+    }
+
+    /// Whether somebody waits for it to be done.
+    pub fn is_awaited(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Whether it is of another router that waits here for very much. Should that become more, it would have no room for messages.
+    pub fn is_in_crowd(&self) -> bool {
+        matches!(self.0.as_deref(), Some(Frame { origin: Origin::Router { answers, .. }, .. }) if answers.is_crowded())
+    }
+
+    /// Another frame has brought the same: from now on this stands for both.
+    pub fn join(&mut self, other: &AckGuard) {
+        match self.0.as_mut().and_then(Arc::get_mut) {
+            // Not one inside the other: thousands would be dropped by as deep a recursion.
+            Some(Frame { origin: Origin::Several(all), .. }) => all.push(other.clone()),
+            _ => *self = Self::of(Origin::Several(vec![std::mem::take(self), other.clone()]), Trace::NONE),
+        }
+    }
+
+    /// The token for something that goes its own way from here.
+    pub fn for_another(&self) -> Self {
+        self.let_go();
+        self.clone()
+    }
+
+    fn let_go(&self) {
+        match self.0.as_deref() {
+            Some(Frame { origin: Origin::Lane(own), .. }) => own.let_go(),
+            Some(Frame { origin: Origin::Several(all), .. }) => all.iter().for_each(AckGuard::let_go),
+            _ => {}
+        }
+    }
+
+    /// The same before this router has sent the stanza to a leadership of its own, which has not taken it: its lane lets it go.
+    pub fn out_of_lane(self) -> Self {
+        let before = match self.0.as_deref().map(|frame| &frame.origin) {
+            Some(Origin::Lane(own)) => own.take_back(),
+            _ => return self,
+        };
+        self.done();
+        before
+    }
+
+    /// Whether the stanza goes to the next leader by itself, in order, where it is not done: its lane has it still.
+    pub fn comes_again(&self) -> bool {
+        match self.0.as_deref().map(|frame| &frame.origin) {
+            Some(Origin::Router { .. } | Origin::Lane(_)) => true,
+            Some(Origin::Several(all)) => all.iter().any(AckGuard::comes_again),
+            Some(Origin::Session { .. }) | None => false,
+        }
+    }
+
+    /// Whether it is a client's frame that came in at a leadership which is over: its manager sends it to the next leader.
+    pub fn is_left_to_others(&self) -> bool {
+        match self.0.as_deref().map(|frame| &frame.origin) {
+            Some(Origin::Session { leader, .. }) => leader.upgrade().is_none_or(|it| it.is_over()),
+            Some(Origin::Several(all)) => all.iter().all(AckGuard::is_left_to_others),
+            Some(Origin::Router { .. } | Origin::Lane(_)) | None => false,
+        }
+    }
+
+    /// Whether the leadership that the frame came in at has acted for so long without a break. One that is over minds nothing.
+    pub fn origin_acts_for(&self, time: Duration, now: Instant) -> bool {
+        match self.0.as_deref().map(|frame| &frame.origin) {
+            Some(Origin::Session { leader, .. }) => {
+                leader.upgrade().is_none_or(|leader| leader.has_been_active_for(time, now))
+            }
+            Some(Origin::Several(all)) => all.iter().all(|guard| guard.origin_acts_for(time, now)),
+            Some(Origin::Router { .. } | Origin::Lane(_)) | None => true,
+        }
+    }
+
+    /// The frame of a session of this router, where the router goes on leading that: nobody would send it again.
+    pub fn session_frame(&self) -> Option<IngressId> {
+        match self.0.as_deref()?.origin {
+            Origin::Session { ref leader, ingress } => leader.upgrade().filter(|it| !it.is_over()).map(|_| ingress),
+            Origin::Several(ref all) => all.iter().find_map(AckGuard::session_frame),
+            Origin::Router { .. } | Origin::Lane(_) => None,
+        }
+    }
+
+    /// Keeps the answer for a frame's session until the frame is done. `false`: it is not the session's frame, or has an answer.
+    pub fn answer(&self, session: SessionKey, answer: &Arc<Envelope>) -> bool {
+        let Some(Frame { origin: Origin::Session { ingress, .. }, answer: kept, .. }) = self.0.as_deref() else {
+            return false;
+        };
+        let is_own = ingress.session.number == session.number && ingress.epoch.0 == session.epoch;
+        is_own && kept.set(answer.clone()).is_ok()
+    }
+
+    /// This part of what the frame brought forth is done.
+    pub fn done(mut self) {
+        self.0.take();
+    }
+
+    /// The frame can't be worked at, and could not if it came again: it counts as done.
+    pub fn give_up(mut self) {
+        if let Some(frame) = self.0.take() {
+            frame.outcome.store(GIVEN_UP, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Drop for AckGuard {
+    fn drop(&mut self) {
+        if let Some(frame) = &self.0 {
+            // Fails where it was given up: that stays.
+            let _ = frame.outcome.compare_exchange(GOING_WELL, UNDONE, Ordering::Relaxed, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Frame {
+    fn end_span(&self, done: bool) {
+        if !self.span.trace().is_some() {
+            return;
+        }
+        let (name, shard) = match &self.origin {
+            Origin::Session { ingress, .. } => ("sender's shard", ingress.session.shard),
+            Origin::Router { shard, .. } | Origin::Lane(Own { shard, .. }) => ("recipient's shard", *shard),
+            Origin::Several(_) => return,
+        };
+        let outcome = Value::Text(if done { "done" } else { "retried" });
+        let attributes = [("vesta.shard", Value::Number(shard.0.into())), ("vesta.outcome", outcome)];
+        self.span.end(name, self.error.get().map(|condition| condition.name()), &attributes);
+    }
+}
+
+impl Drop for Frame {
+    fn drop(&mut self) {
+        let done = *self.outcome.get_mut() != UNDONE;
+        self.end_span(done);
+        match &mut self.origin {
+            Origin::Several(all) if done => all.iter_mut().for_each(|guard| std::mem::take(guard).done()),
+            // Dropped undone, each tells for itself.
+            Origin::Several(_) => {}
+            Origin::Router { answers, number, .. } if done => answers.done(*number),
+            Origin::Router { answers, number, shard } => answers.refuse(*number, *shard),
+            Origin::Lane(own) if done => own.done(),
+            Origin::Lane(own) => own.refuse(),
+            Origin::Session { leader, ingress } => {
+                if let Some(leader) = leader.upgrade().filter(|_| done) {
+                    leader.frame_done(*ingress, self.answer.take());
+                }
+            }
+        }
+    }
+}
+
+impl std::fmt::Debug for Frame {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &self.origin {
+            Origin::Session { ingress, .. } => write!(formatter, "Frame({ingress:?})"),
+            Origin::Router { number, .. } => write!(formatter, "Frame({number})"),
+            Origin::Lane(own) => write!(formatter, "Frame({own:?})"),
+            Origin::Several(all) => write!(formatter, "{all:?}"),
+        }
+    }
+}

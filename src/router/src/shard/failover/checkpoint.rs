@@ -1,0 +1,132 @@
+//! What a lost connection manager would say of its sessions.
+//!
+//! How much a client has sent and got is known to its manager and to the shard's leader: each tells the other after a loss. Where the manager
+//! is gone, and its clients come back one after the other, the leader would be the only one for as long as they may take. So it has the shard
+//! remember the frames in which the manager would announce them. The next leader hears those when a client wants to resume its session,
+//! unless the manager is there again and speaks for itself.
+//!
+//! The same is remembered with each resumption, for a moment: should the leader die before its answer has come, the old manager has lost the
+//! session and the new one has not got it.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use vesta_engine::SessionKey;
+use vesta_wire::attach::ToRouter;
+use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, StreamId};
+
+use super::{Event, Failover};
+use crate::shard::delivery::Progress;
+use crate::shard::state::{Checkpoint, Command, Record};
+
+/// How many sessions one proposal speaks of. All together they may weigh less than a message between nodes.
+const AT_ONCE: usize = 64;
+/// What a client has not acknowledged may weigh so much. Where it is more, the session ends with its leader.
+const BYTES_MAX: usize = 64 * 1024;
+
+impl Failover {
+    /// Has the shard remember what managers that are not linked would say of these sessions. Those of which something is under way are left out.
+    pub async fn save_checkpoints(self: &Arc<Self>, sessions: &[SessionKey]) {
+        let checkpoints: Vec<_> = sessions.iter().filter_map(|key| self.checkpoint_of(*key)).collect();
+        for checkpoints in checkpoints.chunks(AT_ONCE) {
+            if self.state.propose(Command::Checkpoints { checkpoints: checkpoints.to_vec() }).await.is_err() {
+                return;
+            }
+            for Checkpoint { key, .. } in checkpoints {
+                // The manager may have come back meanwhile.
+                if !self.delivery.note_checkpoint(*key)
+                    && let Some(account) = self.state.account_of(*key)
+                {
+                    self.enqueue(&account, Event::Attach(*key));
+                }
+            }
+        }
+    }
+
+    /// The same for all sessions of managers that are not linked: another router is about to lead.
+    pub async fn save_all_checkpoints(self: &Arc<Self>) {
+        let absent: Vec<_> = self.state.read(|state| {
+            let managers = state.managers().map(|(name, _)| name);
+            let absent: Vec<_> = managers.filter(|name| self.router.managers.link(name).is_none()).collect();
+            match absent[..] {
+                [] => Vec::new(),
+                _ => state.all().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
+            }
+        });
+        // A session's own presence is under way until it has come back. The next leader has it asked for anew.
+        absent.iter().for_each(|key| self.delivery.release(*key, |stanza| stanza.is_fleeting()));
+        self.save_checkpoints(&absent).await;
+    }
+
+    fn checkpoint_of(&self, key: SessionKey) -> Option<Checkpoint> {
+        let is_open = |record: &&Record| record.resumption.as_deref().is_some_and(|it| it.checkpoint.is_empty());
+        let record = self.state.read(|state| state.record(key).filter(is_open).cloned())?;
+        let (progress, unacknowledged) = self.delivery.last_of(key)?;
+        if unacknowledged.iter().map(|stanza| stanza.weight()).sum::<usize>() > BYTES_MAX {
+            return None;
+        }
+        let (session, epoch) = (SessionId { shard: self.state.shard, number: key.number }, Epoch(key.epoch));
+        let last = progress.received;
+        let mut frames = vec![self.announcement(&record, progress)];
+        if !unacknowledged.is_empty() {
+            frames.push(ToRouter::Restore { session, epoch, last, stanzas: unacknowledged }.to_bytes());
+        }
+        Some(Checkpoint { key, frames })
+    }
+
+    fn announcement(&self, record: &Record, progress: Progress) -> Bytes {
+        let SessionKey { number, epoch } = record.session.key;
+        let (session, epoch) = (SessionId { shard: self.state.shard, number }, Epoch(epoch));
+        let (term, jid, stream) = (self.state.term(), record.session.jid.clone(), record.stream);
+        let Progress { received, delivered, accepted, sent, entries, heard } = progress;
+        ToRouter::Announce { term, session, epoch, jid, stream, received, delivered, accepted, sent, entries, heard }
+            .to_bytes()
+    }
+
+    /// Where a session stands that is being resumed, to be remembered with that.
+    pub fn resumption_checkpoint(&self, record: &Record, accepted: Sequence, delivered: Sequence) -> Bytes {
+        let key = record.session.key;
+        let (entries, heard) = (self.delivery.got(key, delivered), self.delivery.heard(key, delivered));
+        self.announcement(record, Progress { received: delivered, delivered, accepted, sent: accepted, entries, heard })
+    }
+
+    /// Hears that, where the stream asks again that it was resumed by: it has had no answer, so that nothing has happened since. `false`: it
+    /// is another one, or more is known here.
+    pub fn restore_resumption_checkpoint(&self, key: SessionKey, manager: &ManagerName, stream: StreamId) -> bool {
+        let from = self.state.read(|state| {
+            let record = state.record(key).filter(|it| it.manager == *manager && it.stream == stream)?;
+            Some(record.resumption.as_ref()?.resumed_from.clone()).filter(|from| !from.is_empty())
+        });
+        self.replay(key, from)
+    }
+
+    /// Hears what is remembered of a session whose manager is not linked. `false`: nothing is, or it was heard.
+    pub fn restore_checkpoint(&self, key: SessionKey) -> bool {
+        let Some(Record { manager, resumption: Some(resumption), .. }) =
+            self.state.read(|state| state.record(key).cloned())
+        else {
+            return false;
+        };
+        self.router.managers.link(&manager).is_none() && self.replay(key, resumption.checkpoint)
+    }
+
+    fn replay(&self, key: SessionKey, frames: impl IntoIterator<Item = Bytes>) -> bool {
+        let mut is_news = false;
+        for frame in frames {
+            match ToRouter::from_bytes(frame) {
+                Some(ToRouter::Announce { received, delivered, accepted, sent, entries, heard, .. }) => {
+                    let progress = Progress { received, delivered, accepted, sent, entries, heard };
+                    is_news = self.delivery.restore_checkpoint(key, progress);
+                }
+                Some(ToRouter::Restore { epoch, last, stanzas, .. }) if is_news => {
+                    self.delivery.restore(key.number, epoch, last, stanzas);
+                }
+                Some(_) => {}
+                None => {
+                    tracing::error!(shard = %self.state.shard, session = key.number, "cannot decode a stream management checkpoint, so the session cannot resume; report this bug")
+                }
+            }
+        }
+        is_news
+    }
+}

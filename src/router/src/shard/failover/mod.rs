@@ -1,0 +1,133 @@
+//! Keeps sessions and their stanzas intact when a connection, a connection manager or the shard's leader is lost.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `detached` | sessions that have lost their connection or their manager, and their expiry |
+//! | `resumption` | XEP-0198 resumption, also after a leader change |
+//! | `checkpoint` | stream management counts, replicated while no manager knows them |
+//! | `redelivery` | stanzas that only the leader holds |
+//! | `deduplication` | how far back a new leader recognises retransmitted stanzas |
+//! | [`quorum_recovery`] | a shard that has lost its majority permanently |
+
+mod checkpoint;
+mod deduplication;
+mod detached;
+pub mod quorum_recovery;
+mod redelivery;
+mod resumption;
+
+use std::future::Future;
+use std::sync::{Arc, Weak};
+use std::time::Instant;
+
+use futures_util::future::BoxFuture;
+use vesta_engine::SessionKey;
+use vesta_engine::recent::Recent;
+use vesta_xmpp::{BareJid, Envelope, StreamError};
+
+use crate::clock;
+use crate::router::Router;
+use crate::shard::delivery::Delivery;
+use crate::shard::state::{Replicated, ShardState};
+
+pub use detached::Fate;
+pub use resumption::{Resume, made_resumable};
+
+/// Failover work that has to be ordered with the other events of an account.
+#[derive(Debug)]
+pub enum Event {
+    /// A new stream takes over a settled session.
+    Resume { key: SessionKey, resume: Resume },
+    /// A resumable session has lost its connection.
+    Detach(SessionKey),
+    /// A session's manager, presumed lost, has announced it again.
+    Attach(SessionKey),
+    /// The session with this number needs the stored messages that an earlier leader held for it.
+    Redeliver(u64),
+    /// A session's client has missed presence.
+    Refresh(SessionKey),
+}
+
+/// What failover needs from the shard's leader.
+pub trait Leader: Send + Sync {
+    /// Adds an event to an account's queue.
+    fn enqueue(self: Arc<Self>, account: &BareJid, event: Event);
+    /// The same after a pause, because Raft could not commit.
+    fn enqueue_later(self: Arc<Self>, account: &BareJid, event: Event);
+    /// Runs a task, and keeps the leader alive until it ends.
+    fn run(self: Arc<Self>, task: BoxFuture<'static, ()>);
+    /// Ends a session with a stream error, or else as lost, if it is still abandoned when its turn comes.
+    fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>);
+    /// Puts a stanza into a session's outbox.
+    fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>);
+    /// One of the account's sessions is no longer detached.
+    fn session_returned(self: Arc<Self>, account: &BareJid);
+    /// Since when the leader has had a quorum.
+    fn active_since(&self) -> Instant;
+}
+
+/// The failover logic of one leadership. Each field below `leader` belongs to the file of its name.
+pub struct Failover {
+    router: Arc<Router>,
+    state: Arc<Replicated>,
+    delivery: Arc<Delivery>,
+    leader: Weak<dyn Leader>,
+    detached: detached::Detached,
+    resumptions: resumption::Resumptions,
+    unacked: redelivery::UnackedSessions,
+    pub window: deduplication::Window,
+}
+
+impl Failover {
+    pub fn new(
+        router: Arc<Router>,
+        state: Arc<Replicated>,
+        delivery: Arc<Delivery>,
+        recent: Arc<Recent>,
+        leader: Weak<dyn Leader>,
+    ) -> Self {
+        let window = deduplication::Window::new(state.read(ShardState::window_start), recent);
+        let (detached, resumptions, unacked) = Default::default();
+        Self { router, state, delivery, leader, detached, resumptions, unacked, window }
+    }
+
+    /// The periodic work. A thorough sweep looks at every session, and not only at those known to need it.
+    pub fn sweep(self: &Arc<Self>, now: Instant, is_thorough: bool) {
+        for key in self.expired(now, is_thorough) {
+            self.state.account_of(key).inspect(|account| self.end_session(account, key, None));
+        }
+        self.secure_abandoned(now, is_thorough);
+        if is_thorough {
+            self.forget_delivered();
+        }
+        self.drop_confirmed();
+        self.advance_window(now);
+    }
+
+    /// The leader is gone only after its last task has ended, and then nothing is left to do.
+    fn with_leader(&self, act: impl FnOnce(Arc<dyn Leader>)) {
+        if let Some(leader) = self.leader.upgrade() {
+            act(leader);
+        }
+    }
+
+    fn enqueue(&self, account: &BareJid, event: Event) {
+        self.with_leader(|leader| leader.enqueue(account, event));
+    }
+
+    fn enqueue_later(&self, account: &BareJid, event: Event) {
+        self.with_leader(|leader| leader.enqueue_later(account, event));
+    }
+
+    fn end_session(&self, account: &BareJid, key: SessionKey, error: Option<StreamError>) {
+        self.with_leader(|leader| leader.end_session(account, key, error));
+    }
+
+    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.with_leader(|leader| leader.run(Box::pin(task)));
+    }
+
+    fn active_since(&self) -> Instant {
+        self.leader.upgrade().map_or_else(clock::instant, |leader| leader.active_since())
+    }
+}

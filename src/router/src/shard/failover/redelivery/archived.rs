@@ -1,0 +1,130 @@
+//! What a session is owed whose client is away: stanzas that its shard's leader alone has, since no connection manager takes them.
+//!
+//! Whoever sent them waits until a manager has them, and has them sent again should the leader be lost (see [`super::outbox`]). That can't go
+//! on for as long as a session may wait for its client. So the shard remembers which entries of the account's log are owed; then nobody
+//! waits for them any more, and the next leader finds them in the log. What is in no log the shard keeps itself: [`unacked`].
+//!
+//! Entry by entry, since a new leader does not know the rest: an entry may be in the log whose sender waits still, and will send it again.
+
+use std::sync::Arc;
+
+use vesta_engine::SessionKey;
+use vesta_engine::log::LogId;
+use vesta_wire::Sequence;
+
+use super::super::{Event, Failover};
+use crate::shard::state::{Command, Redelivery};
+
+/// How many entries a proposal speaks of, up to what one session may be owed above that: more would keep back everything else.
+const ENTRIES_AT_ONCE: usize = 10_000;
+
+/// As many debts as one proposal takes.
+fn first_of(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
+    let mut entries = 0;
+    let has_room = |redelivery: &Redelivery| {
+        let has_room = entries < ENTRIES_AT_ONCE;
+        entries += redelivery.more.len() + redelivery.got.len();
+        has_room
+    };
+    redeliveries
+        .filter(|redelivery| !redelivery.more.is_empty() || !redelivery.got.is_empty())
+        .take_while(has_room)
+        .collect()
+}
+
+impl Failover {
+    /// Has the shard remember what is held for these sessions and waited for, and nobody wait any longer. Where the shard can't agree, they go
+    /// on waiting; so do the last ones of very many, until they are asked for again.
+    pub async fn secure_unacked(&self, sessions: &[SessionKey]) {
+        self.replicate_unacked(sessions, Sequence(0)).await;
+        let redelivery =
+            |key: &SessionKey| Redelivery { key: *key, more: self.delivery.awaited(*key), got: Vec::new() };
+        let redeliveries = first_of(sessions.iter().map(redelivery));
+        if redeliveries.is_empty() {
+            return;
+        }
+        if self.state.propose(Command::TrackRedeliveries { redeliveries: redeliveries.clone() }).await.is_ok() {
+            for Redelivery { key, more, .. } in redeliveries {
+                self.delivery.release(key, |stanza| more.binary_search(&LogId(stanza.logged_by_account())).is_ok());
+            }
+        }
+    }
+
+    /// What a session is owed that goes on over another stream, whose client has everything up to `delivered`: only this leader has what is sent
+    /// again from here on, until the new manager has it.
+    pub fn entries_to_redeliver(&self, key: SessionKey, delivered: Sequence) -> Vec<LogId> {
+        let got = self.delivery.got(key, delivered);
+        let mut pending_entries = self.delivery.open(key, delivered);
+        // What an earlier leader owed may not be read yet.
+        pending_entries.extend(self.pending_entries(key).into_iter().filter(|entry| !got.has(entry.0)));
+        pending_entries.sort_unstable();
+        pending_entries.dedup();
+        pending_entries
+    }
+
+    /// Forgets what sessions were owed and have got.
+    pub fn forget_delivered(self: &Arc<Self>) {
+        let attached = self
+            .sessions_with_entries()
+            .into_iter()
+            .filter(|key| !self.state.is_detached(*key) && self.delivery.is_whole(*key));
+        let redelivery = |key| {
+            let got = self.delivery.got(key, Sequence(0));
+            let got = self.pending_entries(key).into_iter().filter(|entry| got.has(entry.0)).collect();
+            Redelivery { key, more: Vec::new(), got }
+        };
+        let redeliveries = first_of(attached.map(redelivery));
+        if !redeliveries.is_empty() {
+            let this = self.clone();
+            // Where the shard can't agree, with the next sweep.
+            self.spawn(async move { drop(this.state.propose(Command::TrackRedeliveries { redeliveries }).await) });
+        }
+    }
+
+    /// A new leader begins with what earlier ones owed: before anything that comes now (P3).
+    pub fn redeliver_all(self: &Arc<Self>) {
+        self.redeliver_replicated();
+        for key in self.sessions_with_entries() {
+            if let Some(account) = self.state.account_of(key) {
+                self.enqueue(&account, Event::Redeliver(key.number));
+            }
+        }
+    }
+
+    /// The sessions that are owed something.
+    fn sessions_with_entries(&self) -> Vec<SessionKey> {
+        self.state.read(|state| {
+            let owing =
+                state.all().filter(|it| it.resumption.as_ref().is_some_and(|it| !it.pending_entries.is_empty()));
+            owing.map(|record| record.session.key).collect()
+        })
+    }
+
+    pub fn pending_entries(&self, key: SessionKey) -> Vec<LogId> {
+        self.state.read(|state| {
+            let resumption = state.record(key).and_then(|record| record.resumption.as_ref());
+            resumption.map(|it| it.pending_entries.clone()).unwrap_or_default()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_proposal_speaks_of_so_many_entries_and_the_next_one_of_the_rest() {
+        let redelivery = |number, entries: usize| Redelivery {
+            key: SessionKey { number, epoch: 1 },
+            more: (0..entries as u64).map(LogId).collect(),
+            got: Vec::new(),
+        };
+        let numbers = |redeliveries: Vec<Redelivery>| {
+            redeliveries.iter().map(|redelivery| redelivery.key.number).collect::<Vec<_>>()
+        };
+        let redeliveries = [redelivery(1, ENTRIES_AT_ONCE - 1), redelivery(2, 0), redelivery(3, 2), redelivery(4, 1)];
+        assert_eq!(numbers(first_of(redeliveries.iter().cloned())), [1, 3]);
+        assert_eq!(numbers(first_of(redeliveries[3..].iter().cloned())), [4]);
+        assert_eq!(numbers(first_of([redelivery(5, 2 * ENTRIES_AT_ONCE)].into_iter())), [5], "one is never too much");
+    }
+}

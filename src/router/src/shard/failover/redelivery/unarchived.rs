@@ -1,0 +1,143 @@
+//! Messages that no archive keeps, while no connection manager has them: the shard's replicas are the second place (P1).
+//!
+//! That is so while a session's manager is lost, and for a moment when it is resumed. What an archive keeps need only be named
+//! ([`super::owing`]); among others it is deposited too, so that the next leader has all in their order (P3).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use tokio::time::timeout;
+use vesta_engine::SessionKey;
+use vesta_wire::{Sequence, stanza_from_bytes, stanza_to_bytes};
+use vesta_xmpp::hash::HashSet;
+use vesta_xmpp::{Envelope, Flags};
+
+use super::super::Failover;
+use crate::shard::delivery::again;
+use crate::shard::state::{Command, Record, Unacked};
+
+/// What is deposited for a session may weigh so much (P7). What comes beyond that is with the leader alone.
+const BYTES_MAX: usize = 128 * 1024;
+/// How many sessions one proposal speaks of. All together they weigh less than a message between nodes may.
+const AT_ONCE: usize = 32;
+/// How long a manager's receipt is waited for. Then it is, again, with the next sweep.
+const TAKEN_WITHIN: Duration = Duration::from_millis(500);
+
+/// Without an archive, a log forgets what has waited there when it is handed on.
+fn may_be_nowhere_else(message: &Envelope) -> bool {
+    message.logged == 0 || message.flags.has(Flags::DELAY)
+}
+
+/// As many as there is room for.
+fn first_of(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
+    let mut bytes = 0;
+    let has_room = |message: &&Arc<Envelope>| {
+        bytes += message.weight();
+        bytes <= BYTES_MAX
+    };
+    messages.iter().take_while(has_room).cloned().map(stanza_to_bytes).collect()
+}
+
+fn replicated(record: &Record) -> &[Bytes] {
+    record.resumption.as_ref().map_or(&[], |resumption| &resumption.unacked)
+}
+
+/// Whether the shard keeps something for a session that it need not, once its manager has taken everything.
+fn has_replicated_data(record: &Record) -> bool {
+    record.resumption.as_ref().is_some_and(|it| !it.unacked.is_empty() || !it.resumed_from.is_empty())
+}
+
+/// The numbers of the sessions that may have replicated stanzas. Bounded by the replicated state.
+#[derive(Debug, Default)]
+pub struct UnackedSessions(Mutex<BTreeSet<u64>>);
+
+impl UnackedSessions {
+    pub fn note(&self, key: SessionKey) {
+        self.0.lock().insert(key.number);
+    }
+}
+
+impl Failover {
+    /// Has the shard keep what the clients of these sessions lack if they have everything up to `delivered`, and nobody wait for it any longer.
+    /// `false`: the shard can't agree, and some go on waiting.
+    pub async fn replicate_unacked(&self, sessions: &[SessionKey], delivered: Sequence) -> bool {
+        let open = |key: &SessionKey| (*key, self.delivery.open_messages(*key, delivered));
+        let mut needy = sessions.iter().map(open).filter(|(_, open)| open.iter().any(|it| may_be_nowhere_else(it)));
+        loop {
+            let some: Vec<_> = needy.by_ref().take(AT_ONCE).collect();
+            if some.is_empty() {
+                return true;
+            }
+            let sessions = some.iter().map(|(key, open)| Unacked { key: *key, messages: first_of(open) });
+            if !self.propose_unacked(sessions.collect()).await {
+                return false;
+            }
+            for (key, open) in some {
+                let safe: HashSet<_> = open.iter().filter_map(|stanza| stanza.unlogged()).collect();
+                self.delivery.release(key, |stanza| stanza.unlogged().is_some_and(|it| safe.contains(&it)));
+            }
+        }
+    }
+
+    /// A new leader begins with what is deposited. Sessions that have got it are passed over.
+    pub fn redeliver_replicated(self: &Arc<Self>) {
+        let sessions: Vec<_> = self.state.read(|state| {
+            let records = state.all().filter(|record| has_replicated_data(record));
+            records.map(|record| (record.session.key, replicated(record).to_vec())).collect()
+        });
+        for (key, messages) in sessions {
+            self.unacked.0.lock().insert(key.number);
+            for message in messages {
+                match stanza_from_bytes(message) {
+                    Some(stanza) => self.with_leader(|leader| leader.redeliver(key, &again(stanza))),
+                    None => {
+                        tracing::error!(shard = %self.state.shard, session = key.number, "cannot decode a session's replicated unacked stanzas; they are lost. Report this bug")
+                    }
+                }
+            }
+        }
+    }
+
+    /// Has the shard forget what managers have by now.
+    pub fn drop_confirmed(self: &Arc<Self>) {
+        let mut sessions = Vec::new();
+        self.unacked.0.lock().retain(|number| {
+            let key_of = |record: &Record| has_replicated_data(record).then_some(record.session.key);
+            let key = self.state.read(|state| state.of_number(*number).and_then(key_of));
+            sessions.extend(key);
+            key.is_some()
+        });
+        sessions.retain(|key| self.delivery.knows(*key));
+        if sessions.is_empty() {
+            return;
+        }
+        let this = self.clone();
+        self.spawn(async move {
+            let delivery = &this.delivery;
+            let answers = join_all(sessions.iter().map(|key| timeout(TAKEN_WITHIN, delivery.has_taken(*key)))).await;
+            // One that is being resumed is about to leave that manager.
+            let stays = |key| delivery.knows(key) && !delivery.is_fenced(key);
+            let taken = answers.into_iter().flatten().filter(|(key, has_taken)| *has_taken && stays(*key));
+            let keys: Vec<_> = taken.map(|(key, _)| key).collect();
+            if !keys.is_empty() {
+                // Where the shard can't agree, with the next sweep.
+                drop(this.state.propose(Command::DropUnacked { keys }).await);
+            }
+        });
+    }
+
+    /// Has the shard agree on those that are news. `false`: it can't.
+    async fn propose_unacked(&self, mut sessions: Vec<Unacked>) -> bool {
+        let numbers: Vec<_> = sessions.iter().map(|it| it.key.number).collect();
+        self.state.read(|state| {
+            sessions.retain(|it| state.record(it.key).is_some_and(|record| replicated(record) != it.messages));
+        });
+        let is_agreed = sessions.is_empty() || self.state.propose(Command::Unacked { sessions }).await.is_ok();
+        self.unacked.0.lock().extend(numbers);
+        is_agreed
+    }
+}

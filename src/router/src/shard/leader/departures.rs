@@ -1,0 +1,83 @@
+//! Sessions that have ended. Each stays in the replicated state until its contacts have been told.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use vesta_engine::SessionKey;
+use vesta_xmpp::hash::HashMap;
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, StreamError};
+
+use super::{ShardLeader, Work};
+use crate::shard::delivery::Remains;
+use crate::shard::state::{Command, Departed};
+
+/// The departed sessions in progress, and whether their contacts have been told. Bounded by the replicated state.
+#[derive(Debug, Default)]
+pub(super) struct Departures(Mutex<HashMap<SessionKey, bool>>);
+
+impl ShardLeader {
+    /// A session has departed: closes its stream with `error`, or with `conflict` where another has taken its resource, and has its
+    /// contacts told. Does nothing where that is under way.
+    pub fn depart(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
+        let departed = self.state.read(|state| state.departed(key).cloned());
+        let Some(Departed { record, replaced }) = departed else { return };
+        if self.departures.0.lock().insert(key, false).is_some() {
+            return;
+        }
+        let account = record.session.jid.to_bare();
+        let Remains { link, undelivered, accepted } = self.remains(&account, key);
+        self.failover.session_ended(&record, accepted);
+        let link = link.filter(|link| !link.is_gone()).or_else(|| self.router.managers.link(&record.manager));
+        let conflict =
+            || StreamError::new(StreamCondition::Conflict).with_text("Another stream has bound this resource.");
+        let error = if replaced { Some(conflict()) } else { error };
+        if let (Some(link), Some(error)) = (link, error) {
+            link.close(self.shard, key, error);
+        }
+        self.submit_or_refuse(&account, Work::Ended { session: record.session, undelivered });
+    }
+
+    /// What is left of a session of `account` that has departed, since this was last asked for.
+    pub fn remains(&self, account: &BareJid, key: SessionKey) -> Remains {
+        let others: Vec<_> = self.state.read(|state| {
+            // What others that have ended hold still is theirs to leave, also where nobody has noticed their end yet.
+            let departed = state.departed_from(account).map(|departed| &departed.record);
+            state.records(account).chain(departed).map(|other| other.session.key).collect()
+        });
+        self.delivery.ended(key, &others)
+    }
+
+    /// The contacts of a departed session have been told.
+    pub fn told(&self, key: SessionKey) {
+        self.departures.0.lock().insert(key, true);
+    }
+
+    /// Sees to departed sessions that nobody sees to: an earlier leader's, or those whose end was applied late. Has those
+    /// forgotten whose contacts have been told.
+    pub fn settle_departed(self: &Arc<Self>) {
+        let departed: Vec<_> =
+            self.state.read(|state| state.all_departed().map(|departed| departed.record.session.key).collect());
+        let mut told = Vec::new();
+        for key in departed {
+            let is_told = self.departures.0.lock().get(&key).copied();
+            match is_told {
+                Some(true) => told.push(key),
+                Some(false) => {}
+                None => self.depart(key, None),
+            }
+        }
+        if told.is_empty() {
+            return;
+        }
+        let leader = self.clone();
+        self.spawn(async move {
+            if leader.state.propose(Command::Forget { keys: told.clone() }).await.is_ok() {
+                for key in told {
+                    leader.delivery.forget(key);
+                    leader.departures.0.lock().remove(&key);
+                }
+            }
+        });
+    }
+}

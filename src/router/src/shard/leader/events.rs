@@ -1,0 +1,191 @@
+//! Runs the events of accounts, and connects `delivery` and `failover` to the leader.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use vesta_engine::{Account, SessionKey};
+use vesta_telemetry::Trace;
+use vesta_wire::Epoch;
+use vesta_wire::attach::EndReason;
+use vesta_wire::forward::IngressId;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType, StreamError};
+
+use super::process::process;
+use super::queues::{Phase, Pushed, Turn};
+use super::{ShardLeader, Work, contain, run_inline};
+use crate::shard::delivery::{AckGuard, FrameOwner};
+use crate::shard::failover;
+use crate::shard::failover::Event;
+
+/// Why an event came back.
+pub enum Refused {
+    /// The leadership is over.
+    Over(Box<Work>),
+    /// The account's queue is full.
+    Full(Box<Work>),
+}
+
+/// How long to wait before something that the shard could not agree on is tried again.
+pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+impl ShardLeader {
+    /// Adds an event to an account's queue, and runs it here and now if nobody is at it. `account`: its JID, or one of its full JIDs.
+    ///
+    /// # Errors
+    /// The event comes back: the leadership is over, or the account's queue is full.
+    pub fn submit(self: &Arc<Self>, account: &Jid, work: Work) -> Result<(), Refused> {
+        match self.queues.push(account, work) {
+            Pushed::Waits => {}
+            Pushed::Full(work) => return Err(Refused::Full(work)),
+            Pushed::Over(work) => return Err(Refused::Over(work)),
+            Pushed::Run(caches, work) => self.start(caches, Some(Turn::Process(work))),
+        }
+        Ok(())
+    }
+
+    /// As [`ShardLeader::submit`]; what comes back is handed on, or its sender is told.
+    pub fn submit_or_refuse(self: &Arc<Self>, account: &Jid, work: Work) {
+        match self.submit(account, work) {
+            Ok(()) => {}
+            Err(Refused::Over(work)) => self.forward_to_next_leader(*work),
+            Err(Refused::Full(work)) => self.refuse(*work),
+        }
+    }
+
+    /// The events that wait in the accounts' queues.
+    pub fn queue_level(&self) -> vesta_telemetry::Level {
+        self.queues.level()
+    }
+
+    pub(super) fn start(self: &Arc<Self>, caches: Box<Account>, first: Option<Turn>) {
+        if let Some(rest) = run_inline(Box::pin(run(self.clone(), caches, first))) {
+            self.spawn(rest);
+        }
+    }
+
+    /// Has an event processed again after a while: the shard could not agree. The account's other events go on meanwhile.
+    pub fn retry(self: &Arc<Self>, account: &BareJid, work: Work) {
+        let (leader, account) = (self.clone(), account.clone());
+        self.spawn(async move {
+            // Over or not: then it is handed on.
+            let _ = leader.state.over.run_until_cancelled(tokio::time::sleep(RETRY_AFTER)).await;
+            leader.submit_or_refuse(&account, work);
+        });
+    }
+
+    /// Hands a stanza to sessions; a session whose client is too far behind ends. `false`: the leadership is over, nobody got it.
+    /// `guard`: of what brought the stanza forth.
+    pub fn deliver(self: &Arc<Self>, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> bool {
+        let Some(overflowing) = self.delivery.deliver(targets, stanza, guard) else { return false };
+        for key in overflowing {
+            let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
+            self.router.metrics.overflowed();
+            // One that has ended meanwhile has none.
+            if let Some(account) = self.state.account_of(key) {
+                self.submit_or_refuse(&account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
+            }
+        }
+        true
+    }
+}
+
+/// Runs the events of one account until none waits, beginning with `first`.
+async fn run(leader: Arc<ShardLeader>, account: Box<Account>, mut first: Option<Turn>) {
+    let jid = account.jid.clone();
+    let mut account = Some(account);
+    let keeps_caches = || leader.state.read(|state| state.is_connected(&jid) || state.entities().contains(&jid));
+    while let Some(turn) = first.take().or_else(|| leader.queues.next(&jid, &mut account, keeps_caches)) {
+        match turn {
+            Turn::Forward(work) => leader.forward_to_next_leader(work),
+            Turn::Process(work) => {
+                let caches = account.get_or_insert_with(|| Box::new(Account::new(jid.clone())));
+                let stanza = work.stanza();
+                match contain("an account's event", process(&leader, caches, work)).await {
+                    Some(()) => {
+                        if let Some((_, guard)) = stanza {
+                            guard.done();
+                        }
+                    }
+                    None => {
+                        // What a panic has left of the caches is not to be relied on.
+                        account = account.take().map(|caches| Box::new(caches.after_panic()));
+                        if let Some((stanza, guard)) = stanza {
+                            leader.router.bounce(&stanza, &Condition::InternalServerError.into());
+                            guard.give_up();
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+impl FrameOwner for ShardLeader {
+    fn is_over(&self) -> bool {
+        self.state.over.is_cancelled()
+    }
+
+    fn has_been_active_for(&self, time: Duration, now: Instant) -> bool {
+        match self.queues.phase() {
+            Phase::Open => now.saturating_duration_since(*self.lifecycle.since.lock()) >= time,
+            Phase::Suspended | Phase::Stranded => false,
+            Phase::Over => true,
+        }
+    }
+
+    /// A session's frame is done. Its manager must not hear of that before it has the answer: nobody would ask the next leader.
+    fn frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>) {
+        let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
+        if let Some(mut answer) = answer {
+            let must_wait = !self.delivery.is_prompt(key) && self.state.session(key).is_some();
+            // The shard keeps what has a postmark while no manager has it. A message that is counted and whose error is lost would be lost itself (P1).
+            let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
+            if let Some(postmark) = self.router.postmark(ingress).filter(|_| is_kept) {
+                Arc::make_mut(&mut answer).postmark = postmark;
+            }
+            if must_wait {
+                let guard = AckGuard::of_session(&self, ingress, Trace::NONE);
+                self.deliver(&[key], &answer, &guard);
+                return guard.done();
+            }
+            self.deliver(&[key], &answer, &AckGuard::none());
+        }
+        self.delivery.finish(key.number, ingress.epoch, ingress.sequence);
+    }
+}
+
+impl failover::Leader for ShardLeader {
+    fn enqueue(self: Arc<Self>, account: &BareJid, event: Event) {
+        self.submit_or_refuse(account, Work::Failover(event));
+    }
+
+    fn enqueue_later(self: Arc<Self>, account: &BareJid, event: Event) {
+        self.retry(account, Work::Failover(event));
+    }
+
+    fn run(self: Arc<Self>, task: BoxFuture<'static, ()>) {
+        self.clone().spawn(task.map(move |()| drop(self)));
+    }
+
+    fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>) {
+        let (session, epoch) = (key.number, Epoch(key.epoch));
+        let lost = Work::StreamEnded { session, epoch, reason: EndReason::Lost, said_by: None };
+        self.submit_or_refuse(account, error.map_or(lost, |error| Work::Close { session, epoch, error }));
+    }
+
+    fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>) {
+        self.deliver(&[key], stanza, &AckGuard::none());
+    }
+
+    fn session_returned(self: Arc<Self>, account: &BareJid) {
+        self.resume_offline_flush(account);
+    }
+
+    fn active_since(&self) -> Instant {
+        *self.lifecycle.since.lock()
+    }
+}

@@ -1,0 +1,130 @@
+//! Messages that were being handed on when the leader was lost ([`vesta_engine::Engine::hand_on`]).
+//!
+//! Whoever takes messages is handed what waits: where something waits for them all the same, an earlier leader has not come to the end of it.
+//! So a new one asks the store about all of them at once, and goes on. What has come to them is passed over: their managers remember as many
+//! messages as are handed on before the log says that they wait no longer.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use vesta_engine::StoreError;
+use vesta_engine::logging::HANDED_ON_MAX;
+use vesta_wire::heard::WAITED_MAX;
+use vesta_xmpp::BareJid;
+
+use super::events::RETRY_AFTER;
+use super::{ShardLeader, Work};
+
+const _: () = assert!(HANDED_ON_MAX as usize <= WAITED_MAX);
+
+/// For how many accounts the store is asked at a time: should it fail at the next ones, these have been seen to.
+const AT_ONCE: usize = 1_024;
+
+/// The accounts whose flush has to wait. Both sets are bounded by the replicated state.
+#[derive(Debug, Default)]
+pub(super) struct Deferred {
+    until_store_is_back: Mutex<BTreeSet<BareJid>>,
+    until_client_is_back: Mutex<BTreeSet<BareJid>>,
+}
+
+impl ShardLeader {
+    #[cfg(test)]
+    pub fn is_flush_deferred(&self, account: &BareJid) -> bool {
+        self.offline.until_client_is_back.lock().contains(account)
+    }
+
+    /// A new leader begins.
+    pub fn flush_all_offline(self: &Arc<Self>) {
+        let mut takers: Vec<BareJid> = self.state.read(|state| {
+            let takers = state.all().filter(|record| record.session.takes_messages());
+            takers.map(|record| record.session.jid.to_bare()).collect()
+        });
+        if takers.is_empty() {
+            return;
+        }
+        let leader = self.clone();
+        self.spawn(async move {
+            // Not before the shard is led: there may be very many.
+            takers.sort_unstable();
+            takers.dedup();
+            let _ = leader.state.over.run_until_cancelled(leader.find_offline_messages(&takers)).await;
+        });
+    }
+
+    /// The store has failed while an account's messages were handed on. If it is away, that goes on when it answers; the account does not wait.
+    pub fn offline_flush_failed(self: &Arc<Self>, account: &BareJid, error: &StoreError) {
+        let (is_first, is_news) = match error {
+            StoreError::Unavailable(_) => {
+                let mut put_off = self.offline.until_store_is_back.lock();
+                (put_off.is_empty(), put_off.insert(account.clone()))
+            }
+            _ => (false, true),
+        };
+        // Each message that comes to the account has it tried again.
+        if is_news {
+            tracing::warn!(%account, %error, "offline message delivery failed; will retry");
+        }
+        // One task sees to all of them.
+        if is_first {
+            let leader = self.clone();
+            self.spawn(async move {
+                while leader.state.over.run_until_cancelled(tokio::time::sleep(RETRY_AFTER)).await.is_some() {
+                    let answer = leader.state.over.run_until_cancelled(leader.router.store.ping()).await;
+                    if matches!(answer, Some(Ok(()))) {
+                        let put_off = std::mem::take(&mut *leader.offline.until_store_is_back.lock());
+                        return put_off.iter().for_each(|account| leader.submit_or_refuse(account, Work::FlushOffline));
+                    }
+                }
+            });
+        }
+    }
+
+    /// Whether the clients of all sessions of an account that take messages are away. Then what waits is handed on when [`somebody_came`], and
+    /// costs nothing until then.
+    pub fn defer_flush_while_detached(&self, account: &BareJid) -> bool {
+        let are_away = || {
+            self.state.read(|state| {
+                let mut takers = state.records(account).filter(|record| record.session.takes_messages()).peekable();
+                takers.peek().is_some() && takers.all(|record| record.detached().is_some())
+            })
+        };
+        if !are_away() {
+            return false;
+        }
+        self.offline.until_client_is_back.lock().insert(account.clone());
+        // Somebody may have come just before that. Who has come since has taken it out.
+        are_away() || !self.offline.until_client_is_back.lock().remove(account)
+    }
+
+    /// A client of an account is back, or a session has ended or takes messages that did not.
+    pub fn resume_offline_flush(self: &Arc<Self>, account: &BareJid) {
+        if self.offline.until_client_is_back.lock().remove(account) {
+            self.submit_or_refuse(account, Work::FlushOffline);
+        }
+    }
+
+    /// Where the store can't tell, it is asked again a little later.
+    async fn find_offline_messages(self: &Arc<Self>, takers: &[BareJid]) {
+        let (shard, mut is_away) = (self.shard, false);
+        for takers in takers.chunks(AT_ONCE) {
+            let waited_for = loop {
+                match self.router.store.log_waits(takers).await {
+                    Ok(waited_for) => break waited_for,
+                    Err(error) => {
+                        if !std::mem::replace(&mut is_away, true) {
+                            tracing::warn!(%shard, %error, "offline message lookup failed; retrying");
+                        }
+                        tokio::time::sleep(RETRY_AFTER).await;
+                    }
+                }
+            };
+            if std::mem::take(&mut is_away) {
+                tracing::info!(%shard, "offline message lookup recovered");
+            }
+            for account in waited_for {
+                self.submit_or_refuse(&account, Work::FlushOffline);
+            }
+        }
+    }
+}

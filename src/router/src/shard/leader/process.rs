@@ -1,0 +1,334 @@
+//! What a shard's leader does with each event of an account.
+
+use std::sync::Arc;
+
+use vesta_engine::engine::Undelivered;
+use vesta_engine::ports::Undecided;
+use vesta_engine::recent::Name;
+use vesta_engine::{Account, Ports, Session, SessionKey};
+use vesta_telemetry::{Span, Value};
+use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, ToManager};
+use vesta_wire::forward::IngressId;
+use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError, StanzaType, StreamError};
+
+use super::{ShardLeader, ShardPorts, Work, writes};
+use crate::clock;
+use crate::links::managers::ManagerHandle;
+use crate::shard::delivery::{AckGuard, Arrived, Unconfirmed, again};
+use crate::shard::failover::{Event, Fate, made_resumable};
+use crate::shard::state::{Command, Outcome};
+
+/// Processes one event. Events of the account come one after the other.
+pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
+    match work {
+        Work::Outbound { ingress, stanza, guard } => outbound(leader, account, ingress, stanza, guard).await,
+        Work::Inbound(arrived) => inbound(leader, account, arrived).await,
+        Work::Logged(durable) => writes::logged(leader, account, *durable).await,
+        // On the heap: the future of an event is as large as that of the largest, and is moved for every message.
+        other => Box::pin(process_other(leader, account, other)).await,
+    }
+}
+
+/// Those of which there are few.
+async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
+    let engine = &leader.router.engine;
+    match work {
+        Work::Outbound { .. } | Work::Inbound(_) | Work::Logged(_) => {}
+        Work::Rejected { session, answer, guard } => {
+            let is_answered = |answer: &Arc<Envelope>| leader.deliver(&[session], answer, &guard);
+            // Otherwise the leadership is over: the frame comes again to the next leader.
+            if answer.as_ref().is_none_or(is_answered) {
+                guard.done();
+            }
+        }
+        // The manager has asked again over another link, and may have its answer.
+        Work::Bind { manager, .. } if !leader.router.managers.is_newest(&manager) => {}
+        Work::Bind { manager, request, resource, stream, trace } => {
+            let span = Span::child_of(trace);
+            let bound = bind(leader, account, &manager, resource, stream).await;
+            let shard = ("vesta.shard", Value::Number(leader.shard.0.into()));
+            span.end("bind", bound.as_ref().err().map(|error| error.condition.name()), &[shard]);
+            manager.send(match bound.transpose() {
+                Some(result) => ToManager::Bound { request, result },
+                // It may be bound yet. The manager asks again, here or elsewhere, and its stream gets the session that it has.
+                None => ToManager::NotLeader { request, leader: leader.router.leader(leader.shard) },
+            });
+        }
+        Work::MakeResumable { session, place, resumable, guard } => {
+            match leader.state.propose(made_resumable(session, place, &resumable)).await {
+                Ok(_) => guard.done(),
+                Err(_) => {
+                    leader.retry(&account.jid, Work::MakeResumable { session, place, resumable, guard });
+                }
+            }
+        }
+        Work::Failover(event) => failover(leader, account, event).await,
+        Work::FlushOffline => {
+            if let Err(error) = engine.hand_on(account, &ShardPorts::new(leader)).await {
+                leader.offline_flush_failed(&account.jid, &error);
+            }
+        }
+        Work::Unknown { session, manager } => {
+            // Until it is answered, the manager announces the session to every new leader.
+            if tell_end(leader, account, &session).await {
+                let SessionKey { number, epoch } = session.key;
+                let session = SessionId { shard: leader.shard, number };
+                manager.send(ToManager::Announced { session, epoch: Epoch(epoch), outcome: Announced::Unknown });
+            }
+        }
+        Work::StreamEnded { session, epoch, reason, said_by } => {
+            let key = SessionKey { number: session, epoch: epoch.0 };
+            // The sweep may have looked while the session was being bound or resumed.
+            match said_by.is_some().then_some(Fate::Ends).or_else(|| leader.failover.fate(key)) {
+                Some(Fate::Ends) => stream_ended(leader, &account.jid, key, reason, said_by).await,
+                Some(Fate::Detaches) => leader.failover.detach(&account.jid, key).await,
+                None => {}
+            }
+        }
+        Work::Close { session, epoch, error } => {
+            close(leader, &account.jid, SessionKey { number: session, epoch: epoch.0 }, error).await;
+        }
+        Work::Ended { session, mut undelivered } => {
+            let is_told = tell_end(leader, account, &session).await;
+            // Who had looked for the account's sessions before it departed may have sent it more since.
+            undelivered.extend(leader.remains(&account.jid, session.key).undelivered);
+            return_undelivered(leader, account, &session, undelivered).await;
+            if is_told {
+                leader.told(session.key);
+            }
+        }
+        Work::Administer { command, reply } => {
+            let outcome = engine.administer(account, command, &ShardPorts::new(leader)).await;
+            // The administrator may have gone away: the command is carried out all the same.
+            let _ = reply.send(outcome);
+        }
+        Work::Register { manager, request, stanza } => {
+            register(leader, account, &manager, request, &stanza).await;
+        }
+    }
+}
+
+async fn failover(leader: &Arc<ShardLeader>, account: &mut Account, event: Event) {
+    let (engine, failover) = (&leader.router.engine, &leader.failover);
+    match event {
+        Event::Resume { key, resume } => failover.resume(&account.jid, key, resume).await,
+        Event::Detach(key) => failover.detach(&account.jid, key).await,
+        Event::Attach(key) => failover.attach(&account.jid, key).await,
+        Event::Refresh(key) => {
+            if let Some(session) = leader.state.session(key) {
+                engine.refresh(account, &session, &ShardPorts::new(leader)).await;
+            }
+        }
+        Event::Redeliver(number) => {
+            let Some(key) = leader.state.read(|state| state.of_number(number).map(|it| it.session.key)) else { return };
+            if let Err(error) =
+                engine.send_again(account, key, &failover.pending_entries(key), &ShardPorts::new(leader)).await
+            {
+                tracing::warn!(account = %account.jid, %error, "cannot load messages for redelivery; retrying");
+                leader.retry(&account.jid, Work::Failover(Event::Redeliver(number)));
+            }
+        }
+    }
+}
+
+/// A stanza from a session's client.
+async fn outbound(
+    leader: &Arc<ShardLeader>,
+    account: &mut Account,
+    ingress: IngressId,
+    stanza: Arc<Envelope>,
+    guard: AckGuard,
+) {
+    let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
+    // A session that has ended meanwhile has nothing to say any more.
+    let Some(session) = leader.state.session(key) else { return guard.done() };
+    let ports = ShardPorts::of_frame(leader, &guard, ingress);
+    let (kind, is_broadcast) = (stanza.kind, stanza.to.is_none() && matches!(stanza.kind, StanzaType::Presence(_)));
+    leader.router.engine.outbound(account, &session, stanza, &ports).await;
+    if is_broadcast {
+        leader.router.metrics.fan_out(kind, ports.routed());
+    }
+    if ports.finish() {
+        guard.done();
+    }
+}
+
+/// A stanza for the account.
+async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arrived) {
+    let Arrived { stanza, ingress, guard } = arrived;
+    if stanza.flags.has(Flags::OVERTAKEN) {
+        leader.failover.bounce_reordered(&account.jid, &stanza);
+        return guard.done();
+    }
+    let known_by = ingress.map(|ingress| (name(leader, &account.jid, &stanza, ingress), ingress.sequence.0));
+    let ports = ShardPorts::of_stanza(leader, &guard, ingress);
+    if known_by.is_some_and(|(name, sequence)| is_seen_to(leader, &account.jid, &stanza, name, sequence)) {
+        leader.router.metrics.recognised();
+        // Who waits for the first copy may be lost by now.
+        match stanza.unlogged() {
+            Some(postmark) => ports.await_unlogged(&account.jid, postmark),
+            None => {
+                ports.sessions(&account.jid).iter().for_each(|it| leader.delivery.await_last(it.key.number, &guard))
+            }
+        }
+        ports.finish();
+        return guard.done();
+    }
+    leader.router.engine.inbound(account, stanza.clone(), &ports).await;
+    let is_in_log = ports.is_in_log() && !is_presence_in_room(leader, &account.jid, &stanza);
+    if !ports.finish() {
+        return leader.forward_to_next_leader(Work::Inbound(Arrived { stanza, ingress, guard }));
+    }
+    // The engine knows those that are in the log or wait behind such, and so does the next leader.
+    if let Some((name, sequence)) = known_by.filter(|_| !is_in_log) {
+        leader.failover.window.recent.note(name, sequence);
+    }
+    guard.done();
+}
+
+/// Whether a stanza has come before, or a newer one in its place.
+fn is_seen_to(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, name: Name, sequence: u64) -> bool {
+    let Some(newest) = leader.failover.window.recent.newest(name) else { return false };
+    // A room tells it all again: what it has said to the first copy may still be on its way, and nobody else waits for that any more.
+    newest > sequence || (newest == sequence && !is_presence_in_room(leader, account, stanza))
+}
+
+/// Whether somebody enters or leaves, or is otherwise there. No log knows such a stanza, also where what follows from it waits behind entries.
+fn is_presence_in_room(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
+    let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_fleeting();
+    is_presence && !leader.router.hosts.serves(account.domain())
+}
+
+/// What a stanza is known by when it comes again. Not by the epoch: a session that is resumed goes on with its numbers.
+fn name(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: IngressId) -> Name {
+    let IngressId { session, sequence, part, .. } = ingress;
+    match stanza.kind {
+        // One name for all of a sender, so that an older one does not take the place of a newer one, also if it has never come here.
+        StanzaType::Presence(_) if stanza.is_fleeting() => {
+            leader.failover.window.recent.name((&stanza.from, &stanza.to, session))
+        }
+        // A frame that is repeated may bring forth other parts than the first time.
+        kind => leader.failover.window.recent.name((account, session, sequence, part, kind)),
+    }
+}
+
+/// Binds a resource: the one asked for, or a random one (RFC 6120 §7.6, §7.7). The newest stream wins a conflict. `None`: the
+/// shard can't agree just now.
+async fn bind(
+    leader: &Arc<ShardLeader>,
+    account: &Account,
+    manager: &Arc<ManagerHandle>,
+    resource: Option<String>,
+    stream: StreamId,
+) -> Result<Option<BoundSession>, StanzaError> {
+    let refused = |condition: Condition, text: &str| StanzaError::new(condition).with_text(text);
+    let resource = resource.unwrap_or_else(clock::random_id);
+    let jid = account.jid.with_resource(&resource);
+    let jid = jid.map_err(|error| refused(Condition::BadRequest, &error.to_string()))?;
+    let (manager_name, at, after) = (manager.name.clone(), clock::now(), leader.state.sessions_before());
+    let command = Command::Bind { jid: jid.clone(), manager: manager_name, stream, at, after };
+    match leader.state.propose(command).await {
+        Ok(Outcome::Bound { session: key, replaced }) => {
+            leader.delivery.bound(key, manager.clone());
+            if let Some(replaced) = replaced {
+                leader.depart(replaced, None);
+            }
+            leader.router.metrics.bound();
+            let session = SessionId { shard: leader.shard, number: key.number };
+            // Not `jid` where the stream had been bound before: then it keeps what it got.
+            let jid = leader.state.session(key).map_or(jid, |session| session.jid.clone());
+            Ok(Some(BoundSession { session, epoch: Epoch(key.epoch), jid, term: leader.state.term() }))
+        }
+        Ok(_) => Err(refused(Condition::ResourceConstraint, "This account has as many sessions as it may have.")),
+        Err(Undecided) => Ok(None),
+    }
+}
+
+/// A stream has ended at its manager: so does its session.
+async fn stream_ended(
+    leader: &Arc<ShardLeader>,
+    account: &BareJid,
+    key: SessionKey,
+    reason: EndReason,
+    said_by: Option<(Arc<ManagerHandle>, Sequence)>,
+) {
+    match leader.state.propose(Command::End { key }).await {
+        Ok(Outcome::Ended) => {
+            tracing::debug!(%account, session = key.number, ?reason, "session ended");
+            // Where nobody said so there may be a stream after all.
+            let lost = StreamError::new(StreamCondition::Reset).with_text("The session was lost.");
+            leader.depart(key, said_by.is_none().then_some(lost));
+        }
+        Ok(_) => {}
+        Err(_) => {
+            let again = Work::StreamEnded { session: key.number, epoch: Epoch(key.epoch), reason, said_by };
+            return leader.retry(account, again);
+        }
+    }
+    if let Some((manager, sequence)) = said_by {
+        let session = SessionId { shard: leader.shard, number: key.number };
+        manager.accept(session, Epoch(key.epoch), sequence);
+    }
+}
+
+/// Ends a session and its stream with an error.
+async fn close(leader: &Arc<ShardLeader>, account: &BareJid, key: SessionKey, error: StreamError) {
+    match leader.state.propose(Command::End { key }).await {
+        Ok(Outcome::Ended) => leader.depart(key, Some(error)),
+        Ok(_) => {}
+        Err(_) => {
+            leader.retry(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
+        }
+    }
+}
+
+/// A session has departed: its contacts are told. `false`: the leadership is over, and the next leader tells them.
+async fn tell_end(leader: &Arc<ShardLeader>, account: &mut Account, session: &Arc<Session>) -> bool {
+    let ports = ShardPorts::new(leader);
+    // Only a leader that takes over finds both: the contacts have been told of the newer session by then.
+    let is_superseded = leader.state.read(|state| {
+        state.records(&account.jid).any(|it| it.session.jid == session.jid && it.session.available.is_some())
+    });
+    if !is_superseded {
+        leader.router.engine.ended(account, session, &ports).await;
+    }
+    ports.finish()
+}
+
+/// What a session has not taken goes elsewhere.
+async fn return_undelivered(
+    leader: &Arc<ShardLeader>,
+    account: &mut Account,
+    session: &Arc<Session>,
+    undelivered: Vec<Unconfirmed>,
+) {
+    for Unconfirmed { stanza, guard, others } in undelivered {
+        let ports = ShardPorts::of_stanza(leader, &guard, None);
+        // A leader that was cut off may have had it too, and hands it on.
+        let returned = Undelivered { stanza: again(stanza.clone()), is_only: others == 0 };
+        leader.router.engine.undelivered(account, returned, &ports).await;
+        match ports.finish() {
+            true => guard.done(),
+            false => {
+                let undelivered = vec![Unconfirmed { stanza, guard, others }];
+                leader.forward_to_next_leader(Work::Ended { session: session.clone(), undelivered });
+            }
+        }
+    }
+}
+
+/// In-band registration before authentication (XEP-0077).
+async fn register(
+    leader: &Arc<ShardLeader>,
+    account: &mut Account,
+    manager: &ManagerHandle,
+    request: RequestId,
+    stanza: &Envelope,
+) {
+    let host = account.jid.to_domain();
+    let stanza = leader.router.engine.register(account, &host, stanza, &ShardPorts::new(leader)).await;
+    manager.send(ToManager::Registered { request, stanza: Arc::new(stanza) });
+}

@@ -1,0 +1,108 @@
+//! The state as a Raft group applies it, and a leader's handle on it.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tokio_util::sync::CancellationToken;
+use vesta_engine::ports::Undecided;
+use vesta_engine::store::Fence;
+use vesta_engine::{Session, SessionKey};
+use vesta_wire::{ShardId, Term};
+use vesta_xmpp::BareJid;
+
+use super::{Command, Outcome, ShardState};
+use crate::meta::shards::term_of;
+use crate::raft::{Group, Machine, RestoreError};
+
+/// Far more than a shard binds in its time.
+const SESSIONS_PER_GENERATION: u64 = 1 << 32;
+
+/// The shard's state as a Raft group applies it.
+#[derive(Debug, Default)]
+pub struct ShardMachine(pub ShardState);
+
+impl Machine for ShardMachine {
+    fn apply(&mut self, _index: u64, command: &[u8]) -> Bytes {
+        match Command::decode(command) {
+            Ok(command) => self.0.apply(command).encode(),
+            Err(error) => crate::unreadable(&error),
+        }
+    }
+
+    fn snapshot(&self) -> Bytes {
+        self.0.encode()
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), RestoreError> {
+        self.0 = ShardState::decode(snapshot).map_err(|error| RestoreError(error.to_string()))?;
+        Ok(())
+    }
+}
+
+/// One leadership's access to the replicated state.
+pub struct Replicated {
+    pub shard: ShardId,
+    /// The generation and term of the leadership. The store rejects writes with an older fence.
+    pub fence: Fence,
+    /// The generation in which the cluster was bootstrapped. Session numbers are unique within it.
+    pub life: u64,
+    pub group: Group<ShardMachine>,
+    /// Cancelled when the leadership ends.
+    pub over: CancellationToken,
+}
+
+impl Replicated {
+    /// Reads the state under its lock.
+    pub fn read<R>(&self, look: impl FnOnce(&ShardState) -> R) -> R {
+        self.group.read(|machine| look(&machine.0))
+    }
+
+    /// Its number among all leaderships of the shard.
+    pub fn term(&self) -> Term {
+        term_of(self.fence.generation, self.fence.term)
+    }
+
+    /// The last number that a session of an earlier generation of the shard may have. Of those nothing is known but what came from them.
+    pub fn sessions_before(&self) -> u64 {
+        self.fence.generation.saturating_sub(1) * SESSIONS_PER_GENERATION
+    }
+
+    /// Proposes a command to the shard and waits until it is applied.
+    ///
+    /// # Errors
+    /// [`Undecided`]: it may still be applied.
+    pub async fn propose(&self, command: Command) -> Result<Outcome, Undecided> {
+        // This node may lead again, in a newer term: then its newer leadership proposes.
+        if self.over.is_cancelled() {
+            return Err(Undecided);
+        }
+        let reply = self.group.propose(command.encode()).await.map_err(|error| {
+            tracing::warn!(shard = %self.shard, %error, "cannot commit a shard command; if this persists, check `vesta ctl cluster status`");
+            Undecided
+        })?;
+        Outcome::decode(&reply).map_err(|error| {
+            tracing::error!(shard = %self.shard, %error, "cannot decode the shard's reply; report this bug");
+            Undecided
+        })
+    }
+
+    /// Whether a session waits for its client.
+    pub fn is_detached(&self, key: SessionKey) -> bool {
+        self.read(|state| state.record(key).is_some_and(|record| record.detached().is_some()))
+    }
+
+    /// The same, or it is one of a manager that is taken for lost.
+    pub fn is_taken_for_lost(&self, key: SessionKey) -> bool {
+        self.read(|state| state.record(key).is_some_and(|record| record.lost().is_some()))
+    }
+
+    /// The account of a session.
+    pub fn account_of(&self, key: SessionKey) -> Option<BareJid> {
+        self.read(|state| state.record(key).map(|record| record.session.jid.to_bare()))
+    }
+
+    /// The session with this key.
+    pub fn session(&self, key: SessionKey) -> Option<Arc<Session>> {
+        self.read(|state| state.record(key).map(|record| record.session.clone()))
+    }
+}

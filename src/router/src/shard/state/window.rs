@@ -1,0 +1,51 @@
+//! The replicated start of the deduplication window.
+
+use vesta_engine::Timestamp;
+
+/// The two moments, as the shard remembers them; 0 before there was one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WindowStart {
+    /// The one before.
+    pub older: Timestamp,
+    /// The last one.
+    pub newest: Timestamp,
+}
+
+impl WindowStart {
+    /// A moment has come. One that seems to be earlier than the last one corrects that.
+    pub fn turn(&mut self, at: Timestamp) {
+        match self.newest {
+            Timestamp(0) => *self = Self { older: at, newest: at },
+            newest if at < newest => *self = Self { older: self.older.min(at), newest: at },
+            newest if at > newest => *self = Self { older: newest, newest: at },
+            _ => {}
+        }
+    }
+
+    /// What was stored lately has no id from before this moment. `None`: nobody knows.
+    pub fn since(&self) -> Option<Timestamp> {
+        (self.newest > Timestamp(0)).then_some(self.older.min(self.newest))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_of_the_time_between_two_turns_is_forgotten_whatever_the_clock_says() {
+        let mut window_start = WindowStart::default();
+        let mut since = |at| {
+            window_start.turn(Timestamp(at));
+            window_start.since()
+        };
+        assert_eq!(since(100), Some(Timestamp(100)));
+        assert_eq!(since(200), Some(Timestamp(100)));
+        assert_eq!(since(200), Some(Timestamp(100)), "a command may come twice");
+        assert_eq!(since(300), Some(Timestamp(200)));
+        assert_eq!(since(50), Some(Timestamp(50)), "the clock has jumped back");
+        assert_eq!(since(400), Some(Timestamp(50)));
+        assert_eq!(since(500), Some(Timestamp(400)));
+        assert_eq!(WindowStart::default().since(), None);
+    }
+}
