@@ -5,11 +5,11 @@ use std::any::Any;
 use vesta_xmpp::BareJid;
 
 use crate::Ports;
-use crate::logging::AccountLog;
 use crate::roster::Roster;
 use crate::store::StoreError;
+use crate::writes::AccountLog;
 
-/// Caches of one account. May be dropped at any time between two events, unless [`Account::is_logging`], and is then loaded again.
+/// Caches of one account. May be dropped at any time between two events, unless [`Account::has_pending_writes`], and is then loaded again.
 #[derive(Debug)]
 pub struct Account {
     /// Whose.

@@ -220,7 +220,7 @@ impl Engine {
             ports.sessions(&account.jid).into_iter().find(|session| session.jid.as_str() == asker.as_str())
         });
         if let Some(mut context) = self.context(account, asker.as_ref(), ports) {
-            routing::logging::logged(&mut context, logged.step, outcome, wait).await;
+            routing::written(&mut context, logged.step, outcome, wait).await;
         }
     }
 
@@ -257,13 +257,13 @@ impl Engine {
         routing::undelivered(&mut context, undelivered).await;
     }
 
-    /// Goes on handing what waits to those who take messages: there is room for it now ([`Ports::hand_on_later`]).
+    /// Goes on handing what waits to those who take messages: there is room for it now ([`Ports::flush_offline_later`]).
     ///
     /// # Errors
     /// The store's: to be tried again later.
-    pub async fn hand_on(&self, account: &mut Account, ports: &dyn Ports) -> Result<(), StoreError> {
+    pub async fn flush_offline(&self, account: &mut Account, ports: &dyn Ports) -> Result<(), StoreError> {
         let Some(mut context) = self.context(account, None, ports) else { return Ok(()) };
-        routing::logging::waiting::go_on(&mut context).await
+        routing::offline::resume_flush(&mut context).await
     }
 
     /// Sends a session entries of the log that were for it, in their order: an earlier leader may not have handed them to anybody.
@@ -279,7 +279,7 @@ impl Engine {
         ports: &dyn Ports,
     ) -> Result<(), StoreError> {
         match self.context(account, None, ports) {
-            Some(mut context) => routing::logging::waiting::send_again(&mut context, session, entries).await,
+            Some(mut context) => routing::offline::send_again(&mut context, session, entries).await,
             None => Ok(()),
         }
     }

@@ -14,7 +14,7 @@
 //! | `accounts`, `authentication`, `logins` | making and removing accounts; SASL's questions, and what is kept between them |
 //! | [`ports`] | what the engine asks of the world: sessions, delivery, routing, time, chance |
 //! | [`store`], [`log`] | durable data, as ports; the messages of an account |
-//! | [`logging`], [`recent`] | entries of the log that are under way; what comes twice |
+//! | [`writes`], [`recent`] | pending writes to the message store; deduplication |
 //! | [`session`] | a bound session as the cluster knows it |
 //! | [`hooks`], [`module`] | where XEPs take part |
 //! | [`service`] | addresses that belong to no account: rooms |
@@ -29,7 +29,6 @@ mod errors;
 pub mod hooks;
 pub mod host;
 pub mod log;
-pub mod logging;
 mod logins;
 pub mod module;
 mod passwords;
@@ -43,14 +42,15 @@ pub mod session;
 pub mod store;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+pub mod writes;
 
 pub use account::Account;
 pub use engine::{Engine, Settings};
 pub use host::{Host, Hosts};
-pub use logging::Logged;
 pub use ports::Ports;
 pub use session::{Session, SessionChange, SessionKey};
 pub use store::{Fence, Store, StoreError};
+pub use writes::Logged;
 
 /// Milliseconds since 1970-01-01T00:00:00Z.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -66,7 +66,7 @@ pub trait Ports: Send + Sync {
     }
 
     /// Whether there is room for more of what has waited for clients of these sessions: one is there and keeps up. Here they always do.
-    fn has_room(&self, _takers: &[SessionKey]) -> bool {
+    fn has_capacity(&self, _takers: &[SessionKey]) -> bool {
         true
     }
 
@@ -76,9 +76,9 @@ pub trait Ports: Send + Sync {
         true
     }
 
-    /// Has [`Engine::hand_on`](crate::Engine::hand_on) called when the event's own account [has taken](Ports::have_taken) what it was `handed`
+    /// Has [`Engine::flush_offline`](crate::Engine::hand_on) called when the event's own account [has taken](Ports::have_taken) what it was `handed`
     /// and has room for more, or when others take its messages by then, or nobody.
-    fn hand_on_later(&self, _account: &BareJid, _handed: Vec<Vec<SessionKey>>) {}
+    fn flush_offline_later(&self, _account: &BareJid, _handed: Vec<Vec<SessionKey>>) {}
 
     /// Hands the event's own session the answer to what it asked for, when all that the event brought forth is done: whoever is
     /// told of the change knows of it by then. Here that is at once.

@@ -16,10 +16,10 @@ use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaError,
 
 use crate::Ports;
 use crate::hooks::{AccountError, Context, IqAnswer};
-use crate::logging::Step;
 use crate::ports::Undecided;
-use crate::routing::logging;
+use crate::routing::{entity, store};
 use crate::store::{Credentials, StoreError};
+use crate::writes::Step;
 
 /// The name of the value by which an entity says that it is to end when it has no records left. Where these are lost with the whole
 /// cluster, the shard's leader finds the entity by it and asks for its presence, so that it looks at itself.
@@ -110,7 +110,7 @@ impl Context<'_> {
             return;
         }
         if self.account.log.is_busy() {
-            return logging::line_up(self, None, Step::Say { outgoing, asked: asked.clone() });
+            return store::enqueue(self, None, Step::Say { outgoing, asked: asked.clone() });
         }
         say(self, &outgoing);
     }
@@ -127,7 +127,7 @@ impl Context<'_> {
         kept: &Envelope,
         to: Vec<Jid>,
     ) -> Result<Option<Arc<Envelope>>, StanzaError> {
-        logging::post(self, asked, message, kept, to).await
+        entity::post(self, asked, message, kept, to).await
     }
 }
 

@@ -10,7 +10,7 @@ use crate::hooks::{Context, SessionAvailable, SessionUnavailable};
 use crate::ports::Sessions;
 use crate::roster::{Roster, subscribing};
 use crate::routing::deliver;
-use crate::routing::logging::waiting;
+use crate::routing::offline;
 use crate::session::Available;
 use crate::{Ports, Session, SessionChange};
 
@@ -40,7 +40,7 @@ pub(super) async fn available(
         hooks.session_available.run(context, &mut event).await;
     }
     if event.begins_to_take_messages() {
-        waiting::begin(context, &event.session).await;
+        offline::begin(context, &event.session).await;
     }
     Ok(())
 }

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaType, ns};
 
-use super::{bounce, reply};
+use super::deliver::{bounce, reply};
 use crate::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 
 /// Registers what the engine answers itself.

@@ -1,22 +1,22 @@
-//! Messages (RFC 6121 §5, §8.5).
-//!
-//! The common case, a message between two users who are online, asks the store nothing but to take the entries of their logs, and
-//! reads no content. What is stored is delivered when it is durable: [`super::logging`].
+//! x
 
 use std::sync::Arc;
 
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaError, StanzaType};
 
-use super::logging::waiting::{self, is_archived};
-use super::rules::{self, Situation, Verdict};
-use super::{Destination, bounce, deliver, destination, forward, logging, reply, situation};
-use crate::Session;
-use crate::hooks::{
-    Context, Flow, InboundMessage, MessageDelivered, MessageSent, OutboundMessage, UndeliverableMessage,
+use super::decide::{Destination, Fate, Reach, destination, fate, resolve, situation, takers};
+use super::deliver::{bounce, deliver, reply, to_takers, with_stanza_id};
+use super::keys::{origin, shared_key};
+use super::rules::Verdict;
+use super::store::{
+    New, append, is_behind_unplaced, is_duplicate, messages, must_wait, queue_behind, redeliver, with_origin,
 };
+use super::{copy, offline, rules, store};
+use crate::hooks::{Context, Flow, InboundMessage, OutboundMessage};
 use crate::log::LogId;
-use crate::ports::Sessions;
+use crate::recent::Marks;
+use crate::writes::{Entry, Step, Way};
 
 /// A message from a client. Without `to` it is for the sender's own account (RFC 6120 §10.3.1).
 pub(super) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope>) {
@@ -35,11 +35,11 @@ pub(super) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope
     }
     match destination(context, stanza.to.as_ref()) {
         // To the account itself one entry is enough: the message comes in here as well.
-        Destination::OwnAccount => forward(context, stanza).await,
+        Destination::OwnAccount => Box::pin(inbound(context, stanza)).await,
         Destination::Server => Box::pin(refuse(context, stanza, Condition::ServiceUnavailable)).await,
         Destination::Nowhere => Box::pin(refuse(context, stanza, Condition::RemoteServerNotFound)).await,
         Destination::Elsewhere => {
-            if logging::sent(context, &stanza, archived).await {
+            if store::sent(context, &stanza, archived).await {
                 context.ports.route(stanza);
             }
         }
@@ -50,210 +50,149 @@ pub(super) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope
 /// when the error comes from elsewhere.
 async fn refuse(context: &mut Context<'_>, stanza: Arc<Envelope>, condition: Condition) {
     let Some(error) = stanza.error(&condition.into()) else { return };
-    sent(context, stanza).await;
+    copy::sent(context, stanza).await;
     reply(context, error.clone());
-    let (point, targets) = (&context.hooks.message_delivered, context.session.cloned().into_iter().collect());
-    point.run(context, &mut MessageDelivered { stanza: Arc::new(error), targets }).await;
+    copy::delivered(context, Arc::new(error), context.session.cloned().into_iter().collect()).await;
 }
 
-/// A message of the account has been routed, and is durable if it had to be.
-pub(super) async fn sent(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let point = &context.hooks.message_sent;
-    if !point.is_empty() {
-        point.run(context, &mut MessageSent { stanza }).await;
-    }
-}
-
-/// A message for the account, after the table has spoken.
-pub(super) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>, verdict: Verdict, targets: Sessions) {
+/// Decides by RFC 6121 §8 whom a message for the account reaches.
+pub(super) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    let (situation, targets) = situation(&stanza, &context.sessions());
+    let verdict = rules::verdict(stanza.kind, situation);
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
-        // Its room keeps it, and sees to the order.
+        // Its room has stored and ordered it.
         return match verdict {
             Verdict::ToResource => deliver(context, &targets, stanza),
             _ => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         };
     }
     if stanza.logged > 0 || stanza.flags.has(Flags::COPY) {
-        // An earlier leader's, who had it in a session's outbox. What somebody waits for may have come again by another way.
+        // From an earlier leader's outbox. Its sender may also have retransmitted it.
         let may_come_twice = context.ports.ingress().is_some();
-        if !(may_come_twice && logging::is_seen_to(context, &stanza).await) {
-            return_to_account(context, stanza).await;
+        if !(may_come_twice && store::is_handled(context, &stanza).await) {
+            offline::return_to_account(context, stanza).await;
         }
         return;
     }
-    let (verdict, targets) = resolve(context, &stanza, verdict, targets);
-    match verdict {
-        Verdict::ToResource | Verdict::ToTakers => accept(context, stanza, Reach::of(&targets)).await,
-        Verdict::Keep => match context.account.exists(context.ports).await {
-            Ok(true) => accept(context, stanza, Reach::Nobody).await,
-            Ok(false) => no_account(context, stanza).await,
-            Err(error) => bounce(context, &stanza, &error.into()),
+    let reach = match resolve(context, &stanza, verdict, targets) {
+        (Verdict::ToResource | Verdict::ToTakers, targets) => Reach::of(&targets),
+        (Verdict::Keep, _) => match context.account.exists(context.ports).await {
+            Ok(true) => Reach::Nobody,
+            Ok(false) => return no_account(context, stanza).await,
+            Err(error) => return bounce(context, &stanza, &error.into()),
         },
+        (Verdict::Bounce, _) => return bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
+        _ => return,
+    };
+    let mut event = InboundMessage { stanza, archived: false };
+    let point = &context.hooks.inbound_message;
+    let outcome = match point.run(context, &mut event).await {
+        Flow::Continue => store_or_deliver(context, event.stanza.clone(), event.archived, reach).await,
+        Flow::Handled => Ok(()),
+        Flow::Reject(error) => Err(error),
+    };
+    if let Err(error) = outcome {
+        bounce(context, &event.stanza, &error);
+    }
+}
+
+/// A message for the account that is accepted, and whom it reaches now.
+///
+/// # Errors
+/// What its sender is to be told; nothing has happened.
+async fn store_or_deliver(
+    context: &mut Context<'_>,
+    stanza: Arc<Envelope>,
+    archived: bool,
+    reach: Reach,
+) -> Result<(), StanzaError> {
+    let mut marks = Marks { ingress: None, origin: origin(context, &stanza) };
+    if archived || reach != Reach::Takers || offline::has_waited(context).await? {
+        context.account.load_log(context.ports).await?;
+        marks.ingress = context.ports.ingress();
+    }
+    if is_duplicate(context, &stanza, marks, archived) {
+        return Ok(());
+    }
+    if archived && let Some(shared) = shared_key(context, &stanza) {
+        if let Some(first) = messages(context).find(Marks { ingress: Some(shared), origin: None }) {
+            // Another device's copy made the entry.
+            messages(context).insert(first, marks);
+            let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
+            redeliver(context, &stanza, Way::In, first, step);
+            return Ok(());
+        }
+        // A room's stanzas have no ingress id. In its place the entry stores the shared key for the shard's next leader.
+        marks.ingress = Some(shared);
+    }
+    // Older offline messages go to a connected resource right before this one does, not while earlier ones are still being stored.
+    let is_decided_later = reach == Reach::Connected && (archived || must_wait(context, &stanza));
+    let is_taken =
+        reach != Reach::Nobody && (is_decided_later || !offline::would_overtake(context, &stanza, reach).await?);
+    if !archived && must_wait(context, &stanza) && (is_taken || is_behind_unplaced(context, &stanza)) {
+        queue_behind(context, stanza);
+        return Ok(());
+    }
+    let waits = match is_taken {
+        true => false,
+        false => match fate(context, &stanza, true).await {
+            Fate::Waits => true,
+            // It overtakes rather than get lost: its recipient is there.
+            _ if reach == Reach::Takers => false,
+            Fate::Dropped | Fate::Unwanted if archived => false,
+            Fate::Dropped => return Ok(()),
+            Fate::Unwanted => return Err(Condition::ServiceUnavailable.into()),
+            Fate::Refused(error) => return Err(error),
+        },
+    };
+    if archived || waits {
+        let new = New { way: Way::In, marks, archived, waits };
+        let step = |entry| Step::Received { stanza: stanza.clone(), entry, is_returned: false };
+        return append(context, &stanza, new, step);
+    }
+    messages(context).insert(LogId(0), marks);
+    to_takers(context, &with_origin(stanza, marks)).await;
+    Ok(())
+}
+
+/// The message is durable: delivers it, unless it is in offline storage.
+pub(super) async fn stored(context: &mut Context<'_>, stanza: Arc<Envelope>, entry: Entry, is_offline: bool) {
+    let stanza = with_stanza_id(context, stanza, entry);
+    if !is_offline {
+        // A message that cannot be stored offline overtakes instead.
+        let waits = offline::is_overtaking(context, &stanza).await && offline::store_again(context, &stanza).await;
+        if !waits {
+            if let Verdict::ToResource | Verdict::ToTakers = to_takers(context, &stanza).await {
+                return;
+            }
+            offline::store_again(context, &stanza).await;
+        }
+    }
+    copy::stored_offline(context, stanza).await;
+}
+
+/// A message that needed no entry when it came: to whoever takes it now, or it may need one after all.
+pub(super) async fn deliver_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    let verdict = match offline::is_overtaking(context, &stanza).await {
+        true => Verdict::Keep,
+        false => to_takers(context, &stanza).await,
+    };
+    match verdict {
+        Verdict::Keep => offline::store_unarchived(context, &stanza, false).await,
         Verdict::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         _ => {}
     }
-}
-
-/// Whom a message reaches.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reach {
-    /// Nobody.
-    Nobody,
-    /// A resource that is connected and has not said whether it takes messages of the account: it may be handed what waits yet.
-    Connected,
-    /// One that takes none, and is handed nothing of what waits as long as that is so.
-    Aside,
-    /// Those who take the account's messages: they have been handed what waited.
-    Takers,
-}
-
-impl Reach {
-    fn of(targets: &Sessions) -> Self {
-        let all = |is_so: fn(&Session) -> bool| targets.iter().all(|session| is_so(session));
-        match targets.is_empty() {
-            true => Reach::Nobody,
-            _ if all(Session::takes_messages) => Reach::Takers,
-            _ if all(|session| session.available.is_some()) => Reach::Aside,
-            _ => Reach::Connected,
-        }
-    }
-}
-
-/// `reach`: whom the message reaches now; whoever takes it when it is durable gets it.
-async fn accept(context: &mut Context<'_>, mut stanza: Arc<Envelope>, reach: Reach) {
-    let mut archived = false;
-    let point = &context.hooks.inbound_message;
-    if !point.is_empty() {
-        let mut event = InboundMessage { stanza, archived };
-        match point.run(context, &mut event).await {
-            Flow::Continue => (stanza, archived) = (event.stanza, event.archived),
-            Flow::Handled => return,
-            Flow::Reject(error) => return bounce(context, &event.stanza, &error),
-        }
-    }
-    if let Err(error) = logging::received(context, stanza.clone(), archived, reach).await {
-        bounce(context, &stanza, &error);
-    }
-}
-
-/// A message that needs no entry, or has one: to whoever takes it now. Where nobody does nothing has happened; the verdict says what
-/// is to be done then.
-pub(super) async fn hand_out(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Verdict {
-    let (verdict, targets) = takers(context, stanza);
-    if !targets.is_empty() {
-        deliver(context, &targets, stanza.clone());
-        let point = &context.hooks.message_delivered;
-        if !point.is_empty() {
-            point.run(context, &mut MessageDelivered { stanza: stanza.clone(), targets }).await;
-        }
-    }
-    verdict
 }
 
 /// A message that a session has not taken: the table again. What was not for that session alone has gone to every taker of that time, so that
 /// another one has it.
 pub(super) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_only: bool) {
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
-        return; // Who enters the room again finds it there.
+        return; // Who enters the room store_again finds it there.
     }
     let went_to_all = !is_only && takers(context, &stanza).0 == Verdict::ToTakers;
     if !went_to_all {
-        return_to_account(context, stanza).await;
-    }
-}
-
-/// Whom a message reaches that was accepted.
-pub(super) fn reach(context: &Context<'_>, stanza: &Envelope) -> Reach {
-    Reach::of(&takers(context, stanza).1)
-}
-
-/// A message that was accepted before, and came to nobody: to whoever takes it now. Nobody else hears of it again.
-async fn return_to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let (verdict, targets) = takers(context, &stanza);
-    if stanza.flags.has(Flags::COPY) && verdict != Verdict::ToResource {
-        return; // It was for a session that has gone.
-    }
-    let reach = Reach::of(&targets);
-    let must_wait = waiting::would_overtake(context, &stanza, reach).await.unwrap_or(true);
-    match verdict {
-        Verdict::ToResource | Verdict::ToTakers if !must_wait => {
-            deliver(context, &targets, with_its_time(context, stanza));
-        }
-        _ if stanza.flags.has(Flags::COPY) => {}
-        Verdict::ToResource | Verdict::ToTakers | Verdict::Keep if stanza.logged > 0 => {
-            waiting::again(context, &stanza).await;
-        }
-        Verdict::ToResource | Verdict::ToTakers | Verdict::Keep => waiting::keep(context, &stanza, true).await,
-        Verdict::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
-        _ => {}
-    }
-}
-
-/// XEP-0198 §4: it comes late.
-fn with_its_time(context: &Context<'_>, mut stanza: Arc<Envelope>) -> Arc<Envelope> {
-    if stanza.logged > 0 && !stanza.flags.has(Flags::COPY) {
-        let came = LogId(stanza.logged);
-        came.stamp(Arc::make_mut(&mut stanza), &context.account.jid, None);
-    }
-    stanza
-}
-
-/// Who takes a message that was accepted. One for a resource that is gone by now is not sent back because of its type. Those who take it and
-/// have it already are left out.
-pub(super) fn takers(context: &Context<'_>, stanza: &Envelope) -> (Verdict, Sessions) {
-    let (situation, targets) = situation(stanza, &context.sessions());
-    let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && situation == Situation::NoMatch;
-    let verdict = if accepted { Verdict::AsBare } else { rules::verdict(stanza.kind, situation) };
-    let (verdict, mut targets) = resolve(context, stanza, verdict, targets);
-    if targets.iter().any(|session| has_read(session, stanza)) && is_archived(context, stanza) {
-        targets.retain(|session| !has_read(session, stanza));
-    }
-    (verdict, targets)
-}
-
-/// Whether a session's client has found a message in the archive, if that has it: there it is in its order (P3), and here it would be late.
-fn has_read(session: &Session, stanza: &Envelope) -> bool {
-    let was_there = |newest| LogId(stanza.logged) <= newest;
-    stanza.logged > 0 && session.reads_archive.is_some_and(was_there)
-}
-
-/// Follows [`Verdict::AsBare`]: the verdict for the bare JID, and its takers. There are none but for the two verdicts that name them.
-fn resolve(context: &Context<'_>, stanza: &Envelope, verdict: Verdict, targets: Sessions) -> (Verdict, Sessions) {
-    match verdict {
-        Verdict::ToResource | Verdict::ToTakers => (verdict, targets),
-        Verdict::AsBare => {
-            let takers: Sessions = context.sessions().into_iter().filter(|session| session.takes_messages()).collect();
-            let situation = if takers.is_empty() { Situation::NoTakers } else { Situation::Takers };
-            (rules::verdict(stanza.kind, situation), takers)
-        }
-        _ => (verdict, Sessions::new()),
-    }
-}
-
-/// What becomes of a message that nobody takes (RFC 6121 §8.5.2.2.1).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
-    /// It waits in the log.
-    Waits,
-    /// A module has dealt with it.
-    Dropped,
-    /// Nobody has anything to do with it.
-    Unwanted,
-    /// It is refused, and must be kept in no other way.
-    Refused(StanzaError),
-}
-
-/// Asks the modules about a message that nobody takes.
-pub(super) async fn fate(context: &mut Context<'_>, stanza: &Arc<Envelope>, account_exists: bool) -> Fate {
-    // The unacked messages of a removed account's sessions come here too.
-    let account_exists = account_exists && !context.account.is_known_missing();
-    let mut event = UndeliverableMessage { stanza: stanza.clone(), account_exists, waits: false };
-    let point = &context.hooks.undeliverable_message;
-    match point.run(context, &mut event).await {
-        Flow::Continue if event.waits => Fate::Waits,
-        Flow::Continue => Fate::Unwanted,
-        Flow::Handled => Fate::Dropped,
-        Flow::Reject(error) => Fate::Refused(error),
+        offline::return_to_account(context, stanza).await;
     }
 }
 

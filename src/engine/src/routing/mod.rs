@@ -4,53 +4,38 @@
 //! once; everything else leaves through [`Ports::route`](crate::Ports::route). Inbound (for an account): the rules of the
 //! recipient's server, from the table in [`rules`].
 
+mod copy;
+mod decide;
+mod deliver;
+pub(crate) mod entity;
 mod iq;
-pub(crate) mod logging;
+mod keys;
 mod message;
+pub(crate) mod offline;
 mod rules;
+pub(crate) mod store;
+#[cfg(test)]
+mod store_tests;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 
-use smallvec::SmallVec;
+use decide::situation;
+use deliver::with_stanza_id;
+use rules::{Situation, Verdict};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Jid, StanzaError, StanzaType};
+use vesta_xmpp::{Envelope, Jid, StanzaType};
 
 use crate::engine::Undelivered;
 use crate::hooks::{Context, Scope};
-use crate::ports::Sessions;
 use crate::roster::subscribing;
-use crate::{Session, SessionKey, presence};
-use rules::{Situation, Verdict};
+use crate::writes::{Step, Wait};
+use crate::{Session, StoreError, presence, service};
 
+pub(crate) use decide::{Destination, destination};
+pub(crate) use deliver::{bounce, deliver};
 pub(crate) use iq::register;
-
-/// Where an address lies, seen from the account of the event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Destination {
-    /// The account itself: its bare JID or one of its full JIDs, or no address at all.
-    OwnAccount,
-    /// The domain of the account's own virtual host.
-    Server,
-    /// Another account or another virtual host, here or anywhere that can be reached.
-    Elsewhere,
-    /// A domain that nobody serves.
-    Nowhere,
-}
-
-pub(crate) fn destination(context: &Context<'_>, to: Option<&Jid>) -> Destination {
-    let Some(to) = to else { return Destination::OwnAccount };
-    if to.bare_str() == context.account.jid.as_str() {
-        Destination::OwnAccount
-    } else if to.local().is_none() && to.domain() == context.account.jid.domain() {
-        Destination::Server
-    } else if context.ports.reaches(to.domain()) {
-        Destination::Elsewhere
-    } else {
-        Destination::Nowhere
-    }
-}
 
 /// A stanza from a session's client.
 pub(crate) async fn outbound(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
@@ -84,22 +69,18 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
 /// A stanza for the account, in its turn: behind messages of the same sender that are not durable yet. A message may have to be stored
 /// itself and finds its place later.
 async fn to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let is_message = matches!(stanza.kind, StanzaType::Message(_));
-    if !is_message && logging::must_wait(context, &stanza) {
-        return logging::stay_behind(context, stanza);
+    match stanza.kind {
+        StanzaType::Message(_) => message::inbound(context, stanza).await,
+        _ if store::must_wait(context, &stanza) => store::queue_behind(context, stanza),
+        _ => at_account(context, stanza).await,
     }
-    at_account(context, stanza).await;
 }
 
 /// RFC 6121 §8.5: a stanza for the account.
 async fn at_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let sessions = context.sessions();
     let (situation, targets) = situation(&stanza, &sessions);
-    let verdict = rules::verdict(stanza.kind, situation);
-    if let StanzaType::Message(_) = stanza.kind {
-        return message::inbound(context, stanza, verdict, targets).await;
-    }
-    match verdict {
+    match rules::verdict(stanza.kind, situation) {
         Verdict::ToResource | Verdict::ToTakers => {
             presence::notice_error(context, &stanza, &targets).await;
             deliver(context, &targets, stanza);
@@ -109,6 +90,48 @@ async fn at_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
         Verdict::Probe => presence::probe(context, &stanza, &sessions).await,
         Verdict::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         Verdict::Keep | Verdict::AsBare | Verdict::Ignore => {}
+    }
+}
+
+/// Continues where a stanza had to wait for the store.
+pub(crate) async fn written(context: &mut Context<'_>, step: Step, outcome: Result<(), StoreError>, wait: Wait) {
+    if outcome.is_err() && wait == Wait::Yes {
+        context.account.log.count_waiting(false);
+    }
+    match (step, outcome) {
+        // A returned message was copied when it was first delivered.
+        (Step::Received { is_returned: true, .. }, Ok(())) if wait != Wait::No => {}
+        (Step::Received { stanza, entry, .. }, Ok(())) => {
+            message::stored(context, stanza, entry, wait != Wait::No).await
+        }
+        (Step::Sent { stanza, .. }, Ok(())) if !copy::has_others(context, &stanza) => {}
+        (Step::Sent { stanza, entry }, Ok(())) => {
+            let stanza = with_stanza_id(context, stanza, entry);
+            copy::sent(context, stanza).await;
+        }
+        (Step::Received { stanza, entry, .. } | Step::Sent { stanza, entry }, Err(error)) => {
+            store::refused(context, &stanza, entry, error)
+        }
+        (Step::SentBehind { stanza }, _) => copy::sent(context, stanza).await,
+        // Results and errors overtake instead, because nobody could be told of their loss.
+        (Step::Behind { stanza }, Err(error))
+            if stanza.kind.may_be_answered() && store::must_wait(context, &stanza) =>
+        {
+            store::refuse_unqueued(context, &stanza, error);
+        }
+        (Step::Behind { stanza }, _) => match stanza.kind {
+            StanzaType::Message(_) => message::deliver_behind(context, stanza).await,
+            // Boxed, as in `forward`.
+            _ => Box::pin(at_account(context, stanza)).await,
+        },
+        (Step::Again { stanza, marks }, outcome) => store::duplicate_resolved(context, &stanza, marks, outcome.is_ok()),
+        (Step::Waits { .. }, Ok(())) => {}
+        (Step::Waits { stanza }, Err(error)) => offline::return_failed(context, &stanza, error),
+        // The next leader gets the stanza again.
+        (Step::Say { .. } | Step::Posted { .. }, Err(StoreError::Fenced)) => {}
+        (Step::Say { outgoing, .. }, _) => service::say(context, &outgoing),
+        (Step::Posted { outgoing, .. }, Ok(())) => service::say(context, &[outgoing]),
+        (Step::Posted { asked, entry, .. }, Err(error)) => entity::post_failed(context, &asked, entry, error),
     }
 }
 
@@ -140,54 +163,9 @@ pub(crate) async fn undelivered(context: &mut Context<'_>, Undelivered { stanza,
     }
 }
 
-/// What the address and the resources come to, and the sessions meant.
-fn situation(stanza: &Envelope, sessions: &Sessions) -> (Situation, Sessions) {
-    if let Some(resource) = stanza.to.as_ref().and_then(Jid::resource) {
-        let found = sessions.iter().find(|session| session.jid.resource() == resource);
-        let targets: Sessions = found.cloned().into_iter().collect();
-        return (if targets.is_empty() { Situation::NoMatch } else { Situation::Match }, targets);
-    }
-    let takes: fn(&Session) -> bool = match stanza.kind {
-        StanzaType::Message(_) => Session::takes_messages,
-        StanzaType::Presence(_) | StanzaType::Iq(_) => |session| session.available.is_some(),
-    };
-    let targets: Sessions = sessions.iter().filter(|session| takes(session)).cloned().collect();
-    (if targets.is_empty() { Situation::NoTakers } else { Situation::Takers }, targets)
-}
-
 fn scope(context: &Context<'_>, stanza: &Envelope) -> Scope {
     match &stanza.from {
         Some(from) if from.bare_str() == context.account.jid.as_str() => Scope::OwnAccount,
         _ => Scope::OtherAccount,
-    }
-}
-
-/// Hands a stanza to sessions of the account.
-pub(crate) fn deliver(context: &Context<'_>, targets: &[Arc<Session>], stanza: Arc<Envelope>) {
-    if !targets.is_empty() {
-        let keys: SmallVec<[SessionKey; 4]> = targets.iter().map(|session| session.key).collect();
-        context.ports.deliver(&context.account.jid, &keys, stanza);
-    }
-}
-
-/// Answers a stanza with an error, where it may be answered.
-pub(crate) fn bounce(context: &Context<'_>, stanza: &Envelope, error: &StanzaError) {
-    if let Some(answer) = stanza.error(error) {
-        reply(context, answer);
-    }
-}
-
-/// Sends an answer back: straight to the session that the event came from, else on its way.
-pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
-    match (context.session, &answer.to) {
-        // A session that ends with the event does not wait for its answer.
-        (Some(session), Some(to)) if *to == *session.jid && context.parting.is_some() => {
-            context.ports.deliver(&context.account.jid, &[session.key], Arc::new(answer));
-        }
-        (Some(session), Some(to)) if *to == *session.jid => {
-            context.ports.answer(&context.account.jid, session.key, Arc::new(answer));
-        }
-        (_, Some(_)) => context.ports.route(Arc::new(answer)),
-        (_, None) => tracing::debug!("dropped a response that has no recipient"),
     }
 }

@@ -304,7 +304,8 @@ impl World {
             let Some(event) = self.ports.state().events.pop_front() else {
                 let Some(account) = self.ports.state().next_with_room() else { return };
                 // Where the store is away nobody tries again here.
-                let _ = self.with_account(&account, |engine, account, ports| ready(engine.hand_on(account, ports)));
+                let _ =
+                    self.with_account(&account, |engine, account, ports| ready(engine.flush_offline(account, ports)));
                 continue;
             };
             self.ports.state().ingress = None;

@@ -67,19 +67,19 @@ pub(super) struct State {
     /// Whether new entries get opaque archive ids.
     pub(super) opaque_ids: bool,
     /// Slow accounts that wait for room.
-    pub(super) handing_on: BTreeSet<BareJid>,
+    pub(super) flushing: BTreeSet<BareJid>,
 }
 
 impl State {
     /// Takes out an account for whose sessions there is room, or that has none to take messages.
     pub(super) fn next_with_room(&mut self) -> Option<BareJid> {
-        let has_room = |account: &&BareJid| {
+        let has_capacity = |account: &&BareJid| {
             let is_its_taker =
                 |it: &&Bound| it.session.jid.bare_str() == account.as_str() && it.session.takes_messages();
             self.bound.iter().filter(is_its_taker).all(|taker| taker.inbox.is_empty())
         };
-        let account = self.handing_on.iter().find(has_room)?.clone();
-        self.handing_on.take(&account)
+        let account = self.flushing.iter().find(has_capacity)?.clone();
+        self.flushing.take(&account)
     }
 
     pub(super) fn end(&mut self, key: SessionKey, error: Option<StreamError>) {
@@ -171,13 +171,13 @@ impl Ports for WorldPorts {
         }
     }
 
-    fn has_room(&self, takers: &[SessionKey]) -> bool {
+    fn has_capacity(&self, takers: &[SessionKey]) -> bool {
         let state = self.state();
         !state.slow || state.bound.iter().all(|it| !takers.contains(&it.session.key) || it.inbox.is_empty())
     }
 
-    fn hand_on_later(&self, account: &BareJid, _: Vec<Vec<SessionKey>>) {
-        self.state().handing_on.insert(account.clone());
+    fn flush_offline_later(&self, account: &BareJid, _: Vec<Vec<SessionKey>>) {
+        self.state().flushing.insert(account.clone());
     }
 
     fn route(&self, stanza: Arc<Envelope>) {

@@ -1,7 +1,7 @@
 //! What waits, for how long, and how it comes.
 
-use vesta_engine::logging::HANDED_ON_MAX;
 use vesta_engine::testing::{Actor, World};
+use vesta_engine::writes::FLUSH_PAGE_MAX;
 use vesta_xmpp::Envelope;
 
 use super::*;
@@ -181,7 +181,7 @@ fn more_than_a_page_of_them_comes_in_order() {
 fn what_was_handed_on_is_written_as_such_before_more_is_read() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
-    for number in 1..3 * HANDED_ON_MAX {
+    for number in 1..3 * FLUSH_PAGE_MAX {
         romeo.sends(&message("juliet@example.com", &format!("<body>{number}</body>")));
     }
     world.store().take_asked();
@@ -441,7 +441,7 @@ fn a_resource_without_presence_gets_what_is_addressed_to_it() {
             romeo.sends(&message(&format!("juliet@example.com{to}"), &format!("<body>{body}</body>")))
         };
         // More than a page, with the two addresses mixed.
-        let numbers = || (0..HANDED_ON_MAX + 3).map(|number| number.to_string());
+        let numbers = || (0..FLUSH_PAGE_MAX + 3).map(|number| number.to_string());
         for number in numbers() {
             says("", &number);
             says("/bot", &format!("early {number}"));

@@ -251,11 +251,11 @@ impl Delivery {
     }
 
     /// Whether a session has room for more of what has waited for its client. After the leadership none has.
-    pub fn has_room(&self, key: SessionKey) -> bool {
+    pub fn has_capacity(&self, key: SessionKey) -> bool {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
         // Without a link only this leader would have it.
-        mailbox.is_some_and(|mailbox| mailbox.link.is_some() && mailbox.outbox.has_room())
+        mailbox.is_some_and(|mailbox| mailbox.link.is_some() && mailbox.outbox.has_capacity())
     }
 
     /// A session's stream is over, and its manager takes nothing more for it: what comes from now on stays here.

@@ -160,7 +160,7 @@ impl Outbox {
 
     /// Whether its client keeps up: what has waited for it is handed on only then. While something is missing here, nobody knows what the client
     /// has got of that.
-    pub fn has_room(&self) -> bool {
+    pub fn has_capacity(&self) -> bool {
         !self.lacks() && self.stanzas.len() < STANZAS_MAX / 4 && self.load.bytes < BYTES_MAX / 4
     }
 

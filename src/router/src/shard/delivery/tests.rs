@@ -385,7 +385,7 @@ fn an_older_entry_comes_also_from_the_leader_after_the_next() {
 /// P2: an earlier leader had handed on what waited, and was over before the log knew.
 #[test]
 fn what_has_waited_is_not_handed_on_again_to_who_has_it() {
-    let hand_on = |delivery: &Delivery| {
+    let flush_offline = |delivery: &Delivery| {
         for (id, logged) in [("waits for long", 10), ("had before", 20), ("waits", 30)] {
             let mut waited = Envelope { logged, ..Envelope::clone(&message(id)) };
             waited.flags.set(Flags::DELAY);
@@ -397,13 +397,13 @@ fn what_has_waited_is_not_handed_on_again_to_who_has_it() {
     let (first, mut receiver) = link(8);
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     delivery.announced(KEY, first, progress.clone());
-    hand_on(&delivery);
-    hand_on(&delivery);
+    flush_offline(&delivery);
+    flush_offline(&delivery);
     assert_eq!(received(&mut receiver), expected);
     // The same before its manager has said what it has.
     let (second, _receiver) = link(8);
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
-    hand_on(&delivery);
+    flush_offline(&delivery);
     delivery.announced(KEY, second.clone(), progress);
     for (_, place, id) in expected {
         let Some(ToManager::Deliver { targets, stanza, .. }) = next(&delivery, &second) else { panic!("nothing") };
@@ -440,10 +440,10 @@ fn what_comes_again_is_sent_to_who_has_but_a_copy_that_its_client_has_not_got() 
     let entry = |id: &str, logged, flags| Arc::new(Envelope { logged, flags, ..Envelope::clone(&message(id)) });
     let progress = Progress { received: Sequence(2), entries: Entries::new(0, [10, 20]), ..Progress::default() };
     delivery.announced(KEY, link, progress);
-    assert!(!delivery.has_room(KEY), "nobody knows what its client has got");
+    assert!(!delivery.has_capacity(KEY), "nobody knows what its client has got");
     let copies = [10, 20].map(|logged| entry("copy", logged, Flags::COPY));
     delivery.restore(KEY.number, Epoch(1), Sequence(2), copies.into());
-    assert!(delivery.has_room(KEY));
+    assert!(delivery.has_capacity(KEY));
     delivery.confirm(KEY.number, Epoch(1), Sequence(1));
     let comes = [("first", 10, Flags::AGAIN), ("second", 20, Flags::AGAIN), ("copy", 20, Flags::AGAIN | Flags::COPY)];
     for (id, logged, flags) in comes {

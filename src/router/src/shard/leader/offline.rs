@@ -1,4 +1,4 @@
-//! Messages that were being handed on when the leader was lost ([`vesta_engine::Engine::hand_on`]).
+//! Messages that were being handed on when the leader was lost ([`vesta_engine::Engine::flush_offline`]).
 //!
 //! Whoever takes messages is handed what waits: where something waits for them all the same, an earlier leader has not come to the end of it.
 //! So a new one asks the store about all of them at once, and goes on. What has come to them is passed over: their managers remember as many
@@ -9,14 +9,14 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use vesta_engine::StoreError;
-use vesta_engine::logging::HANDED_ON_MAX;
+use vesta_engine::writes::FLUSH_PAGE_MAX;
 use vesta_wire::heard::WAITED_MAX;
 use vesta_xmpp::BareJid;
 
 use super::events::RETRY_AFTER;
 use super::{ShardLeader, Work};
 
-const _: () = assert!(HANDED_ON_MAX as usize <= WAITED_MAX);
+const _: () = assert!(FLUSH_PAGE_MAX as usize <= WAITED_MAX);
 
 /// For how many accounts the store is asked at a time: should it fail at the next ones, these have been seen to.
 const AT_ONCE: usize = 1_024;

@@ -196,9 +196,9 @@ impl Ports for ShardPorts<'_> {
         self.leader.delivery.share(&away)
     }
 
-    fn has_room(&self, takers: &[SessionKey]) -> bool {
+    fn has_capacity(&self, takers: &[SessionKey]) -> bool {
         let mut present = takers.iter().filter(|taker| !self.leader.state.is_detached(**taker));
-        present.any(|taker| self.leader.delivery.has_room(*taker))
+        present.any(|taker| self.leader.delivery.has_capacity(*taker))
     }
 
     async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool {
@@ -208,7 +208,7 @@ impl Ports for ShardPorts<'_> {
         matches!(taken, Some(Ok(true))) && self.leader.state.group.leads_now()
     }
 
-    fn hand_on_later(&self, account: &BareJid, handed: Vec<Vec<SessionKey>>) {
+    fn flush_offline_later(&self, account: &BareJid, handed: Vec<Vec<SessionKey>>) {
         let (leader, account, takers_before) = (self.leader.clone(), account.clone(), self.takers(account));
         self.leader.spawn(async move {
             while leader.state.over.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.is_some() {
@@ -222,7 +222,7 @@ impl Ports for ShardPorts<'_> {
                     break;
                 }
                 // Before it has come the store would be asked for the same again, and again.
-                if ports.has_room(&takers) && ports.have_taken(&takers, &handed).await {
+                if ports.has_capacity(&takers) && ports.have_taken(&takers, &handed).await {
                     break;
                 }
             }

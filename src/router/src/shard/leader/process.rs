@@ -67,7 +67,7 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
         }
         Work::Failover(event) => failover(leader, account, event).await,
         Work::FlushOffline => {
-            if let Err(error) = engine.hand_on(account, &ShardPorts::new(leader)).await {
+            if let Err(error) = engine.flush_offline(account, &ShardPorts::new(leader)).await {
                 leader.offline_flush_failed(&account.jid, &error);
             }
         }

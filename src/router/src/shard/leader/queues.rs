@@ -149,7 +149,7 @@ impl Queues {
             slot.waiting = VecDeque::new();
             if phase == Phase::Over {
                 inner.slots.remove(jid);
-            } else if !slot.is_logging() {
+            } else if !slot.has_pending_writes() {
                 // Else it stays in any case, and the last of what is under way comes by here.
                 match keep() {
                     true => slot.lingers = false,
@@ -237,11 +237,11 @@ impl Phase {
 impl Slot {
     /// Whether nothing waits, is being worked at, or is under way.
     fn is_idle(&self) -> bool {
-        !self.running && self.waiting.is_empty() && !self.is_logging()
+        !self.running && self.waiting.is_empty() && !self.has_pending_writes()
     }
 
-    fn is_logging(&self) -> bool {
-        self.account.as_ref().is_some_and(|account| account.is_logging())
+    fn has_pending_writes(&self) -> bool {
+        self.account.as_ref().is_some_and(|account| account.has_pending_writes())
     }
 
     fn take_forwarded(&mut self, phase: Phase) -> Option<Work> {

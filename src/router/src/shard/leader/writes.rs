@@ -5,7 +5,7 @@
 //! if it got there; a client's frame stays undone and comes again.
 //!
 //! The channel needs no bound of its own: what is on its way through it was in the store's queue, which has one, and the engine lets
-//! no more than some thousand entries of an account be under way (`vesta_engine::logging::LOGGING_MAX`).
+//! no more than some thousand entries of an account be under way (`vesta_engine::writes::WRITES_MAX`).
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -21,14 +21,14 @@ const ENTRIES_AT_ONCE: usize = 10_000;
 /// As many debts as one proposal takes.
 fn first_of(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
     let mut entries = 0;
-    let has_room = |redelivery: &Redelivery| {
-        let has_room = entries < ENTRIES_AT_ONCE;
+    let has_capacity = |redelivery: &Redelivery| {
+        let has_capacity = entries < ENTRIES_AT_ONCE;
         entries += redelivery.more.len() + redelivery.got.len();
-        has_room
+        has_capacity
     };
     redeliveries
         .filter(|redelivery| !redelivery.more.is_empty() || !redelivery.got.is_empty())
-        .take_while(has_room)
+        .take_while(has_capacity)
         .collect()
 }
 

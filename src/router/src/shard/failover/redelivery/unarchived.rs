@@ -35,11 +35,11 @@ fn may_be_nowhere_else(message: &Envelope) -> bool {
 /// As many as there is room for.
 fn first_of(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
     let mut bytes = 0;
-    let has_room = |message: &&Arc<Envelope>| {
+    let has_capacity = |message: &&Arc<Envelope>| {
         bytes += message.weight();
         bytes <= BYTES_MAX
     };
-    messages.iter().take_while(has_room).cloned().map(stanza_to_bytes).collect()
+    messages.iter().take_while(has_capacity).cloned().map(stanza_to_bytes).collect()
 }
 
 fn replicated(record: &Record) -> &[Bytes] {

@@ -18,11 +18,11 @@ use crate::{Ports, StoreError, Timestamp};
 
 /// How many entries and what waits behind them may be under way for one account (P7). What would be stored beyond is refused with
 /// `resource-constraint`, to the sender's client. What would only wait behind is refused at four times as many.
-pub const LOGGING_MAX: usize = 1_024;
+pub const WRITES_MAX: usize = 1_024;
 
 /// How many messages that have waited are handed on before the log says that they wait no longer (P2): those are what a leader that dies leaves
 /// in doubt, and whoever has got them has to remember that many.
-pub const HANDED_ON_MAX: u32 = 32;
+pub const FLUSH_PAGE_MAX: u32 = 32;
 
 /// How many entries of its log are read first when an account is new to its shard's leader: what they are recognised by.
 const NEWEST: u32 = 64;
@@ -114,7 +114,7 @@ pub(crate) struct AccountLog {
     /// The last number given.
     last_number: u64,
     /// Whether messages wait though somebody takes messages: they are handed on as fast as they are read.
-    hands_on: bool,
+    is_flushing: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -158,7 +158,7 @@ pub(crate) enum Wait {
     /// It is.
     Yes,
     /// It was found waiting already, and was handed on.
-    HandedOn,
+    Flushed,
 }
 
 /// Which way a message goes.
@@ -215,13 +215,13 @@ impl AccountLog {
     }
 
     /// Whether there is room for another entry.
-    pub(crate) fn has_room(&self) -> bool {
-        self.under_way.len() < LOGGING_MAX
+    pub(crate) fn has_capacity(&self) -> bool {
+        self.under_way.len() < WRITES_MAX
     }
 
     /// Whether there is room for something that waits behind the entries.
-    pub(crate) fn has_room_behind(&self) -> bool {
-        self.under_way.len() < 4 * LOGGING_MAX
+    pub(crate) fn has_capacity_behind(&self) -> bool {
+        self.under_way.len() < 4 * WRITES_MAX
     }
 
     /// Whether something of this sender is under way, which what comes now must not overtake.
@@ -290,18 +290,18 @@ impl AccountLog {
     }
 
     /// Whether what waits is being handed on, bit by bit.
-    pub(crate) fn hands_on(&self) -> bool {
-        self.hands_on
+    pub(crate) fn is_flushing(&self) -> bool {
+        self.is_flushing
     }
 
     /// It is from now on. `false`: it was already.
-    pub(crate) fn begin_to_hand_on(&mut self) -> bool {
-        !std::mem::replace(&mut self.hands_on, true)
+    pub(crate) fn begin_flush(&mut self) -> bool {
+        !std::mem::replace(&mut self.is_flushing, true)
     }
 
     /// It is no longer, until there is no room again.
-    pub(crate) fn end_to_hand_on(&mut self) {
-        self.hands_on = false;
+    pub(crate) fn end_flush(&mut self) {
+        self.is_flushing = false;
     }
 
     /// One more entry waits, or one less.
@@ -323,7 +323,7 @@ impl AccountLog {
     /// These entries waited and have been handed on.
     pub(crate) fn settle(&mut self, ids: &[LogId]) {
         for entry in self.under_way.iter_mut().filter(|it| it.wait == Wait::Yes && ids.contains(&it.id)) {
-            entry.wait = Wait::HandedOn;
+            entry.wait = Wait::Flushed;
         }
         if let Some(known) = &mut self.known {
             known.waiting = known.waiting.saturating_sub(ids.len() as u64);
@@ -366,7 +366,7 @@ impl crate::Account {
     }
 
     /// Whether entries of its log are under way, or on their way to sessions: the cache must not be dropped.
-    pub fn is_logging(&self) -> bool {
-        self.log.is_busy() || self.log.hands_on()
+    pub fn has_pending_writes(&self) -> bool {
+        self.log.is_busy() || self.log.is_flushing()
     }
 }

@@ -13,21 +13,22 @@
 
 use std::sync::Arc;
 
-use vesta_xmpp::payload::stanza_id::StanzaId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
-use super::{New, append, hand_over, marks, origin, written};
+use super::decide::{Fate, Reach, fate, is_archived, reach, takers};
+use super::deliver::{bounce, deliver, to_takers, with_its_time};
+use super::keys::{marks, origin};
+use super::rules::Verdict;
+use super::store::{New, append, count_offline, serialize, submit};
 use crate::hooks::Context;
 use crate::log::{LogEntry, LogId, LogQuery, LoggedMessage, Mark, View};
-use crate::logging::{HANDED_ON_MAX, Step, Wait, Way};
-use crate::routing::message::{self, Fate, Reach};
-use crate::routing::{bounce, deliver};
 use crate::store::Change;
+use crate::writes::{FLUSH_PAGE_MAX, Step, Wait, Way};
 use crate::{Session, SessionKey, StoreError};
 
 /// How many messages are read from the store and handed on together.
-const PAGE: u32 = HANDED_ON_MAX;
+const PAGE: u32 = FLUSH_PAGE_MAX;
 /// How many bytes of them, where there are several.
 const PAGE_BYTES: usize = 512 * 1024;
 
@@ -41,10 +42,10 @@ pub(in crate::routing) async fn would_overtake(
     // Others never wait (RFC 6121 §8.5.2.2.1).
     let may_wait = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
     if reach == Reach::Takers && has_waited(context).await? {
-        heal(context);
+        schedule_flush(context);
     }
-    let is_handed_on = context.account.log.is_known() && context.account.log.hands_on();
-    let may_overtake = reach == Reach::Connected || (reach == Reach::Takers && is_handed_on);
+    let is_flushing = context.account.log.is_known() && context.account.log.is_flushing();
+    let may_overtake = reach == Reach::Connected || (reach == Reach::Takers && is_flushing);
     let Some(from) = stanza.from.as_ref().filter(|_| may_wait && may_overtake) else { return Ok(false) };
     if context.account.waiting_messages(context.ports).await? == 0 {
         return Ok(false);
@@ -78,7 +79,7 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     if context.account.log.is_waiting_under_way(from) {
         context.write(Vec::new()).await?;
     }
-    let targets: Vec<_> = message::takers(context, stanza).1.iter().map(|session| session.key).collect();
+    let targets: Vec<_> = takers(context, stanza).1.iter().map(|session| session.key).collect();
     let is_for_resource =
         |message: &LoggedMessage| Envelope::read_alone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
     // A message without an entry has no id to compare. It must not bring others past its sender's next undelivered one.
@@ -97,7 +98,7 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
             query.after = older.last().map(|message| message.id);
         }
         if !older.is_empty() {
-            if !context.ports.has_room(&targets) {
+            if !context.ports.has_capacity(&targets) {
                 return Ok(false);
             }
             none_remains &= flush_page(context, &targets, &older).await?;
@@ -116,7 +117,7 @@ async fn flush_page(
     targets: &[SessionKey],
     page: &[LoggedMessage],
 ) -> Result<bool, StoreError> {
-    let handed: Vec<_> = page.iter().map(|message| hand_out(context, message, None)).collect();
+    let handed: Vec<_> = page.iter().map(|message| deliver_stored(context, message, None)).collect();
     if !context.ports.have_taken(targets, &handed).await {
         return Ok(false);
     }
@@ -124,14 +125,6 @@ async fn flush_page(
     context.write(ids.iter().map(|id| Change::LogSettle { from: *id, up_to: *id }).collect()).await?;
     context.account.log.settle(&ids);
     Ok(true)
-}
-
-/// Counts a message that is stored offline from now on.
-pub(super) fn count(context: &mut Context<'_>, stanza: &Envelope) {
-    context.account.log.count_waiting(true);
-    if stanza.to.as_ref().is_some_and(Jid::is_full) {
-        context.account.log.set_flushed(None);
-    }
 }
 
 /// Whether messages have waited for the account lately: one that comes now may be among them already, and some may wait still though somebody
@@ -166,16 +159,16 @@ fn check_store(context: &Context<'_>) -> Result<(), StoreError> {
 }
 
 /// Somebody takes messages, and some wait all the same, or nobody can tell: an earlier leader was handing them on, or the store was away.
-fn heal(context: &mut Context<'_>) {
+fn schedule_flush(context: &mut Context<'_>) {
     if context.account.log.waiting() > 0 || !context.account.log.is_known() {
-        go_on_later(context, Vec::new());
+        flush_later(context, Vec::new());
     }
 }
 
 /// What waits is handed on when there is room for it, and what was `handed` before is taken.
-fn go_on_later(context: &mut Context<'_>, handed: Vec<Vec<SessionKey>>) {
-    if context.account.log.begin_to_hand_on() {
-        context.ports.hand_on_later(&context.account.jid, handed);
+fn flush_later(context: &mut Context<'_>, handed: Vec<Vec<SessionKey>>) {
+    if context.account.log.begin_flush() {
+        context.ports.flush_offline_later(&context.account.jid, handed);
     }
 }
 
@@ -185,17 +178,17 @@ pub(super) async fn is_overtaking(context: &mut Context<'_>, stanza: &Envelope) 
     if context.account.log.waiting() == 0 {
         return false;
     }
-    let reach = message::reach(context, stanza);
+    let reach = reach(context, stanza);
     would_overtake(context, stanza, reach).await.unwrap_or(true)
 }
 
 /// A message that was accepted, has no entry, and has come to nobody: it waits, if it may. `is_returned`: somebody had it, and did not take it.
-pub(in crate::routing) async fn keep(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) {
-    let outcome = match message::fate(context, stanza, true).await {
+pub(in crate::routing) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) {
+    let outcome = match fate(context, stanza, true).await {
         Fate::Waits => wait(context, stanza, is_returned).await,
         // It would have been overtaking, and can't wait.
-        _ if message::reach(context, stanza) == Reach::Takers => {
-            message::hand_out(context, stanza).await;
+        _ if reach(context, stanza) == Reach::Takers => {
+            to_takers(context, stanza).await;
             Ok(())
         }
         Fate::Dropped => Ok(()),
@@ -216,9 +209,9 @@ async fn wait(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bo
 
 /// A message that has an entry has come to nobody: it waits, if it may, at its old place. `false`: it does not. Then the archive has it, or
 /// its sender is told.
-pub(in crate::routing) async fn again(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
+pub(in crate::routing) async fn store_again(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
     let Some(from) = stanza.from.clone() else { return false };
-    let refused = match message::fate(context, stanza, true).await {
+    let refused = match fate(context, stanza, true).await {
         Fate::Waits => context.account.load_log(context.ports).await.err().map(StanzaError::from),
         Fate::Refused(error) => Some(error),
         Fate::Dropped | Fate::Unwanted => return false,
@@ -238,11 +231,11 @@ pub(in crate::routing) async fn again(context: &mut Context<'_>, stanza: &Arc<En
         origin: None,
         archived: false,
         waiting: true,
-        stanza: written(stanza),
+        stanza: serialize(stanza),
     };
-    count(context, stanza);
+    count_offline(context, stanza);
     let changes = vec![Change::Log(forgotten), Change::LogWait(id)];
-    hand_over(context, changes, Some((from, Way::In)), id, Wait::Yes, Step::Waits { stanza: stanza.clone() });
+    submit(context, changes, Some((from, Way::In)), id, Wait::Yes, Step::Waits { stanza: stanza.clone() });
     true
 }
 
@@ -253,24 +246,24 @@ pub(crate) async fn begin(context: &mut Context<'_>, session: &Arc<Session>) {
         return;
     }
     // Before the store is asked for anything: that may be away.
-    hand_on_unshared(context, session).await;
+    share_detached(context, session).await;
     let begun = async {
         load_if_there(context).await?;
         if context.account.log.waiting() > 0 {
             check_store(context)?;
             gather(context, session.key).await?;
-            hand_on(context).await?;
+            flush_offline(context).await?;
         }
         Ok(())
     };
-    say(begun.await, context);
+    log_failure(begun.await, context);
     // The store may have failed amid it.
-    heal(context);
+    schedule_flush(context);
 }
 
 /// There is room for more of what waits, or nobody takes messages any more: then it waits for whoever does next.
-pub(crate) async fn go_on(context: &mut Context<'_>) -> Result<(), StoreError> {
-    context.account.log.end_to_hand_on();
+pub(crate) async fn resume_flush(context: &mut Context<'_>) -> Result<(), StoreError> {
+    context.account.log.end_flush();
     if !context.sessions().iter().any(|session| session.takes_messages()) {
         return Ok(());
     }
@@ -279,17 +272,17 @@ pub(crate) async fn go_on(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.account.load_log(context.ports).await?;
     // What is under way to wait is to be there when it is read.
     context.write(Vec::new()).await?;
-    hand_on(context).await
+    flush_offline(context).await
 }
 
-fn say(outcome: Result<(), StoreError>, context: &Context<'_>) {
+fn log_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
     if let Err(error) = outcome {
         tracing::warn!(account = %context.account.jid, %error, "offline message delivery failed; will retry");
     }
 }
 
 /// What only sessions have been handed whose clients are away: those may never come back (XEP-0198), and nobody else would see it.
-async fn hand_on_unshared(context: &mut Context<'_>, session: &Session) {
+async fn share_detached(context: &mut Context<'_>, session: &Session) {
     let stanzas = context.ports.share(&context.account.jid);
     for stanzas in stanzas.chunks(PAGE as usize) {
         let ids = stanzas.iter().map(|stanza| LogId(stanza.logged)).filter(|id| *id > LogId(0)).collect();
@@ -301,10 +294,10 @@ async fn hand_on_unshared(context: &mut Context<'_>, session: &Session) {
         for stanza in stanzas {
             match logged.iter().find(|message| message.id == LogId(stanza.logged)) {
                 Some(message) => {
-                    hand_out(context, message, Some(session));
+                    deliver_stored(context, message, Some(session));
                 }
                 None => {
-                    let stanza = perhaps_again(context, stanza.clone(), session);
+                    let stanza = mark_if_seen(context, stanza.clone(), session);
                     context.ports.deliver(&context.account.jid, &[session.key], stanza);
                 }
             }
@@ -314,7 +307,7 @@ async fn hand_on_unshared(context: &mut Context<'_>, session: &Session) {
 
 /// A message that others were handed: a session that was there by then may have got it with them, as an earlier leader knew. That much younger
 /// ones have come to it is no proof: of what no archive has, only that counts which is known by itself to have come.
-fn perhaps_again(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
+fn mark_if_seen(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
     let was_there = LogId(stanza.logged) >= LogId::first_of(session.bound_at);
     let mut flags = stanza.flags.without(Flags::AGAIN);
     if stanza.logged > 0 && was_there && is_archived(context, &stanza) {
@@ -329,7 +322,7 @@ fn perhaps_again(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Ses
 
 /// A message that has waited: to those whom it is for, or to one of them alone. Who has found it in the archive is spared it.
 /// Returns who is handed it.
-fn hand_out(context: &Context<'_>, message: &LoggedMessage, alone: Option<&Session>) -> Vec<SessionKey> {
+fn deliver_stored(context: &Context<'_>, message: &LoggedMessage, alone: Option<&Session>) -> Vec<SessionKey> {
     let Some(mut stanza) = message.read(&context.account.jid, context.ports.archive_ids()) else {
         tracing::error!(account = %context.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
         return Vec::new();
@@ -341,10 +334,10 @@ fn hand_out(context: &Context<'_>, message: &LoggedMessage, alone: Option<&Sessi
         stanza.postmark.origin = origin as u64;
     }
     message.id.stamp(&mut stanza, &context.account.jid, Some("Offline Storage"));
-    let mut takers = message::takers(context, &stanza).1;
+    let mut takers = takers(context, &stanza).1;
     let mut stanza = Arc::new(stanza);
     if let Some(session) = alone {
-        stanza = perhaps_again(context, stanza, session);
+        stanza = mark_if_seen(context, stanza, session);
         takers.retain(|taker| taker.key == session.key);
     }
     deliver(context, &takers, stanza);
@@ -390,7 +383,7 @@ pub(crate) async fn send_again(
 /// Hands on what waits, page by page, as long as there is room. A page waits no longer when this leader is not the only one to have it: should
 /// it be lost before, the next one reads the page again. Sessions that have got a message are passed over. A slow one holds up the others only
 /// by what is for it alone.
-async fn hand_on(context: &mut Context<'_>) -> Result<(), StoreError> {
+async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
     let mut query = LogQuery {
         view: View::Waiting,
         peer: None,
@@ -403,18 +396,18 @@ async fn hand_on(context: &mut Context<'_>) -> Result<(), StoreError> {
     loop {
         let takers = context.sessions().into_iter().filter(|session| session.takes_messages());
         let takers: Vec<_> = takers.map(|session| session.key).collect();
-        if !context.ports.has_room(&takers) {
-            go_on_later(context, Vec::new());
+        if !context.ports.has_capacity(&takers) {
+            flush_later(context, Vec::new());
             return Ok(());
         }
         let mut page = context.ports.store().log_page(&context.account.jid, &query).await?;
         let is_last = page.len() < PAGE as usize;
         let is_shortened = shorten(&mut page);
-        let handed: Vec<_> = page.iter().map(|message| hand_out(context, message, None)).collect();
+        let handed: Vec<_> = page.iter().map(|message| deliver_stored(context, message, None)).collect();
         let ids: Vec<_> = page.iter().map(|message| message.id).collect();
         let (Some(from), Some(up_to)) = (ids.first().copied(), ids.last().copied()) else { break };
         if !context.ports.have_taken(&takers, &handed).await {
-            go_on_later(context, handed);
+            flush_later(context, handed);
             return Ok(());
         }
         context.write(vec![Change::LogSettle { from, up_to }]).await?;
@@ -432,9 +425,9 @@ async fn hand_on(context: &mut Context<'_>) -> Result<(), StoreError> {
 fn shorten(page: &mut Vec<LoggedMessage>) -> bool {
     let (all, mut bytes) = (page.len(), 0);
     let fitting = page.iter().take_while(|message| {
-        let has_room = bytes < PAGE_BYTES;
+        let has_capacity = bytes < PAGE_BYTES;
         bytes += message.stanza.len();
-        has_room
+        has_capacity
     });
     page.truncate(fitting.count());
     page.len() < all
@@ -453,7 +446,32 @@ async fn gather(context: &mut Context<'_>, session: SessionKey) -> Result<(), St
     Ok(())
 }
 
-/// Whether the archive shows an entry, by the owner's copy of its message.
-pub(in crate::routing) fn is_archived(context: &Context<'_>, stanza: &Envelope) -> bool {
-    stanza.to_element().is_ok_and(|element| StanzaId::of(&element, context.account.jid.as_str()).is_some())
+/// A message that was accepted before, and came to nobody: to whoever takes it now. Nobody else hears of it again.
+pub(super) async fn return_to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    let (verdict, targets) = takers(context, &stanza);
+    if stanza.flags.has(Flags::COPY) && verdict != Verdict::ToResource {
+        return; // It was for a session that has gone.
+    }
+    let reach = Reach::of(&targets);
+    let must_wait = would_overtake(context, &stanza, reach).await.unwrap_or(true);
+    match verdict {
+        Verdict::ToResource | Verdict::ToTakers if !must_wait => {
+            deliver(context, &targets, with_its_time(context, stanza));
+        }
+        _ if stanza.flags.has(Flags::COPY) => {}
+        Verdict::ToResource | Verdict::ToTakers | Verdict::Keep if stanza.logged > 0 => {
+            store_again(context, &stanza).await;
+        }
+        Verdict::ToResource | Verdict::ToTakers | Verdict::Keep => store_unarchived(context, &stanza, true).await,
+        Verdict::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
+        _ => {}
+    }
+}
+
+/// A message that no session took could not be put back into offline storage.
+pub(super) fn return_failed(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
+    tracing::warn!(account = %context.account.jid, %error, "cannot store an undelivered message for offline delivery; check the database");
+    if error != StoreError::Fenced && !is_archived(context, stanza) {
+        bounce(context, stanza, &error.into());
+    }
 }

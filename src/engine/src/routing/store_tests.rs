@@ -7,9 +7,9 @@ use vesta_xmpp::{Envelope, Flags};
 
 use crate::hooks::{Context, Flow, Hook, Hooks, InboundMessage, Order, OutboundMessage, UndeliverableMessage};
 use crate::log::LogId;
-use crate::logging::LOGGING_MAX;
 use crate::module::{Module, Spec};
 use crate::testing::{Actor, World};
+use crate::writes::WRITES_MAX;
 
 /// Archives what has a body, but for the hint `no-permanent-store`, and lets everything wait that is not `no-store`.
 struct Keeper;
@@ -396,7 +396,7 @@ fn only_so_many_entries_are_under_way() {
     let juliet = world.online(BALCONY);
     world.hold_store();
     let senders: Vec<_> = (0..4).map(|number| world.online(&format!("sender{number}@example.net/x"))).collect();
-    for number in 0..LOGGING_MAX {
+    for number in 0..WRITES_MAX {
         says(&senders[number % senders.len()], JULIET, "<body>Hi</body>");
     }
     world.nobody_receives_anything();
@@ -404,7 +404,7 @@ fn only_so_many_entries_are_under_way() {
     is_told(&senders[0], JULIET, "<body>one too many</body>", "resource-constraint");
     says(&senders[0], JULIET, COMPOSING);
     world.release_store();
-    for number in 0..LOGGING_MAX {
+    for number in 0..WRITES_MAX {
         hears_logged(&juliet, &format!("sender{}@example.net/x", number % senders.len()), "<body>Hi</body>");
     }
     hears(&juliet, "sender0@example.net/x", COMPOSING);

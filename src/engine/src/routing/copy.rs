@@ -1,0 +1,40 @@
+//! x
+
+use std::sync::Arc;
+
+use vesta_xmpp::Envelope;
+
+use crate::Session;
+use crate::hooks::{Context, MessageDelivered, MessageSent};
+use crate::ports::Sessions;
+
+/// A message of the account has been routed, and is durable if it had to be.
+pub(super) async fn sent(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    let point = &context.hooks.message_sent;
+    if !point.is_empty() {
+        point.run(context, &mut MessageSent { stanza }).await;
+    }
+}
+
+/// Whether the account has sessions beside the one that has sent a stanza.
+pub(super) fn has_others(context: &Context<'_>, stanza: &Envelope) -> bool {
+    let is_other = |session: &Session| stanza.from.as_ref().is_none_or(|from| from.as_str() != session.jid.as_str());
+    context.sessions().iter().any(|session| is_other(session))
+}
+
+/// Tells the modules that `targets` have a message, or will get it from offline storage.
+pub(super) async fn delivered(context: &mut Context<'_>, stanza: Arc<Envelope>, targets: Sessions) {
+    let point = &context.hooks.message_delivered;
+    if !point.is_empty() {
+        point.run(context, &mut MessageDelivered { stanza, targets }).await;
+    }
+}
+
+/// A message was stored offline. Sessions with a negative priority will not get it, but may want a copy (XEP-0280 §7).
+pub(super) async fn stored_offline(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    let (declining, targets): (Sessions, Sessions) =
+        context.sessions().into_iter().partition(|session| session.declines_messages());
+    if !declining.is_empty() {
+        delivered(context, stanza, targets).await;
+    }
+}

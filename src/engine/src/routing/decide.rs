@@ -1,0 +1,153 @@
+//! x
+
+use std::sync::Arc;
+
+use vesta_xmpp::payload::stanza_id::StanzaId;
+use vesta_xmpp::{Envelope, Jid, MessageType, StanzaError, StanzaType};
+
+use super::rules;
+use super::rules::{Situation, Verdict};
+use crate::Session;
+use crate::hooks::{Context, Flow, UndeliverableMessage};
+use crate::log::LogId;
+use crate::ports::Sessions;
+
+/// Where an address lies, seen from the account of the event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Destination {
+    /// The account itself: its bare JID or one of its full JIDs, or no address at all.
+    OwnAccount,
+    /// The domain of the account's own virtual host.
+    Server,
+    /// Another account or another virtual host, here or anywhere that can be reached.
+    Elsewhere,
+    /// A domain that nobody serves.
+    Nowhere,
+}
+
+pub(crate) fn destination(context: &Context<'_>, to: Option<&Jid>) -> Destination {
+    let Some(to) = to else { return Destination::OwnAccount };
+    if to.bare_str() == context.account.jid.as_str() {
+        Destination::OwnAccount
+    } else if to.local().is_none() && to.domain() == context.account.jid.domain() {
+        Destination::Server
+    } else if context.ports.reaches(to.domain()) {
+        Destination::Elsewhere
+    } else {
+        Destination::Nowhere
+    }
+}
+
+/// What the address and the resources come to, and the sessions meant.
+pub(super) fn situation(stanza: &Envelope, sessions: &Sessions) -> (Situation, Sessions) {
+    if let Some(resource) = stanza.to.as_ref().and_then(Jid::resource) {
+        let found = sessions.iter().find(|session| session.jid.resource() == resource);
+        let targets: Sessions = found.cloned().into_iter().collect();
+        return (if targets.is_empty() { Situation::NoMatch } else { Situation::Match }, targets);
+    }
+    let takes: fn(&Session) -> bool = match stanza.kind {
+        StanzaType::Message(_) => Session::takes_messages,
+        StanzaType::Presence(_) | StanzaType::Iq(_) => |session| session.available.is_some(),
+    };
+    let targets: Sessions = sessions.iter().filter(|session| takes(session)).cloned().collect();
+    (if targets.is_empty() { Situation::NoTakers } else { Situation::Takers }, targets)
+}
+
+/// Whom a message reaches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reach {
+    /// Nobody.
+    Nobody,
+    /// A resource that is connected and has not said whether it takes messages of the account: it may be handed what waits yet.
+    Connected,
+    /// One that takes none, and is handed nothing of what waits as long as that is so.
+    Aside,
+    /// Those who take the account's messages: they have been handed what waited.
+    Takers,
+}
+
+impl Reach {
+    pub(super) fn of(targets: &Sessions) -> Self {
+        let all = |is_so: fn(&Session) -> bool| targets.iter().all(|session| is_so(session));
+        match targets.is_empty() {
+            true => Reach::Nobody,
+            _ if all(Session::takes_messages) => Reach::Takers,
+            _ if all(|session| session.available.is_some()) => Reach::Aside,
+            _ => Reach::Connected,
+        }
+    }
+}
+
+/// Whom a message reaches that was accepted.
+pub(super) fn reach(context: &Context<'_>, stanza: &Envelope) -> Reach {
+    Reach::of(&takers(context, stanza).1)
+}
+
+/// Who takes a message that was accepted. One for a resource that is gone by now is not sent back because of its type. Those who take it and
+/// have it already are left out.
+pub(super) fn takers(context: &Context<'_>, stanza: &Envelope) -> (Verdict, Sessions) {
+    let (situation, targets) = situation(stanza, &context.sessions());
+    let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && situation == Situation::NoMatch;
+    let verdict = if accepted { Verdict::AsBare } else { rules::verdict(stanza.kind, situation) };
+    let (verdict, mut targets) = resolve(context, stanza, verdict, targets);
+    if targets.iter().any(|session| has_read(session, stanza)) && is_archived(context, stanza) {
+        targets.retain(|session| !has_read(session, stanza));
+    }
+    (verdict, targets)
+}
+
+/// Whether a session's client has found a message in the archive, if that has it: there it is in its order (P3), and here it would be late.
+fn has_read(session: &Session, stanza: &Envelope) -> bool {
+    let was_there = |newest| LogId(stanza.logged) <= newest;
+    stanza.logged > 0 && session.reads_archive.is_some_and(was_there)
+}
+
+/// Follows [`Verdict::AsBare`]: the verdict for the bare JID, and its takers. There are none but for the two verdicts that name them.
+pub(super) fn resolve(
+    context: &Context<'_>,
+    stanza: &Envelope,
+    verdict: Verdict,
+    targets: Sessions,
+) -> (Verdict, Sessions) {
+    match verdict {
+        Verdict::ToResource | Verdict::ToTakers => (verdict, targets),
+        Verdict::AsBare => {
+            let takers: Sessions = context.sessions().into_iter().filter(|session| session.takes_messages()).collect();
+            let situation = if takers.is_empty() { Situation::NoTakers } else { Situation::Takers };
+            (rules::verdict(stanza.kind, situation), takers)
+        }
+        _ => (verdict, Sessions::new()),
+    }
+}
+
+/// What becomes of a message that nobody takes (RFC 6121 §8.5.2.2.1).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Fate {
+    /// It waits in the log.
+    Waits,
+    /// A module has dealt with it.
+    Dropped,
+    /// Nobody has anything to do with it.
+    Unwanted,
+    /// It is refused, and must be kept in no other way.
+    Refused(StanzaError),
+}
+
+/// Asks the modules about a message that nobody takes.
+pub(super) async fn fate(context: &mut Context<'_>, stanza: &Arc<Envelope>, account_exists: bool) -> Fate {
+    // The unacked messages of a removed account's sessions come here too.
+    let account_exists = account_exists && !context.account.is_known_missing();
+    let mut event = UndeliverableMessage { stanza: stanza.clone(), account_exists, waits: false };
+    let point = &context.hooks.undeliverable_message;
+    match point.run(context, &mut event).await {
+        Flow::Continue if event.waits => Fate::Waits,
+        Flow::Continue => Fate::Unwanted,
+        Flow::Handled => Fate::Dropped,
+        Flow::Reject(error) => Fate::Refused(error),
+    }
+}
+
+/// Whether the archive shows an entry, by the owner's copy of its message.
+pub(super) fn is_archived(context: &Context<'_>, stanza: &Envelope) -> bool {
+    stanza.to_element().is_ok_and(|element| StanzaId::of(&element, context.account.jid.as_str()).is_some())
+}

@@ -1,0 +1,51 @@
+//! Stanzas of a service's entities, which go out in order with the entity's stored messages.
+
+use std::sync::Arc;
+
+use vesta_xmpp::{Envelope, Jid, StanzaError};
+
+use super::deliver::bounce;
+use super::keys::marks_of_asked;
+use super::store::{New, append, enqueue, messages};
+use crate::StoreError;
+use crate::hooks::Context;
+use crate::log::{LogId, bear_id};
+use crate::service::Outgoing;
+use crate::writes::{Step, Way};
+
+/// See [`Context::post`].
+pub(crate) async fn post(
+    context: &mut Context<'_>,
+    asked: &Arc<Envelope>,
+    message: Envelope,
+    kept: &Envelope,
+    to: Vec<Jid>,
+) -> Result<Option<Arc<Envelope>>, StanzaError> {
+    context.account.load_log(context.ports).await?;
+    let marks = marks_of_asked(context, asked);
+    if let Some(first) = messages(context).find(marks) {
+        if context.account.log.is_entry_under_way(first) {
+            enqueue(context, None, Step::Again { stanza: asked.clone(), marks });
+        }
+        return Ok(None);
+    }
+    let mut posted = None;
+    let new = New { way: Way::In, marks, archived: true, waits: false };
+    let (owner, ids) = (context.account.jid.clone(), context.ports.archive_ids());
+    append(context, kept, new, |entry| {
+        let mut message = message;
+        bear_id(&mut message, &owner, ids, entry.id, true);
+        let message = posted.insert(Arc::new(message)).clone();
+        Step::Posted { outgoing: Outgoing { stanza: message, to }, asked: asked.clone(), entry: entry.id }
+    })?;
+    Ok(posted)
+}
+
+/// The message of [`post`] could not be stored.
+pub(super) fn post_failed(context: &mut Context<'_>, asked: &Envelope, entry: LogId, error: StoreError) {
+    let marks = marks_of_asked(context, asked);
+    messages(context).forget(entry, marks);
+    // Later decisions may depend on the message, so the entity is loaded again.
+    context.account.forget_modules();
+    bounce(context, asked, &error.into());
+}
