@@ -138,6 +138,7 @@ def delivery() -> list[Panel]:
                 "routed": rate("vesta_router_stanzas_routed_total"),
                 "forwarded": rate("vesta_router_stanzas_forwarded_total"),
                 "bounced": rate("vesta_router_stanzas_bounced_total"),
+                "best effort dropped": rate("vesta_router_stanzas_dropped_total"),
                 "duplicates dropped": rate("vesta_router_stanzas_recognised_total"),
             },
         ),
@@ -154,8 +155,8 @@ def delivery() -> list[Panel]:
 
 def rooms() -> list[Panel]:
     return [
-        per_node("Occupied rooms", "short", "vesta_rooms_active"),
-        per_node("Occupants", "short", "vesta_rooms_occupants"),
+        per_node("Occupied rooms", "short", "vesta_service_entities"),
+        per_node("Occupants", "short", "vesta_service_records"),
         percentiles("Recipients per message", "vesta_router_message_fan_out_recipients", unit="short"),
         percentiles("Delivery time", DELIVERY + '{kind="room"}', "Dots link to traces."),
         graph(

@@ -16,7 +16,8 @@ use crate::module::Module;
 use crate::service::{Served, Service};
 use crate::store::{Store, StoreError};
 use crate::{
-    Account, Host, Logged, Ports, Session, SessionKey, Timestamp, accounts, authentication, presence, roster, routing,
+    Account, DomainKind, Host, Logged, Ports, RouteTable, Session, SessionKey, Timestamp, accounts, authentication,
+    presence, roster, routing,
 };
 
 /// What an operator may set.
@@ -160,9 +161,12 @@ impl Engine {
         self.hosts.get(domain).or_else(of_service)
     }
 
-    /// The domains that services own.
-    pub fn services(&self) -> impl Iterator<Item = String> + '_ {
-        self.services.keys().cloned()
+    /// The virtual hosts and their services.
+    pub fn routes(&self) -> RouteTable {
+        let mut routes = RouteTable::default();
+        self.hosts.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
+        self.services.keys().for_each(|domain| routes.add(domain, DomainKind::Service));
+        routes
     }
 
     /// The stream features that a virtual host advertises after authentication, beside those of the stream itself, as written

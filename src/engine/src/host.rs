@@ -1,6 +1,6 @@
-//! The virtual hosts that a deployment serves.
+//! The virtual hosts, and the route table that says who owns each domain.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// One virtual host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -9,45 +9,53 @@ pub struct Host {
     pub domain: String,
 }
 
-/// All of them, by domainpart.
-#[derive(Clone, Debug, Default)]
-pub struct Hosts {
-    hosts: BTreeMap<String, Host>,
-    /// The domains of services beside them.
-    services: BTreeSet<String>,
+/// Who owns a domain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DomainKind {
+    /// A virtual host, which has accounts and sessions.
+    Host,
+    /// A module's [service](crate::service), whose entities live in the shards.
+    Service,
+    /// An external component, reached over its own stream.
+    Component,
+    /// Another server.
+    Remote,
 }
 
-impl Hosts {
-    /// From their list.
-    pub fn new(hosts: impl IntoIterator<Item = Host>) -> Self {
-        let hosts = hosts.into_iter().map(|host| (host.domain.clone(), host)).collect();
-        Self { hosts, services: BTreeSet::new() }
+impl DomainKind {
+    /// Whether the domain's addresses live in this cluster's shards.
+    pub fn is_local(self) -> bool {
+        matches!(self, DomainKind::Host | DomainKind::Service)
+    }
+}
+
+/// The domains that stanzas can be routed to.
+#[derive(Clone, Debug, Default)]
+pub struct RouteTable(BTreeMap<String, DomainKind>);
+
+impl RouteTable {
+    /// Adds a domain, unless it has an owner already.
+    pub fn add(&mut self, domain: &str, kind: DomainKind) {
+        self.0.entry(domain.to_owned()).or_insert(kind);
     }
 
-    /// Adds the domains that services own ([`crate::service`]).
-    #[must_use]
-    pub fn with_services(mut self, domains: impl IntoIterator<Item = String>) -> Self {
-        self.services.extend(domains);
-        self
+    /// The domain's owner, if there is a route to it.
+    pub fn kind(&self, domain: &str) -> Option<DomainKind> {
+        self.0.get(domain).copied()
     }
 
-    /// Whether stanzas to the domainpart are for somebody here: an account or a service.
-    pub fn reaches(&self, domain: &str) -> bool {
-        self.serves(domain) || self.services.contains(domain)
+    /// Whether the domain is a virtual host.
+    pub fn is_host(&self, domain: &str) -> bool {
+        self.kind(domain) == Some(DomainKind::Host)
     }
 
-    /// The host of this domainpart, if it is served here.
-    pub fn get(&self, domain: &str) -> Option<&Host> {
-        self.hosts.get(domain)
+    /// Whether the domain's addresses live in this cluster's shards.
+    pub fn is_local(&self, domain: &str) -> bool {
+        self.kind(domain).is_some_and(DomainKind::is_local)
     }
 
-    /// Whether the domainpart is that of a virtual host here, which has accounts.
-    pub fn serves(&self, domain: &str) -> bool {
-        self.hosts.contains_key(domain)
-    }
-
-    /// The domainparts of all, and behind them those of services.
-    pub fn domains(&self) -> impl Iterator<Item = &str> {
-        self.hosts.keys().chain(&self.services).map(String::as_str)
+    /// The domains of one kind.
+    pub fn domains(&self, kind: DomainKind) -> impl Iterator<Item = &str> {
+        self.0.iter().filter(move |(_, its)| **its == kind).map(|(domain, _)| domain.as_str())
     }
 }

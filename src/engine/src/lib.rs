@@ -12,6 +12,7 @@
 //! | `presence` | RFC 6121 §4: broadcast, directed presence, probes |
 //! | [`roster`] | RFC 6121 §2, §3 and appendix A: rosters and subscriptions |
 //! | `accounts`, `authentication`, `logins` | making and removing accounts; SASL's questions, and what is kept between them |
+//! | [`host`], `delivery_class` | the route table; the guarantees that a sender can choose from |
 //! | [`ports`] | what the engine asks of the world: sessions, delivery, routing, time, chance |
 //! | [`store`], [`log`] | durable data, as ports; the messages of an account |
 //! | [`writes`], [`recent`] | pending writes to the message store; deduplication |
@@ -24,6 +25,7 @@ pub mod account;
 mod accounts;
 pub mod archive_ids;
 mod authentication;
+mod delivery_class;
 pub mod engine;
 mod errors;
 pub mod hooks;
@@ -45,8 +47,9 @@ pub mod testing;
 pub mod writes;
 
 pub use account::Account;
+pub use delivery_class::DeliveryClass;
 pub use engine::{Engine, Settings};
-pub use host::{Host, Hosts};
+pub use host::{DomainKind, Host, RouteTable};
 pub use ports::Ports;
 pub use session::{Session, SessionChange, SessionKey};
 pub use store::{Fence, Store, StoreError};

@@ -12,7 +12,7 @@ use crate::log::{LogId, Mark};
 use crate::recent::{Recent, before_a_turn};
 use crate::service::RecordChange;
 use crate::store::{Change, Fence, Store};
-use crate::{Hosts, Logged, Session, SessionChange, SessionKey, StoreError, Timestamp};
+use crate::{DeliveryClass, DomainKind, Logged, Session, SessionChange, SessionKey, StoreError, Timestamp};
 
 /// Sessions of an account: one or two, mostly.
 pub type Sessions = SmallVec<[Arc<Session>; 2]>;
@@ -26,15 +26,6 @@ pub trait Ports: Send + Sync {
 
     /// A new random identifier of 128 bit, as text that may stand in an attribute.
     fn random_id(&self) -> String;
-
-    /// The virtual hosts served.
-    fn hosts(&self) -> &Hosts;
-
-    /// Whether [`Ports::route`] knows a way to this domainpart: a virtual host of ours, a service, a remote server. Where there
-    /// is none the sender gets `remote-server-not-found`.
-    fn reaches(&self, domain: &str) -> bool {
-        self.hosts().reaches(domain)
-    }
 
     /// The account's bound sessions as of now, in the order of binding. The account must be the event's own.
     fn sessions(&self, account: &BareJid) -> Sessions;
@@ -86,16 +77,14 @@ pub trait Ports: Send + Sync {
         self.deliver(account, &[session], answer);
     }
 
-    /// Sends a stanza on to the owner of its `to`: an account of a local host (this one too), or a remote domain. Stanzas
-    /// routed to one address arrive in the order of the calls. What can't be routed comes back to `from` as an error.
-    fn route(&self, stanza: Arc<Envelope>);
+    /// The domain's owner in the route table. Without one, a stanza's sender gets `remote-server-not-found`.
+    fn domain_kind(&self, domain: &str) -> Option<DomainKind>;
 
-    /// Sends a stanza without `to` to each of these addresses, as [`Ports::route`] does.
-    fn send_to_each(&self, stanza: &Arc<Envelope>, to: &[Jid]) {
-        for to in to {
-            self.route(Arc::new(Envelope::clone(stanza).with_to(to.clone())));
-        }
-    }
+    /// Routes a stanza to its `to`. Stanzas to one address arrive in the order of the calls. One that cannot be routed is bounced.
+    fn route(&self, class: DeliveryClass, stanza: Arc<Envelope>);
+
+    /// Routes a stanza without `to` to each of these addresses.
+    fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]);
 
     /// The records of the event's own entity ([`crate::service`]), in the order of their names.
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)>;
@@ -173,6 +162,11 @@ pub trait Ports: Send + Sync {
 }
 
 impl dyn Ports + '_ {
+    /// Routes a client's stanza, or the answer to one, in the class that its kind implies.
+    pub(crate) fn relay(&self, stanza: Arc<Envelope>) {
+        self.route(DeliveryClass::of(&stanza), stanza);
+    }
+
     /// Heeds what the store says to an operation that carries [`Ports::fence`].
     pub(crate) fn heed<T>(&self, outcome: Result<T, StoreError>) -> Result<T, StoreError> {
         if matches!(outcome, Err(StoreError::Fenced)) {

@@ -12,14 +12,14 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
 
-use crate::Ports;
 use crate::hooks::{AccountError, Context, IqAnswer};
 use crate::ports::Undecided;
 use crate::routing::{entity, store};
 use crate::store::{Credentials, StoreError};
 use crate::writes::Step;
+use crate::{DeliveryClass, Ports};
 
 /// The name of the value by which an entity says that it is to end when it has no records left. Where these are lost with the whole
 /// cluster, the shard's leader finds the entity by it and asks for its presence, so that it looks at itself.
@@ -131,16 +131,10 @@ impl Context<'_> {
     }
 }
 
-/// Whether a stanza to a connected resource needs no rule but to be handed to it: those of which a room says many.
-pub fn goes_to_sessions_alone(kind: StanzaType) -> bool {
-    use PresenceType::{Available, Unavailable};
-    matches!(kind, StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(Available | Unavailable))
-}
-
 /// Hands stanzas to the world.
 pub(crate) fn say(context: &Context<'_>, outgoing: &[Outgoing]) {
     for Outgoing { stanza, to } in outgoing {
-        context.ports.send_to_each(stanza, to);
+        context.ports.send(DeliveryClass::of_entity(stanza), stanza, to);
     }
 }
 

@@ -28,7 +28,7 @@ use vesta_engine::hooks::{
 };
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::recent;
-use vesta_engine::{Session, SessionChange};
+use vesta_engine::{DomainKind, Session, SessionChange};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::carbon::{Carbon, Direction, Switch};
 use vesta_xmpp::payload::forwarded::Forwarded;
@@ -157,9 +157,8 @@ fn remember(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) 
 fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: Direction) -> bool {
     let is_remembered = |name| context.account.cached::<Eligible>().is_some_and(|eligible| eligible.0.contains(&name));
     // A room's error may echo a `groupchat` message.
-    let hosts = context.ports.hosts();
-    let is_room =
-        peer(error, direction).is_some_and(|peer| hosts.reaches(peer.domain()) && !hosts.serves(peer.domain()));
+    let is_room = peer(error, direction)
+        .is_some_and(|peer| context.ports.domain_kind(peer.domain()) == Some(DomainKind::Service));
     exchange(context, error, direction).is_some_and(is_remembered) || (!is_room && is_eligible(error, direction))
 }
 

@@ -62,7 +62,7 @@ impl Router {
             AccountAction::Ask { is_set, payload } => AdminCommand::Ask { is_set, payload },
             AccountAction::Trace { seconds } => return self.trace_account(account, seconds),
         };
-        if self.hosts.serves(account.domain()) == is_asked || !self.hosts.reaches(account.domain()) {
+        if self.routes.is_host(account.domain()) == is_asked || !self.routes.is_local(account.domain()) {
             let text = format!("the domain {} is not served here: add it to the configuration", account.domain());
             return Err(AdministrationError::Invalid(text));
         }
@@ -87,7 +87,7 @@ impl Router {
 
     /// Tells all connection managers, where traces begin. Each of them is linked to every router.
     fn trace_account(&self, account: BareJid, seconds: u32) -> Result<Outcome, AdministrationError> {
-        if !self.hosts.reaches(account.domain()) {
+        if !self.routes.is_local(account.domain()) {
             return Err(AdministrationError::Invalid(format!("the domain {} is not served here", account.domain())));
         }
         for link in self.managers.links().iter().filter(|link| link.version >= TRACE_ACCOUNT_VERSION) {
@@ -249,7 +249,7 @@ impl Administration for RouterAdministration {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<UserRecord>, AdministrationError> {
-        if !self.router.hosts.serves(host) {
+        if !self.router.routes.is_host(host) {
             return Err(AdministrationError::Invalid(format!("the domain {host} is not served here")));
         }
         let rows = self.router.store.accounts(host, after, limit.min(ROWS_MAX)).await;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vesta_engine::StoreError;
 use vesta_engine::service::UNTIL_EMPTY;
+use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::ids::shard_of;
 use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
@@ -35,17 +35,17 @@ pub async fn run(router: Arc<Router>) {
         }
         match look(&router, &new).await {
             Ok(()) => done.extend(new),
-            Err(error) => tracing::warn!(%error, "cannot delete empty temporary rooms; will retry"),
+            Err(error) => tracing::warn!(%error, "cannot delete empty temporary entities; will retry"),
         }
     }
 }
 
 /// Asks the entities of these shards that have lost their records. Somebody may come meanwhile: that is theirs to know.
 async fn look(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<(), StoreError> {
-    for domain in router.engine.services() {
+    for domain in router.routes.domains(DomainKind::Service) {
         let mut after: Option<BareJid> = None;
         loop {
-            let found = router.store.data_by_account(&domain, UNTIL_EMPTY, after.as_ref(), STEP).await?;
+            let found = router.store.data_by_account(domain, UNTIL_EMPTY, after.as_ref(), STEP).await?;
             let is_last = found.len() < STEP as usize;
             for (entity, _) in found {
                 if is_left(router, shards, &entity) {

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vesta_engine::DomainKind;
 use vesta_wire::ids::shard_of;
 
 use crate::clock;
@@ -22,7 +23,7 @@ pub async fn run(router: Arc<Router>) {
     let mut tick = tokio::time::interval(EVERY);
     loop {
         tick.tick().await;
-        for domain in router.hosts.domains() {
+        for domain in router.routes.domains(DomainKind::Host).chain(router.routes.domains(DomainKind::Service)) {
             prune(&router, domain).await;
         }
     }

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use vesta_engine::archive_ids::ArchiveIds;
-use vesta_engine::{Engine, Hosts, Store};
+use vesta_engine::{Engine, RouteTable, Store};
 use vesta_telemetry::{Level, Span, Trace, Value};
 use vesta_wire::attach::{Leader, RequestId, RouterInfo, ToManager};
 use vesta_wire::cluster::{ClusterDialer, ClusterId, Identity};
@@ -62,8 +62,8 @@ pub struct Router {
     pub store: Arc<dyn Store>,
     /// The deployment's archive id codec, once its key has been read from the store.
     pub archive_ids: OnceLock<ArchiveIds>,
-    /// The virtual hosts, and the domains of services.
-    pub hosts: Arc<Hosts>,
+    /// Who owns each domain.
+    pub routes: RouteTable,
     /// The connection managers.
     pub managers: Managers,
     /// What is counted.
@@ -120,8 +120,6 @@ pub struct Parts {
     pub engine: Arc<Engine>,
     /// See [`Router::store`].
     pub store: Arc<dyn Store>,
-    /// See [`Router::hosts`].
-    pub hosts: Arc<Hosts>,
     /// See [`Router::dialers`].
     pub dialers: Dialers,
     /// See [`Router::metrics`].
@@ -133,10 +131,10 @@ impl Router {
     pub fn new(parts: Parts) -> Arc<Self> {
         let router = Arc::new(Self {
             config: parts.config,
+            routes: parts.engine.routes(),
             engine: parts.engine,
             store: parts.store,
             archive_ids: OnceLock::new(),
-            hosts: parts.hosts,
             managers: Managers::default(),
             metrics: parts.metrics,
             dialers: parts.dialers,

@@ -23,12 +23,20 @@ impl Router {
             tracing::error!(kind = ?arrived.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
             return arrived.guard.done();
         };
-        if !self.hosts.reaches(to.domain()) {
+        if !self.routes.is_local(to.domain()) {
             return self.fail(arrived, &Condition::RemoteServerNotFound.into());
         }
         self.metrics.routed();
         let shard = shard_of(to.bare_str(), self.shards());
         self.send(shard, Parcel::One(arrived));
+    }
+
+    /// Routes a stanza that nothing waits for, unless the lanes are crowded.
+    pub fn route_best_effort(self: &Arc<Self>, stanza: Arc<Envelope>) {
+        match self.lanes.is_crowded() {
+            true => self.metrics.best_effort_dropped(),
+            false => self.route(Arrived { stanza, ingress: None, guard: AckGuard::none() }),
+        }
     }
 
     /// Gives something to the leader of its shard, be it this node.
@@ -89,8 +97,14 @@ impl Router {
         self.metrics.broadcast(stanza);
         self.metrics.fan_out(stanza.kind, to.len());
         let mut by_shard: HashMap<ShardId, Vec<Jid>> = HashMap::default();
-        for to in to.iter().filter(|to| self.hosts.reaches(to.domain())) {
-            by_shard.entry(shard_of(to.bare_str(), self.shards())).or_default().push(to.clone());
+        for to in to {
+            if self.routes.is_local(to.domain()) {
+                by_shard.entry(shard_of(to.bare_str(), self.shards())).or_default().push(to.clone());
+            } else {
+                // Outside the shards there is no fan-out: each recipient gets a stanza of its own.
+                let stanza = Arc::new(Envelope::clone(stanza).with_to(to.clone()));
+                self.route(Arrived { stanza, ingress: None, guard: guard.clone() });
+            }
         }
         for (shard, recipients) in by_shard {
             self.metrics.routed();
@@ -169,7 +183,7 @@ impl Router {
     pub fn bounce(self: &Arc<Self>, stanza: &Envelope, error: &StanzaError) {
         self.metrics.bounced();
         let Some(answer) = stanza.error(error) else { return };
-        if answer.to.as_ref().is_some_and(|to| self.hosts.reaches(to.domain())) {
+        if answer.to.as_ref().is_some_and(|to| self.routes.is_local(to.domain())) {
             self.route(Arrived { stanza: Arc::new(answer), ingress: None, guard: AckGuard::none() });
         }
     }

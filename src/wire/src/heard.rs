@@ -154,64 +154,64 @@ impl Entries {
 /// How many rooms are remembered of a session (P7), those that were heard last: 16 bytes each.
 const ROOMS_MAX: usize = 256;
 
-/// A message in the log of a room.
+/// A broadcast message, by its entry in its source's message store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RoomEntry {
-    /// The room: a hash of its address.
-    pub room: u64,
+pub struct BroadcastEntry {
+    /// A hash of the sending entity's address.
+    pub source: u64,
     /// The entry's id.
     pub logged: u64,
 }
 
-impl RoomEntry {
+impl BroadcastEntry {
     /// Of a stanza, if it is such a message.
     pub fn of(stanza: &Envelope) -> Option<Self> {
         if stanza.logged == 0 || stanza.kind != StanzaType::Message(MessageType::Groupchat) {
             return None;
         }
-        let room = digest128(&[stanza.from.as_ref()?.bare_str().as_bytes()]) as u64;
-        Some(Self { room, logged: stanza.logged })
+        let source = digest128(&[stanza.from.as_ref()?.bare_str().as_bytes()]) as u64;
+        Some(Self { source, logged: stanza.logged })
     }
 }
 
 /// See the module's documentation. The room that was heard last is the last.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Heard(pub Vec<RoomEntry>);
+pub struct Heard(pub Vec<BroadcastEntry>);
 
 impl Heard {
     /// A stanza has come that is this message. Who enters is told where the room stands ([`Flags::COPY`]), whatever was heard there before:
     /// one that was made anew may begin with lower ids. Where that may come for the second time, more may have been heard since.
-    pub fn hear(&mut self, stanza: &Envelope, entry: RoomEntry) {
+    pub fn hear(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
         if stanza.flags.has(Flags::COPY) && !stanza.flags.has(Flags::AGAIN) {
-            self.0.retain(|it| it.room != entry.room);
+            self.0.retain(|it| it.source != entry.source);
         }
         self.note(entry);
     }
 
     /// A message has come.
-    pub fn note(&mut self, entry: RoomEntry) {
-        if let Some(last) = self.0.last_mut().filter(|last| last.room == entry.room) {
+    pub fn note(&mut self, entry: BroadcastEntry) {
+        if let Some(last) = self.0.last_mut().filter(|last| last.source == entry.source) {
             last.logged = last.logged.max(entry.logged);
             return;
         }
-        let before = self.0.iter().position(|it| it.room == entry.room).map(|at| self.0.remove(at));
+        let before = self.0.iter().position(|it| it.source == entry.source).map(|at| self.0.remove(at));
         if self.0.len() == ROOMS_MAX {
             self.0.remove(0);
         }
         let logged = before.map_or(0, |before| before.logged).max(entry.logged);
-        self.0.push(RoomEntry { logged, ..entry });
+        self.0.push(BroadcastEntry { logged, ..entry });
     }
 
     /// Whether a message that is said once more has come already. Of a room that nothing is known of, it has: its occupants were told where
     /// it stood when they entered.
-    pub fn has(&self, entry: RoomEntry) -> bool {
-        self.0.iter().find(|it| it.room == entry.room).is_none_or(|it| entry.logged <= it.logged)
+    pub fn has(&self, entry: BroadcastEntry) -> bool {
+        self.0.iter().find(|it| it.source == entry.source).is_none_or(|it| entry.logged <= it.logged)
     }
 
     /// Whether a message that does not say so comes again, or behind younger ones: the room has another leader by now, which has said it.
     /// Of a room that nothing is known of, none does; and who enters is told where it stands in any case.
-    pub fn is_late(&self, stanza: &Envelope, entry: RoomEntry) -> bool {
-        let known = self.0.iter().rev().find(|it| it.room == entry.room);
+    pub fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
+        let known = self.0.iter().rev().find(|it| it.source == entry.source);
         !stanza.flags.has(Flags::COPY) && known.is_some_and(|it| entry.logged <= it.logged)
     }
 }
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn what_was_heard_is_known_room_by_room() {
-        let entry = |room, logged| RoomEntry { room, logged };
+        let entry = |room, logged| BroadcastEntry { source: room, logged };
         let mut heard = Heard::default();
         assert!(heard.has(entry(1, 7)), "nothing is known of it");
         for (room, logged) in [(1, 5), (2, 9), (1, 7), (1, 6)] {

@@ -31,7 +31,7 @@ const POSITIVE: [&str; 17] = [
     "vesta_router_message_fan_out_recipients_sum",
     "vesta_router_presence_fan_out_recipients_sum",
     "vesta_router_leaderships_total",
-    "vesta_rooms_occupants",
+    "vesta_service_records",
     "vesta_cluster_members{state='reachable'}",
     "vesta_link_sent_bytes_total",
     "vesta_queue_items",

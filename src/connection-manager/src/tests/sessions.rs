@@ -6,7 +6,7 @@ use vesta_telemetry::Trace;
 
 use tokio::net::TcpStream;
 use vesta_wire::attach::{Announced, EndReason, Inbound, Leader, OLDEST, RouterInfo, Target, ToManager, ToRouter};
-use vesta_wire::heard::RoomEntry;
+use vesta_wire::heard::BroadcastEntry;
 use vesta_wire::{Epoch, NodeId, Sequence, Term};
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::{Envelope, Jid, MessageType, Postmark, StanzaType};
@@ -142,7 +142,7 @@ fn p2_a_new_leader_is_told_which_messages_have_come() {
         router.send(ToManager::Leaders(vec![Leader { shard: SHARD, term: Term(4), node: Some(NodeId(1)) }])).await;
         loop {
             if let ToRouter::Announce { entries, heard, term: Term(4), .. } = router.next().await {
-                assert_eq!(heard.0, RoomEntry::of(&said).as_slice());
+                assert_eq!(heard.0, BroadcastEntry::of(&said).as_slice());
                 return assert!(entries.unlogged().has(postmark));
             }
         }

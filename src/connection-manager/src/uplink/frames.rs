@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vesta_telemetry::{Trace, trace_account};
 use vesta_wire::attach::{Announced, Leader, Target, ToManager};
-use vesta_wire::heard::RoomEntry;
+use vesta_wire::heard::BroadcastEntry;
 use vesta_wire::{Epoch, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 
@@ -171,14 +171,14 @@ impl Uplink {
 struct Shared<'a> {
     stanza: &'a Arc<Envelope>,
     /// What it is in the log of its room.
-    entry: Option<RoomEntry>,
+    entry: Option<BroadcastEntry>,
     sessions: usize,
     xml: Vec<u8>,
 }
 
 impl<'a> Shared<'a> {
     fn new(stanza: &'a Arc<Envelope>, sessions: usize) -> Self {
-        Self { stanza, entry: RoomEntry::of(stanza), sessions, xml: Vec::new() }
+        Self { stanza, entry: BroadcastEntry::of(stanza), sessions, xml: Vec::new() }
     }
 
     fn write(&mut self, out: &mut Vec<u8>, session: &Session) {

@@ -63,7 +63,7 @@ pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envel
     let push = save(context, after).await?.or_again(context, &contact, stanza);
     let may_have_passed = is_repeated(stanza) && (request != Request::Subscribed || next.contact_sees_us());
     if pass == Pass::Yes || may_have_passed {
-        context.ports.route(Arc::new(between(stanza, context.account.jid.clone(), contact.clone())));
+        context.ports.relay(Arc::new(between(stanza, context.account.jid.clone(), contact.clone())));
     }
     push.send(context);
     update_visibility(context, &contact, State::of(&before), next);
@@ -235,8 +235,8 @@ fn answer_again(context: &Context<'_>, request: Request, contact: &BareJid) {
 }
 
 fn on_behalf(context: &Context<'_>, stanza: Envelope, contact: &BareJid) {
-    if context.ports.reaches(contact.domain()) {
-        context.ports.route(Arc::new(stanza.with_from(context.account.jid.clone()).with_to(contact.clone())));
+    if context.ports.domain_kind(contact.domain()).is_some() {
+        context.ports.relay(Arc::new(stanza.with_from(context.account.jid.clone()).with_to(contact.clone())));
     }
 }
 

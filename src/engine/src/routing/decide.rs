@@ -31,7 +31,7 @@ pub(crate) fn destination(context: &Context<'_>, to: Option<&Jid>) -> Destinatio
         Destination::OwnAccount
     } else if to.local().is_none() && to.domain() == context.account.jid.domain() {
         Destination::Server
-    } else if context.ports.reaches(to.domain()) {
+    } else if context.ports.domain_kind(to.domain()).is_some() {
         Destination::Elsewhere
     } else {
         Destination::Nowhere

@@ -38,7 +38,7 @@ pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
         (Some(session), Some(to)) if *to == *session.jid => {
             context.ports.answer(&context.account.jid, session.key, Arc::new(answer));
         }
-        (_, Some(_)) => context.ports.route(Arc::new(answer)),
+        (_, Some(_)) => context.ports.relay(Arc::new(answer)),
         (_, None) => tracing::debug!("dropped a response that has no recipient"),
     }
 }

@@ -2,6 +2,7 @@
 
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaType};
 
+use crate::DomainKind;
 use crate::hooks::Context;
 use crate::log::Mark;
 use crate::recent::Marks;
@@ -36,5 +37,5 @@ fn origin_key(context: &Context<'_>, stanza: &Envelope, recipient: fn(&Jid) -> &
 
 fn is_from_occupant(context: &Context<'_>, stanza: &Envelope) -> bool {
     stanza.flags.has(Flags::MUC_USER)
-        && stanza.from.as_ref().is_some_and(|from| !context.ports.hosts().serves(from.domain()))
+        && stanza.from.as_ref().is_some_and(|from| context.ports.domain_kind(from.domain()) != Some(DomainKind::Host))
 }

@@ -40,7 +40,7 @@ pub(super) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope
         Destination::Nowhere => Box::pin(refuse(context, stanza, Condition::RemoteServerNotFound)).await,
         Destination::Elsewhere => {
             if store::sent(context, &stanza, archived).await {
-                context.ports.route(stanza);
+                context.ports.relay(stanza);
             }
         }
     }

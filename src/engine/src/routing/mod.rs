@@ -52,7 +52,7 @@ pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
         // On the heap: these are few, and the future of every event is as large as that of the largest.
         Destination::OwnAccount => Box::pin(to_account(context, stanza)).await,
         Destination::Server => to_server(context, &stanza).await,
-        Destination::Elsewhere => context.ports.route(stanza),
+        Destination::Elsewhere => context.ports.relay(stanza),
         Destination::Nowhere => bounce(context, &stanza, &Condition::RemoteServerNotFound.into()),
     }
 }

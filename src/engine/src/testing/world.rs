@@ -21,7 +21,7 @@ use crate::module::Module;
 use crate::recent::Recent;
 use crate::roster::{RosterItem, Subscription};
 use crate::store::{Change, Credentials, Store, StoreError};
-use crate::{Account, Engine, Host, Hosts, Ports, Session, SessionKey};
+use crate::{Account, DomainKind, Engine, Host, Ports, Session, SessionKey};
 
 /// The virtual hosts of every world.
 const HOSTS: [&str; 2] = ["example.com", "example.net"];
@@ -53,11 +53,10 @@ impl World {
         let host = |domain: &str| Host { domain: domain.to_owned() };
         let engine = Engine::new(settings, HOSTS.map(|domain| (host(domain), modules.clone())));
         let ports = WorldPorts {
-            hosts: Hosts::new(HOSTS.map(host)).with_services(engine.services()),
             store: MemoryStore::default(),
             recent: Recent::default(),
             archive_ids: ArchiveIds::new([7; 16]).into(),
-            state: Arc::new(Mutex::new(State::default())),
+            state: Arc::new(Mutex::new(State { routes: engine.routes(), ..State::default() })),
         };
         Self { engine, ports, accounts: RefCell::default() }
     }
@@ -134,7 +133,7 @@ impl World {
 
     /// Makes a domain reachable that is served elsewhere.
     pub fn remote_domain(&self, domain: &str) {
-        self.ports.state().remote_domains.push(domain.to_owned());
+        self.ports.state().routes.add(domain, DomainKind::Remote);
     }
 
     /// A stanza comes from elsewhere.

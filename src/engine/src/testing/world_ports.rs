@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, StreamError};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, StreamError};
 
 use super::memory::MemoryStore;
 use crate::archive_ids::ArchiveIds;
@@ -14,7 +14,7 @@ use crate::ports::{Sessions, Undecided};
 use crate::recent::Recent;
 use crate::service::RecordChange;
 use crate::store::{Change, Fence, Store, StoreError};
-use crate::{Hosts, Logged, Ports, Session, SessionChange, SessionKey, Timestamp};
+use crate::{DeliveryClass, DomainKind, Logged, Ports, RouteTable, Session, SessionChange, SessionKey, Timestamp};
 
 /// The one leader there is.
 pub(super) const FENCE: Fence = Fence { shard: 0, generation: 1, term: 1 };
@@ -49,8 +49,8 @@ pub(super) struct State {
     pub(super) events: VecDeque<Event>,
     /// Of entities, by name.
     pub(super) records: BTreeMap<BareJid, BTreeMap<String, Bytes>>,
-    /// Domains elsewhere that can be reached, and what was sent to them.
-    pub(super) remote_domains: Vec<String>,
+    pub(super) routes: RouteTable,
+    /// The stanzas sent to remote domains.
     pub(super) remote: VecDeque<Envelope>,
     /// Whether the shard can't agree.
     pub(super) undecided: bool,
@@ -92,7 +92,6 @@ impl State {
 }
 
 pub(super) struct WorldPorts {
-    pub(super) hosts: Hosts,
     pub(super) store: MemoryStore,
     pub(super) recent: Recent,
     pub(super) archive_ids: OnceLock<ArchiveIds>,
@@ -119,14 +118,6 @@ impl Ports for WorldPorts {
         let mut state = self.state();
         state.ids += 1;
         format!("id-{}", state.ids)
-    }
-
-    fn hosts(&self) -> &Hosts {
-        &self.hosts
-    }
-
-    fn reaches(&self, domain: &str) -> bool {
-        self.hosts.reaches(domain) || self.state().remote_domains.iter().any(|it| it == domain)
     }
 
     fn sessions(&self, account: &BareJid) -> Sessions {
@@ -180,12 +171,20 @@ impl Ports for WorldPorts {
         self.state().flushing.insert(account.clone());
     }
 
-    fn route(&self, stanza: Arc<Envelope>) {
+    fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
+        self.state().routes.kind(domain)
+    }
+
+    fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]) {
+        to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
+    }
+
+    fn route(&self, _: DeliveryClass, stanza: Arc<Envelope>) {
         let domain = stanza.to.as_ref().expect("a routed stanza has an address").domain().to_owned();
         assert!(stanza.from.is_some(), "a routed stanza says from whom it is");
-        assert!(self.reaches(&domain), "routed to nowhere: {domain}");
+        assert!(self.domain_kind(&domain).is_some(), "routed to nowhere: {domain}");
         let mut state = self.state();
-        if self.hosts.reaches(&domain) {
+        if state.routes.is_local(&domain) {
             let ingress = state.ingress.filter(|_| state.is_client_frame);
             state.events.push_back(Event::Inbound(stanza, ingress));
         } else {

@@ -460,8 +460,8 @@ mod tests {
         ManagerName { name: "cm-1".into(), incarnation }
     }
 
-    fn handle(room: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
-        let (sender, receiver) = mpsc::channel(room);
+    fn handle(source: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
+        let (sender, receiver) = mpsc::channel(source);
         (Arc::new(ManagerHandle::new(name(1), sender, true)), receiver)
     }
 

@@ -172,8 +172,8 @@ fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwn
 /// Whoever tells how people in a room are leads it. Nobody else may have told of that yet, and what the last one still says is late from now on.
 fn learn_leader(router: &Router, node: NodeId, stanza: &Envelope, term: Term) {
     let StanzaType::Presence(_) = stanza.kind else { return };
-    let Some(occupant) = &stanza.from else { return };
-    let shard = shard_of(occupant.bare_str(), router.shards());
+    let Some(sender) = &stanza.from else { return };
+    let shard = shard_of(sender.bare_str(), router.shards());
     if term > router.leader(shard).term {
         router.learn_leader(Leader { shard, term, node: Some(node) });
     }

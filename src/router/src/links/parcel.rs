@@ -16,10 +16,10 @@ use crate::shard::delivery::{AckGuard, Arrived, Broadcast, STANZAS_MAX};
 const PATIENCE: Duration = Duration::from_secs(10);
 /// How long what a room says waits. Those who miss a message find it in the archive, but nobody tells them later who has come or gone. Longer
 /// than it takes to open a shard anew that has lost its majority.
-const ROOM_PATIENCE: Duration = Duration::from_secs(120);
+const BROADCAST_PATIENCE: Duration = Duration::from_secs(120);
 /// How many messages of rooms wait so long for one shard. Its next leader gets them all at once, and so may each client: one that is sent too
 /// much loses its session.
-const SAID_MAX: usize = STANZAS_MAX / 2;
+const BROADCASTS_MAX: usize = STANZAS_MAX / 2;
 
 /// A stanza that waits for, or is on its way to, the leader of its shard.
 #[derive(Debug)]
@@ -44,8 +44,8 @@ impl Pending {
     }
 
     fn waits_too_long(&self, now: Instant, is_crowded: bool) -> bool {
-        let is_of_room = matches!(self.parcel, Parcel::Broadcast(_));
-        self.has_waited(if is_of_room && !is_crowded { ROOM_PATIENCE } else { PATIENCE }, now)
+        let is_broadcast = matches!(self.parcel, Parcel::Broadcast(_));
+        self.has_waited(if is_broadcast && !is_crowded { BROADCAST_PATIENCE } else { PATIENCE }, now)
     }
 
     /// The parcel as it goes to its leader, with somebody else to wait for it.
@@ -99,7 +99,7 @@ impl Parcel {
     }
 
     /// Whether a room passes on what somebody says, and not who comes or goes.
-    fn is_said(&self) -> bool {
+    fn is_broadcast_message(&self) -> bool {
         match self {
             Parcel::One(_) => false,
             Parcel::Broadcast(broadcast) => matches!(broadcast.stanza.kind, StanzaType::Message(_)),
@@ -132,7 +132,7 @@ impl Parcel {
         match self {
             Parcel::One(arrived) => router.fail(arrived, error),
             Parcel::Broadcast(broadcast) => {
-                tracing::warn!(%error, recipients = broadcast.recipients.len(), "room broadcast dropped for some occupants; check `vesta ctl cluster status`");
+                tracing::warn!(%error, recipients = broadcast.recipients.len(), "broadcast dropped for some recipients; check `vesta ctl cluster status`");
                 broadcast.guard.done();
             }
         }
@@ -153,8 +153,9 @@ pub fn release(lane: &mut Lane<Pending>, now: Instant) -> Vec<AckGuard> {
 /// come before what they may send again (P3). While a leader still has some of that, the rest waits for what becomes of it. `is_crowded`: so
 /// much waits in all that rooms get no more time than others.
 pub fn give_up(lane: &mut Lane<Pending>, now: Instant, is_crowded: bool) -> Vec<Pending> {
-    let is_too_much_said = lane.idle().filter(|it| it.parcel.is_said()).count() > SAID_MAX;
-    let is_late = |it: &Pending| it.waits_too_long(now, is_crowded || (is_too_much_said && it.parcel.is_said()));
+    let are_too_many = lane.idle().filter(|it| it.parcel.is_broadcast_message()).count() > BROADCASTS_MAX;
+    let is_late =
+        |it: &Pending| it.waits_too_long(now, is_crowded || (are_too_many && it.parcel.is_broadcast_message()));
     let late: Vec<_> = lane.idle().filter(|it| is_late(it)).map(|it| it.parcel.way()).collect();
     if late.is_empty() {
         return Vec::new();
@@ -237,10 +238,10 @@ mod tests {
         assert_eq!(ids(give_up(&mut lane, late, false)), ["1"]);
         assert_eq!(give_up(&mut lane, late, true).len(), 1);
         lane.push(said());
-        assert_eq!(give_up(&mut lane, clock::instant() + ROOM_PATIENCE, false).len(), 1);
+        assert_eq!(give_up(&mut lane, clock::instant() + BROADCAST_PATIENCE, false).len(), 1);
         lane.push(of_room(StanzaType::Presence(PresenceType::Unavailable)));
-        (0..=SAID_MAX).for_each(|_| lane.push(said()));
-        assert_eq!(give_up(&mut lane, clock::instant() + PATIENCE, false).len(), SAID_MAX + 1);
+        (0..=BROADCASTS_MAX).for_each(|_| lane.push(said()));
+        assert_eq!(give_up(&mut lane, clock::instant() + PATIENCE, false).len(), BROADCASTS_MAX + 1);
         assert_eq!(lane.pending(), 1, "who has gone is still to be told");
     }
 }

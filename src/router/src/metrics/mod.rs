@@ -45,14 +45,14 @@ impl Copies {
     /// A frame with this stanza goes over the link.
     pub fn sent(&self, stanza: &Arc<Envelope>) {
         let name = Arc::as_ptr(stanza) as u64 ^ stanza.logged;
-        if stanza.to.is_none() && self.last.swap(name, Ordering::Relaxed) != name && is_said_in_room(stanza) {
+        if stanza.to.is_none() && self.last.swap(name, Ordering::Relaxed) != name && is_broadcast_message(stanza) {
             self.count.inc();
         }
     }
 }
 
 /// Not so who comes and goes, nor what is told to who enters.
-fn is_said_in_room(stanza: &Envelope) -> bool {
+fn is_broadcast_message(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.logged > 0 && !stanza.flags.has(Flags::COPY)
 }
 
@@ -87,6 +87,7 @@ pub struct RouterMetrics {
     broadcast: Counter,
     copies: Counter,
     bounced: Counter,
+    dropped: Counter,
     overflowed: Counter,
     recognised: Counter,
     refused: Family<Reason, Counter>,
@@ -122,13 +123,14 @@ impl RouterMetrics {
             ("archive_entries_pruned", "Archived messages deleted after their retention period", &self.pruned),
             ("stanzas_routed", "Stanzas routed to their recipient's shard", &self.routed),
             ("stanzas_forwarded", "Stanzas forwarded to other routers", &self.forwarded),
-            ("stanzas_spread", "Room messages broadcast to occupants", &self.broadcast),
+            ("stanzas_spread", "Messages that services have broadcast, such as group chat messages", &self.broadcast),
             (
                 "stanzas_spread_copies",
-                "Copies of room messages sent to other routers and connection managers",
+                "Copies of broadcast messages sent to other routers and connection managers",
                 &self.copies,
             ),
             ("stanzas_bounced", "Stanzas returned with an error because they could not be routed", &self.bounced),
+            ("stanzas_dropped", "Best-effort stanzas dropped under load", &self.dropped),
             ("outbox_overflows", "Sessions ended because their client read too slowly", &self.overflowed),
             ("stanzas_recognised", "Duplicate stanzas dropped", &self.recognised),
             ("leaderships", "Times that this router became a shard's leader", &self.leaderships),
@@ -168,9 +170,9 @@ impl RouterMetrics {
         registry.register("database_durable", help, self.durable.clone());
         let help = "Time from the loss of a session's connection to its resumption";
         registry.register("resumption_age_seconds", help, self.detached_for.clone());
-        let help = "Recipients of one room message";
+        let help = "Recipients of one broadcast message";
         registry.register("message_fan_out_recipients", help, self.fan_out.message.clone());
-        let help = "Recipients of one presence broadcast by a client or a room";
+        let help = "Recipients of one presence broadcast by a client or a service";
         registry.register("presence_fan_out_recipients", help, self.fan_out.presence.clone());
     }
 
@@ -227,7 +229,7 @@ impl RouterMetrics {
 
     /// A stanza goes to many.
     pub fn broadcast(&self, stanza: &Envelope) {
-        if is_said_in_room(stanza) {
+        if is_broadcast_message(stanza) {
             self.broadcast.inc();
         }
     }
@@ -240,6 +242,11 @@ impl RouterMetrics {
     /// A stanza came back as an error.
     pub fn bounced(&self) {
         self.bounced.inc();
+    }
+
+    /// Counts a best-effort stanza that was dropped.
+    pub fn best_effort_dropped(&self) {
+        self.dropped.inc();
     }
 
     /// A session was ended because its outbox was full.

@@ -3,7 +3,7 @@
 use vesta_telemetry::Queue;
 
 pub(crate) static ACCOUNT: Queue =
-    Queue::new("account", "Events waiting for an account or room. When full, senders get `resource-constraint`.");
+    Queue::new("account", "Events waiting for an account or entity. When full, senders get `resource-constraint`.");
 pub(crate) static OUTBOX: Queue =
     Queue::new("outbox", "Stanzas that a session's client has not acknowledged. When full, the session ends.");
 pub(crate) static CSI_BUFFER: Queue =

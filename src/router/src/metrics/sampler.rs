@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use vesta_engine::DomainKind;
 use vesta_telemetry::Level;
 use vesta_wire::{NodeId, ShardId};
 
@@ -26,8 +27,8 @@ pub(super) struct Gauges {
     members: Family<[(&'static str, &'static str); 1], Gauge>,
     desired_members: Gauge,
     apply_lag: Gauge,
-    entities: Gauge,
-    records: Gauge,
+    entities: Family<[(&'static str, String); 1], Gauge>,
+    records: Family<[(&'static str, String); 1], Gauge>,
 }
 
 impl Gauges {
@@ -54,10 +55,15 @@ impl Gauges {
                 "Log entries not yet applied, in this router's most delayed replica",
                 &self.apply_lag,
             ),
-            ("vesta_rooms_active", "Occupied rooms in the shards that this router leads", &self.entities),
-            ("vesta_rooms_occupants", "Occupants of the rooms in the shards that this router leads", &self.records),
         ];
         gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge.clone()));
+        let help = "A service's entities that have records, such as occupied group chats, in the shards that this router leads";
+        registry.register("vesta_service_entities", help, self.entities.clone());
+        registry.register(
+            "vesta_service_records",
+            "The records of those entities, such as occupants",
+            self.records.clone(),
+        );
         self.set_members(0, 0, 0);
         let help = "Routers as this router sees them: reachable, unreachable, or leaving the cluster";
         registry.register("vesta_cluster_members", help, self.members.clone());
@@ -118,10 +124,11 @@ fn sample_shards(router: &Router) {
     gauges.shards.set(router.shards().into());
     gauges.leaderless.set(leaderless);
     gauges.apply_lag.set(lag as i64);
-    let counts: Vec<_> =
-        router.led_shards().iter().map(|it| it.state.read(|state| state.entities().counts())).collect();
-    gauges.entities.set(counts.iter().map(|(entities, _)| *entities as i64).sum());
-    gauges.records.set(counts.iter().map(|(_, records)| *records as i64).sum());
+    for service in router.routes.domains(DomainKind::Service) {
+        let counts: Vec<_> =
+            router.led_shards().iter().map(|it| it.state.read(|state| state.entities().counts(service))).collect();
+        router.metrics.service(service, counts.iter().map(|it| it.0).sum(), counts.iter().map(|it| it.1).sum());
+    }
 }
 
 fn apply_lag<M: Machine>(group: &Group<M>) -> u64 {
@@ -147,4 +154,13 @@ async fn sample_members(router: &Router) {
         };
         gauges.at_risk.set(state.placements().filter(|(_, placement)| is_at_risk(&placement.voters)).count() as i64);
     });
+}
+
+impl super::RouterMetrics {
+    /// Publishes the number of a service's entities and of their records.
+    pub fn service(&self, domain: &str, entities: usize, records: usize) {
+        let label = [("service", domain.to_owned())];
+        self.sampled.entities.get_or_create(&label).set(entities as i64);
+        self.sampled.records.get_or_create(&label).set(records as i64);
+    }
 }

@@ -15,7 +15,7 @@ use vesta_engine::module::Module;
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{Change, Credentials, Fence, Store};
 use vesta_engine::testing::MemoryStore;
-use vesta_engine::{Engine, Host, Hosts, Timestamp};
+use vesta_engine::{Engine, Host, Timestamp};
 use vesta_wire::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome, SessionRecord};
 use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, Identity, ShardChange};
@@ -442,7 +442,6 @@ impl World {
         let wire = Arc::new(Wire { from: name.to_owned(), wires: self.wires.clone(), death: death.clone() });
         let host = || Host { domain: HOST.to_owned() };
         let engine = Engine::new(Settings::default(), [(host(), self.modules.clone())]);
-        let hosts = Hosts::new([host()]).with_services(engine.services());
         let router = Router::new(Parts {
             config: RouterConfig {
                 name: name.to_owned(),
@@ -456,7 +455,6 @@ impl World {
             },
             engine: Arc::new(engine),
             store: self.store.clone(),
-            hosts: Arc::new(hosts),
             dialers: Dialers { raft: wire.clone(), forward: wire.clone(), cluster: wire },
             metrics: Arc::new(RouterMetrics::default()),
         });

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use vesta_engine::{Engine, Host, Hosts};
+use vesta_engine::{Engine, Host};
 use vesta_router::administration::RouterAdministration;
 use vesta_router::meta::join::stored_name;
 use vesta_router::raft::{RaftHost, RaftSettings, abort};
@@ -107,10 +107,8 @@ pub async fn build(
         config.name = identity::FORMER_DEFAULT_NAME.into();
         config.address = identity::router_address(settings, &config.name).await;
     }
-    let hosts = settings.hosts.iter().map(|host| Host { domain: host.domain.clone() });
-    let hosts = Arc::new(Hosts::new(hosts).with_services(engine.services()));
     let watched = metrics.clone();
-    let parts = Parts { config, engine, store: store.clone(), hosts, dialers, metrics };
+    let parts = Parts { config, engine, store: store.clone(), dialers, metrics };
     let router = Router::new(parts);
     let note = Arc::new(RwLock::new("not asked yet".to_owned()));
     router.spawn(watch_durability(store.clone(), note.clone(), watched));

@@ -6,7 +6,7 @@ use vesta_xmpp::{IqType, MessageType, PresenceType, StanzaError, StanzaType, Str
 
 use super::Malformed;
 use crate::attach::{Leader, RouterInfo};
-use crate::heard::{Heard, RoomEntry};
+use crate::heard::{BroadcastEntry, Heard};
 use crate::postmarks::{OfSender, Postmarks};
 use crate::{NodeId, SessionId, ShardId, Term, proto};
 
@@ -132,12 +132,16 @@ impl TryFrom<proto::Postmarks> for Postmarks {
 
 impl From<Heard> for Vec<proto::to_router::Heard> {
     fn from(heard: Heard) -> Self {
-        heard.0.into_iter().map(|RoomEntry { room, logged }| proto::to_router::Heard { room, logged }).collect()
+        heard
+            .0
+            .into_iter()
+            .map(|BroadcastEntry { source: room, logged }| proto::to_router::Heard { room, logged })
+            .collect()
     }
 }
 
 impl From<Vec<proto::to_router::Heard>> for Heard {
     fn from(rooms: Vec<proto::to_router::Heard>) -> Self {
-        Self(rooms.into_iter().map(|it| RoomEntry { room: it.room, logged: it.logged }).collect())
+        Self(rooms.into_iter().map(|it| BroadcastEntry { source: it.room, logged: it.logged }).collect())
     }
 }

@@ -22,7 +22,7 @@ use crate::attach::{
     Target, ToManager, ToRouter, VERSION,
 };
 use crate::forward::{FromOwner, IngressId, ToOwner};
-use crate::heard::{Entries, Heard, RoomEntry};
+use crate::heard::{BroadcastEntry, Entries, Heard};
 use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, Receiver, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, formats, proto};
 
@@ -132,7 +132,7 @@ fn what_managers_say_to_routers_is_read_as_it_was_meant() {
             entries: Entries::new(9, [12])
                 .with_waited([5])
                 .with_unlogged([Postmark { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
-            heard: Heard(vec![RoomEntry { room: 0x0123_4567, logged: 10 }]),
+            heard: Heard(vec![BroadcastEntry { source: 0x0123_4567, logged: 10 }]),
         },
         ToRouter::Restore { session: SESSION, epoch, last: Sequence(7), stanzas: vec![Arc::new(message())] },
         ToRouter::Resume { request, account: account(), session: SESSION.number, digest: DIGEST, handled: 5, stream },
@@ -152,7 +152,7 @@ fn what_routers_say_to_managers_is_read_as_it_was_meant() {
         received_before: Sequence(1),
         delivered: Sequence(6),
         sent_before: Sequence(1),
-        heard: Heard(vec![RoomEntry { room: 0x0123_4567, logged: 10 }]),
+        heard: Heard(vec![BroadcastEntry { source: 0x0123_4567, logged: 10 }]),
         entries: Entries::new(9, [12])
             .with_waited([5])
             .with_unlogged([Postmark { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),

@@ -26,7 +26,7 @@ use crate::attach::{
     Target, ToManager, ToRouter,
 };
 use crate::forward::{FromOwner, IngressId, ToOwner};
-use crate::heard::{Entries, Heard, RoomEntry};
+use crate::heard::{BroadcastEntry, Entries, Heard};
 use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, Receiver, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, proto};
 
@@ -205,7 +205,9 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
                     entries: Entries::new(logged / 2, [logged])
                         .with_waited([logged / 3])
                         .with_unlogged([Postmark { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
-                    heard: Heard(heard.into_iter().map(|(room, logged)| RoomEntry { room, logged }).collect()),
+                    heard: Heard(
+                        heard.into_iter().map(|(room, logged)| BroadcastEntry { source: room, logged }).collect(),
+                    ),
                 }
             }
         ),
@@ -271,7 +273,7 @@ fn resumed() -> impl Strategy<Value = ResumedSession> {
             received_before: Sequence(received_before),
             delivered: Sequence(delivered),
             sent_before: Sequence(sent_before),
-            heard: Heard(vec![RoomEntry { room: 1, logged }]),
+            heard: Heard(vec![BroadcastEntry { source: 1, logged }]),
             entries: Entries::new(logged / 2, [logged])
                 .with_waited([logged / 3])
                 .with_unlogged([Postmark { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),

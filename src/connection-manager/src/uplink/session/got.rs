@@ -1,6 +1,6 @@
 //! Which messages have come for a session. A new leader does not know, and sends again what an earlier one may not have (P2).
 
-use vesta_wire::heard::{Entries, Heard, RoomEntry};
+use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
 use vesta_xmpp::Envelope;
 
 /// Those to its account, and those of its rooms. Until the first one comes it takes the space of a pointer.
@@ -14,7 +14,7 @@ impl Got {
     }
 
     /// A stanza has come; `entry`: what it is in the log of its room.
-    pub(super) fn hear(&mut self, stanza: &Envelope, entry: Option<RoomEntry>) {
+    pub(super) fn hear(&mut self, stanza: &Envelope, entry: Option<BroadcastEntry>) {
         if stanza.is_recognisable() {
             let (entries, heard) = &mut **self.0.get_or_insert_default();
             match entry {

@@ -19,7 +19,7 @@ use std::task::{Context, Waker};
 use parking_lot::Mutex;
 use vesta_telemetry::Histogram;
 use vesta_wire::attach::{Announced, BoundSession, EndReason, Inbound, ResumedSession, Target, ToRouter};
-use vesta_wire::heard::RoomEntry;
+use vesta_wire::heard::BroadcastEntry;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId, Term};
 use vesta_xmpp::management::{self, Counters};
 use vesta_xmpp::stream_error::StreamCondition;
@@ -218,7 +218,7 @@ impl Session {
         &self,
         (link, term): (&Arc<RouterLink>, Term),
         target: &Target,
-        (stanza, entry): (&Arc<Envelope>, Option<RoomEntry>),
+        (stanza, entry): (&Arc<Envelope>, Option<BroadcastEntry>),
         limits: OutgoingLimits,
         write: impl FnOnce(&mut Vec<u8>),
     ) -> Delivery {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::Notify;
 use vesta_engine::SessionKey;
-use vesta_wire::heard::{Entries, Heard, RoomEntry};
+use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
 use vesta_wire::{Epoch, Sequence, SessionId};
 use vesta_xmpp::{Envelope, Flags};
 
@@ -107,18 +107,18 @@ impl Mailbox {
     }
 
     /// A message of a room is among what the session is sent.
-    pub(super) fn hear(&mut self, stanza: &Envelope, entry: RoomEntry) {
+    pub(super) fn hear(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
         self.heard.get_or_insert_default().hear(stanza, entry);
     }
 
     /// Whether one comes late from a leader of its room that is over: see [`Heard::is_late`].
-    pub(super) fn is_late(&self, stanza: &Envelope, entry: RoomEntry) -> bool {
+    pub(super) fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
         self.heard.as_ref().is_some_and(|heard| heard.is_late(stanza, entry))
     }
 
     /// Whether the stanza has been sent before, mostly by another leader, and has arrived. Before the session is announced nobody knows. A copy
     /// counts when its client has got it: should the session end before, nobody is handed the message for it.
-    pub(super) fn has_got(&self, stanza: &Envelope, entry: Option<RoomEntry>) -> bool {
+    pub(super) fn has_got(&self, stanza: &Envelope, entry: Option<BroadcastEntry>) -> bool {
         self.inbox.is_some()
             && match entry {
                 Some(entry) => self.heard.as_ref().is_none_or(|heard| heard.has(entry)),
@@ -166,8 +166,8 @@ impl Mailbox {
     /// What its client has of rooms, if it has everything up to `delivered`.
     pub(super) fn heard_up_to(&self, delivered: Sequence) -> Heard {
         let mut heard = self.heard.as_deref().cloned().unwrap_or_default();
-        for open in self.outbox.behind(delivered).filter_map(|stanza| RoomEntry::of(stanza)) {
-            let of_room = heard.0.iter_mut().filter(|it| it.room == open.room);
+        for open in self.outbox.behind(delivered).filter_map(|stanza| BroadcastEntry::of(stanza)) {
+            let of_room = heard.0.iter_mut().filter(|it| it.source == open.source);
             of_room.for_each(|it| it.logged = it.logged.min(open.logged - 1));
         }
         heard

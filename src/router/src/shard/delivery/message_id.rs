@@ -1,6 +1,6 @@
 //! What a message is known by when it comes again, whoever leads by then (P2).
 
-use vesta_wire::heard::RoomEntry;
+use vesta_wire::heard::BroadcastEntry;
 use vesta_xmpp::{Envelope, Postmark};
 
 /// See the module's documentation.
@@ -11,7 +11,7 @@ pub enum MessageId {
     /// It goes to an account, and has no entry.
     Unlogged(Postmark),
     /// Its entry in the log of the room that says it.
-    Broadcast(RoomEntry),
+    Broadcast(BroadcastEntry),
 }
 
 impl MessageId {
@@ -29,7 +29,7 @@ impl MessageId {
             Self::Logged(entry) => stanza.logged_by_account() == entry,
             Self::Unlogged(postmark) => stanza.unlogged().is_some_and(|it| it.matches(postmark)),
             // The number first: the room's name takes a digest.
-            Self::Broadcast(entry) => stanza.logged == entry.logged && RoomEntry::of(stanza) == Some(entry),
+            Self::Broadcast(entry) => stanza.logged == entry.logged && BroadcastEntry::of(stanza) == Some(entry),
         }
     }
 }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use vesta_engine::log::LogId;
 use vesta_wire::Sequence;
-use vesta_wire::heard::{Entries, Heard, RoomEntry};
+use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
 use vesta_xmpp::{Envelope, Flags, MessageType, Postmark, StanzaType};
 
 use super::{AckGuard, MessageId};
@@ -312,7 +312,7 @@ impl Outbox {
         if self.first.is_some() {
             return Released::new();
         }
-        let has_come = |stanza: &Envelope| match (RoomEntry::of(stanza), stanza.flags.has(Flags::AGAIN)) {
+        let has_come = |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::AGAIN)) {
             _ if stanza.flags.has(Flags::WELCOME) => false,
             (Some(entry), true) => heard.has(entry),
             (Some(entry), false) => heard.is_late(stanza, entry),

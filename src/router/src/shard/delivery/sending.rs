@@ -7,7 +7,7 @@ use tokio::sync::mpsc;
 use vesta_engine::SessionKey;
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{Target, ToManager};
-use vesta_wire::heard::RoomEntry;
+use vesta_wire::heard::BroadcastEntry;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, Flags};
 
@@ -20,7 +20,7 @@ use crate::links::managers::ManagerHandle;
 struct Outgoing<'a> {
     stanza: &'a Arc<Envelope>,
     /// Its number, where a room says it.
-    entry: Option<RoomEntry>,
+    entry: Option<BroadcastEntry>,
     /// To how many sessions it goes.
     targets: usize,
     /// Who waits until a manager has it.
@@ -37,7 +37,7 @@ impl Delivery {
     pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<Overflowing> {
         // A manager that has just died must not let presence fill the lanes of other routers (P7).
         let guard = if stanza.is_fleeting() && guard.is_in_crowd() { &AckGuard::none() } else { guard };
-        let outgoing = Outgoing { stanza, entry: RoomEntry::of(stanza), targets: targets.len(), guard };
+        let outgoing = Outgoing { stanza, entry: BroadcastEntry::of(stanza), targets: targets.len(), guard };
         let (mut overflowing, mut frames) = (Overflowing::new(), Frames::new());
         let mut asked = Vec::new();
         let mut sessions = self.sessions.lock();
@@ -98,7 +98,7 @@ impl Delivery {
         if !is_again && !is_early && !has_waited {
             return false;
         }
-        let name = self.recent.name((number, entry.map(|entry| entry.room), stanza.logged));
+        let name = self.recent.name((number, entry.map(|entry| entry.source), stanza.logged));
         let may_have_come = is_again || (has_waited && entry.is_none());
         let has_come = may_have_come && (mailbox.has_got(stanza, entry) || self.recent.contains(name));
         if !has_come {

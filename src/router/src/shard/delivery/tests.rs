@@ -3,7 +3,7 @@ use tokio::sync::mpsc;
 use vesta_engine::log::LogId;
 use vesta_wire::ManagerName;
 use vesta_wire::attach::ToManager;
-use vesta_wire::heard::RoomEntry;
+use vesta_wire::heard::BroadcastEntry;
 use vesta_xmpp::{Flags, Jid, MessageType, StanzaType};
 
 use super::*;
@@ -525,7 +525,7 @@ fn what_a_room_s_old_leader_says_before_the_session_is_announced_is_heard_once()
     for (id, logged, flags) in [("a", 11, none), ("b", 12, none), ("a", 11, Flags::AGAIN), ("b", 12, Flags::AGAIN)] {
         delivery.deliver(&[KEY], &said(id, logged, flags), &AckGuard::none());
     }
-    let heard = Heard(RoomEntry::of(&said("a", 11, none)).into_iter().collect());
+    let heard = Heard(BroadcastEntry::of(&said("a", 11, none)).into_iter().collect());
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });
     let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("nothing") };
     assert_eq!(stanza.id.as_deref(), Some("b"));
@@ -551,7 +551,7 @@ fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
     for (id, logged) in [("newer", 12), ("older", 11)] {
         delivery.deliver(&[KEY], &said(id, logged, Flags::AGAIN), &AckGuard::none());
     }
-    let heard = Heard(RoomEntry::of(&said("last", 10, Flags::default())).into_iter().collect());
+    let heard = Heard(BroadcastEntry::of(&said("last", 10, Flags::default())).into_iter().collect());
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });
     let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("nothing") };
     assert_eq!(stanza.id.as_deref(), Some("newer"));

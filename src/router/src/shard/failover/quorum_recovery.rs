@@ -157,8 +157,8 @@ mod tests {
         left.apply(Command::End { key: last.expect("one was bound") });
         left.apply(Command::Turn { at: Timestamp(7) });
         let record = |name: usize| RecordChange { name: name.to_string(), value: Some(vec![b'x'; 16 * 1024].into()) };
-        let room = BareJid::parse("coven@rooms.example.com").expect("a JID");
-        left.apply(Command::ChangeRecords { entity: room, changes: (0..=AT_ONCE).map(record).collect() });
+        let source = BareJid::parse("coven@rooms.example.com").expect("a JID");
+        left.apply(Command::ChangeRecords { entity: source, changes: (0..=AT_ONCE).map(record).collect() });
 
         let mut begun = ShardState::default();
         for command in recovery_commands(&left) {

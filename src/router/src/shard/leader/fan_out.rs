@@ -84,7 +84,7 @@ impl ShardLeader {
     fn out_of_date<'a>(&self, stanza: &'a Envelope, term: Term) -> Option<&'a Jid> {
         let may_be = matches!(stanza.kind, StanzaType::Presence(_)) || stanza.flags.has(Flags::WELCOME);
         let sender = stanza.from.as_ref().filter(|_| may_be)?;
-        let room = || shard_of(sender.bare_str(), self.router.shards());
-        (term < self.router.leader(room()).term).then_some(sender)
+        let source = || shard_of(sender.bare_str(), self.router.shards());
+        (term < self.router.leader(source()).term).then_some(sender)
     }
 }

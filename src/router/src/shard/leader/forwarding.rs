@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use vesta_engine::SessionKey;
+use vesta_engine::{DomainKind, SessionKey};
 use vesta_wire::attach::ToManager;
 use vesta_wire::ids::shard_of;
 use vesta_xmpp::{Flags, Jid, PresenceType, StanzaType};
@@ -147,9 +147,9 @@ impl ShardLeader {
 
     /// Who is to be asked for the presence of a resource: its account, which tells of all of them, or the occupant of a room.
     fn who_tells(&self, sender: &Jid) -> Jid {
-        match self.router.hosts.serves(sender.domain()) {
-            true => sender.to_bare().into(),
-            false => sender.clone(),
+        match self.router.routes.kind(sender.domain()) {
+            Some(DomainKind::Service) => sender.clone(),
+            _ => sender.to_bare().into(),
         }
     }
 

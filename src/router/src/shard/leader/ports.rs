@@ -12,7 +12,7 @@ use vesta_engine::ports::{Sessions, Undecided};
 use vesta_engine::recent::{Recent, before_a_turn};
 use vesta_engine::service::RecordChange;
 use vesta_engine::store::{Change, Fence, Store, StoreError};
-use vesta_engine::{Hosts, Logged, Ports, Session, SessionChange, SessionKey, Timestamp, service};
+use vesta_engine::{DeliveryClass, DomainKind, Logged, Ports, Session, SessionChange, SessionKey, Timestamp};
 use vesta_wire::Epoch;
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError};
 use vesta_wire::forward::IngressId;
@@ -151,10 +151,6 @@ impl Ports for ShardPorts<'_> {
         clock::random_id()
     }
 
-    fn hosts(&self) -> &Hosts {
-        &self.leader.router.hosts
-    }
-
     fn sessions(&self, account: &BareJid) -> Sessions {
         self.leader.state.read(|state| state.records(account).map(|record| record.session.clone()).collect())
     }
@@ -242,27 +238,28 @@ impl Ports for ShardPorts<'_> {
         self.is_futile.store(true, Ordering::Relaxed);
     }
 
-    fn route(&self, stanza: Arc<Envelope>) {
-        // The next leader says it, or something else.
-        if self.has_successor.load(Ordering::Relaxed) {
-            return;
-        }
-        self.guard.note_answer(&stanza);
-        let ingress = self.next_part();
-        self.leader.router.route(Arrived { stanza, ingress, guard: self.guard.for_another() });
+    fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
+        self.leader.router.routes.kind(domain)
     }
 
-    fn send_to_each(&self, stanza: &Arc<Envelope>, to: &[Jid]) {
-        if self.has_successor.load(Ordering::Relaxed) {
-            return;
+    fn route(&self, class: DeliveryClass, stanza: Arc<Envelope>) {
+        let router = &self.leader.router;
+        match class {
+            _ if self.has_successor.load(Ordering::Relaxed) => {}
+            DeliveryClass::BestEffort => router.route_best_effort(stanza),
+            // The sender retransmits until the guard is done. The recipient's shard tells the classes apart by the stanza.
+            DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
+                self.guard.note_answer(&stanza);
+                router.route(Arrived { stanza, ingress: self.next_part(), guard: self.guard.for_another() });
+            }
         }
-        if service::goes_to_sessions_alone(stanza.kind) {
-            let (term, guard) = (self.leader.state.term(), self.guard.for_another());
-            return self.leader.router.broadcast(stanza, to, term, guard);
+    }
+
+    fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]) {
+        if class == DeliveryClass::OrderedBroadcast && !self.has_successor.load(Ordering::Relaxed) {
+            return self.leader.router.broadcast(stanza, to, self.leader.state.term(), self.guard.for_another());
         }
-        for to in to {
-            self.route(Arc::new(Envelope::clone(stanza).with_to(to.clone())));
-        }
+        to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
     }
 
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
@@ -311,7 +308,7 @@ impl Ports for ShardPorts<'_> {
         match self.leader.state.over.run_until_cancelled(self.leader.router.administer(command)).await {
             Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(()),
             Some(Err(error)) => {
-                tracing::warn!(%entity, %error, "an internal request to a room failed; will retry");
+                tracing::warn!(%entity, %error, "an internal request to an entity failed; will retry");
                 Err(Undecided)
             }
             None => Err(Undecided),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vesta_engine::engine::Undelivered;
 use vesta_engine::ports::Undecided;
 use vesta_engine::recent::Name;
-use vesta_engine::{Account, Ports, Session, SessionKey};
+use vesta_engine::{Account, DomainKind, Ports, Session, SessionKey};
 use vesta_telemetry::{Span, Value};
 use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, ToManager};
 use vesta_wire::forward::IngressId;
@@ -178,7 +178,7 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
         return guard.done();
     }
     leader.router.engine.inbound(account, stanza.clone(), &ports).await;
-    let is_in_log = ports.is_in_log() && !is_presence_in_room(leader, &account.jid, &stanza);
+    let is_in_log = ports.is_in_log() && !is_presence_to_entity(leader, &account.jid, &stanza);
     if !ports.finish() {
         return leader.forward_to_next_leader(Work::Inbound(Arrived { stanza, ingress, guard }));
     }
@@ -193,13 +193,13 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
 fn is_seen_to(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, name: Name, sequence: u64) -> bool {
     let Some(newest) = leader.failover.window.recent.newest(name) else { return false };
     // A room tells it all again: what it has said to the first copy may still be on its way, and nobody else waits for that any more.
-    newest > sequence || (newest == sequence && !is_presence_in_room(leader, account, stanza))
+    newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
 }
 
 /// Whether somebody enters or leaves, or is otherwise there. No log knows such a stanza, also where what follows from it waits behind entries.
-fn is_presence_in_room(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
+fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
     let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_fleeting();
-    is_presence && !leader.router.hosts.serves(account.domain())
+    is_presence && leader.router.routes.kind(account.domain()) == Some(DomainKind::Service)
 }
 
 /// What a stanza is known by when it comes again. Not by the epoch: a session that is resumed goes on with its numbers.

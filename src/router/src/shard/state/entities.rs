@@ -47,8 +47,9 @@ impl Entities {
     }
 
     /// The number of entities, and of their records.
-    pub fn counts(&self) -> (usize, usize) {
-        (self.0.len(), self.0.values().map(BTreeMap::len).sum())
+    pub fn counts(&self, domain: &str) -> (usize, usize) {
+        let of_domain = self.0.iter().filter(|(entity, _)| entity.domain() == domain);
+        of_domain.fold((0, 0), |(entities, all), (_, records)| (entities + 1, all + records.len()))
     }
 
     /// Whether an entity has a record.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use vesta_wire::attach::{Announced, Inbound, Leader, Target, ToManager, ToRouter};
-use vesta_wire::heard::RoomEntry;
+use vesta_wire::heard::BroadcastEntry;
 use vesta_wire::{Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 use vesta_xmpp::stream_error::StreamCondition;
@@ -186,7 +186,7 @@ impl Manager {
         }
         session.received += 1;
         session.entries.hear(stanza);
-        if let Some(entry) = RoomEntry::of(stanza) {
+        if let Some(entry) = BroadcastEntry::of(stanza) {
             session.heard.hear(stanza, entry);
         }
         session.inbox.push_back(stanza.clone());

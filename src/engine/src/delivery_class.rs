@@ -1,0 +1,36 @@
+//! What the cluster guarantees for a stanza. Its sender chooses a class, so that no feature needs failover logic of its own.
+
+use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType};
+
+/// The guarantee for a stanza when a shard's leader changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeliveryClass {
+    /// Not lost, not duplicated, and in its sender's order (P1 to P3). For messages and IQs.
+    Durable,
+    /// Delivered once, in the same order for all recipients, who must be sessions. It is sent once per shard and once per connection
+    /// manager. For room traffic.
+    OrderedBroadcast,
+    /// Not lost, but it may be repeated, or replaced by its sender's next one. For presence and other notifications of a state that
+    /// the client can also fetch.
+    StateUpdate,
+    /// Nothing waits for it. It may be lost, and is dropped and counted under load.
+    BestEffort,
+}
+
+impl DeliveryClass {
+    /// The class of a stanza that is relayed for a client.
+    pub fn of(stanza: &Envelope) -> Self {
+        if stanza.is_fleeting() { Self::StateUpdate } else { Self::Durable }
+    }
+
+    /// The class of a stanza that an entity sends to its occupants.
+    pub(crate) fn of_entity(stanza: &Envelope) -> Self {
+        use PresenceType::{Available, Unavailable};
+        match stanza.kind {
+            StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(Available | Unavailable) => {
+                Self::OrderedBroadcast
+            }
+            _ => Self::of(stanza),
+        }
+    }
+}
