@@ -2,11 +2,13 @@
 
 use std::any::Any;
 
-use vesta_xmpp::BareJid;
+use vesta_xmpp::{BareJid, Envelope};
 
 use crate::Ports;
+use crate::hooks::{Direction, RuleSet};
 use crate::roster::Roster;
 use crate::store::StoreError;
+use crate::timers::Timers;
 use crate::writes::AccountLog;
 
 /// Caches of one account. May be dropped at any time between two events, unless [`Account::has_pending_writes`], and is then loaded again.
@@ -19,6 +21,9 @@ pub struct Account {
     /// A write of the roster has failed, and may have been done all the same: it is to be loaded again.
     roster_in_doubt: bool,
     pub(crate) log: AccountLog,
+    /// The filters' rules, once they are loaded.
+    pub(crate) rules: Option<RuleSet>,
+    pub(crate) timers: Timers,
     /// What modules keep, one value of each type.
     modules: Vec<Box<dyn Any + Send + Sync>>,
 }
@@ -32,6 +37,8 @@ impl Account {
             roster: None,
             roster_in_doubt: false,
             log: AccountLog::default(),
+            rules: None,
+            timers: Timers::default(),
             modules: Vec::new(),
         }
     }
@@ -39,7 +46,17 @@ impl Account {
     /// What is left when a handler has panicked: all but the log may be in disorder, and is loaded again.
     #[must_use]
     pub fn after_panic(self) -> Self {
-        Self { log: self.log, ..Self::new(self.jid) }
+        Self { log: self.log, timers: self.timers, ..Self::new(self.jid) }
+    }
+
+    /// Whether the account must stay in memory although it has no session: writes or timers are pending.
+    pub fn is_in_use(&self) -> bool {
+        self.has_pending_writes() || !self.timers.is_empty()
+    }
+
+    /// Whether the cached rules let a stanza pass.
+    pub(crate) fn passes(&self, direction: Direction, stanza: &Envelope) -> bool {
+        self.rules.as_ref().is_none_or(|rules| rules.passes(&self.jid, direction, stanza))
     }
 
     /// What a module has cached of the account, by its type.
@@ -74,7 +91,7 @@ impl Account {
     ///
     /// # Errors
     /// The store's.
-    pub async fn exists(&mut self, ports: &dyn Ports) -> Result<bool, StoreError> {
+    pub(crate) async fn exists(&mut self, ports: &dyn Ports) -> Result<bool, StoreError> {
         match self.exists {
             Some(exists) => Ok(exists),
             None => {
@@ -94,7 +111,7 @@ impl Account {
     ///
     /// # Errors
     /// The store's.
-    pub async fn roster(&mut self, ports: &dyn Ports) -> Result<&mut Roster, StoreError> {
+    pub(crate) async fn roster(&mut self, ports: &dyn Ports) -> Result<&mut Roster, StoreError> {
         if self.roster.is_none() || self.roster_in_doubt {
             ports.heed(ports.fence_off(&self.jid).await)?;
             self.roster = Some(Roster::from(ports.store().roster(&self.jid).await?));
@@ -117,6 +134,7 @@ impl Account {
     pub(crate) fn reset(&mut self, exists: Option<bool>) {
         self.exists = exists;
         self.roster = None;
+        self.rules = None;
         self.log.forget();
         self.modules.clear();
     }

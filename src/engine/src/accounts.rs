@@ -93,7 +93,7 @@ pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), Acco
 
 async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {
     for (domain, served) in context.services {
-        served.service.account_removed(context.ports, domain, &context.account.jid).await?;
+        served.service.account_removed(context, domain).await?;
     }
     Ok(())
 }

@@ -9,7 +9,9 @@ use vesta_xmpp::sasl::{Answer, Question};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Secret, StanzaError, StanzaType, ns};
 
-use crate::hooks::{AccountError, Context, Hooks, IqRequest, Scope, SessionEnded};
+use crate::hooks::{
+    AccountError, Activity, Context, Direction, Hooks, IqRequest, Scope, SessionActivity, SessionEnded,
+};
 use crate::log::LogId;
 use crate::logins::Logins;
 use crate::module::Module;
@@ -17,7 +19,7 @@ use crate::service::{Served, Service};
 use crate::store::{Store, StoreError};
 use crate::{
     Account, DomainKind, Host, Logged, Ports, RouteTable, Session, SessionKey, Timestamp, accounts, authentication,
-    presence, roster, routing,
+    presence, roster, routing, timers,
 };
 
 /// What an operator may set.
@@ -49,6 +51,7 @@ pub struct Engine {
     services: BTreeMap<String, Served>,
     /// The deployment's secret that unknown accounts' salts come from, once it has been read.
     pub(crate) decoy_secret: OnceLock<Secret>,
+    has_filters: bool,
     /// Between SASL's two questions.
     pub(crate) logins: Logins,
 }
@@ -147,7 +150,8 @@ impl Engine {
             hooks.services.iter().map(move |(domain, service)| (domain.clone(), served(service)))
         });
         let services = services.filter(|(domain, _)| !hosts.contains_key(domain)).collect();
-        Self { settings, hosts, services, decoy_secret: OnceLock::new(), logins: Logins::default() }
+        let has_filters = hosts.values().any(|hooks| !hooks.filters.is_empty());
+        Self { settings, hosts, services, has_filters, decoy_secret: OnceLock::new(), logins: Logins::default() }
     }
 
     /// The hooks of a virtual host, for what its modules have said of themselves.
@@ -242,6 +246,7 @@ impl Engine {
     /// A session has ended, in whatever way. `session` is its record as it was; it is no longer among the account's sessions.
     pub async fn ended(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
         let Some(mut context) = self.context(account, None, ports) else { return };
+        routing::filter::try_load(&mut context).await;
         presence::ended(&mut context, session).await;
         let hooks = context.hooks;
         if !hooks.session_ended.is_empty() {
@@ -249,9 +254,34 @@ impl Engine {
         }
     }
 
+    /// Whether a broadcast may go straight to an account's session, without an event: its filters are known to let it pass.
+    pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
+        !self.has_filters || account.is_some_and(|it| it.rules.is_some() && it.passes(Direction::Inbound, stanza))
+    }
+
+    /// Whether any module wants [`Engine::activity`] to be called.
+    pub fn observes_activity(&self) -> bool {
+        self.hosts.values().any(|hooks| !hooks.session_activity.is_empty())
+    }
+
+    /// A session was detached or resumed, or its client's state has changed.
+    pub async fn activity(&self, account: &mut Account, session: Arc<Session>, activity: Activity, ports: &dyn Ports) {
+        let Some(mut context) = self.context(account, None, ports) else { return };
+        let hooks = context.hooks;
+        hooks.session_activity.run(&mut context, &mut SessionActivity { session, activity }).await;
+    }
+
+    /// A timer that a module set has expired.
+    pub async fn timer(&self, account: &mut Account, id: u64, ports: &dyn Ports) {
+        if let Some(mut context) = self.context(account, None, ports) {
+            timers::expire(&mut context, id).await;
+        }
+    }
+
     /// A session's client may have missed presence: it is told anew, as with its initial presence (RFC 6121 §4.2.2).
     pub async fn refresh(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
         let Some(mut context) = self.context(account, None, ports) else { return };
+        routing::filter::try_load(&mut context).await;
         presence::refresh(&mut context, session).await;
     }
 
@@ -267,6 +297,7 @@ impl Engine {
     /// The store's: to be tried again later.
     pub async fn flush_offline(&self, account: &mut Account, ports: &dyn Ports) -> Result<(), StoreError> {
         let Some(mut context) = self.context(account, None, ports) else { return Ok(()) };
+        routing::filter::try_load(&mut context).await;
         routing::offline::resume_flush(&mut context).await
     }
 

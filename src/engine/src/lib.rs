@@ -17,7 +17,7 @@
 //! | [`store`], [`log`] | durable data, as ports; the messages of an account |
 //! | [`writes`], [`recent`] | pending writes to the message store; deduplication |
 //! | [`session`] | a bound session as the cluster knows it |
-//! | [`hooks`], [`module`] | where XEPs take part |
+//! | [`hooks`], [`module`], `timers` | the module API |
 //! | [`service`] | addresses that belong to no account: rooms |
 //! | `testing` (feature) | a world of accounts in memory, and transcripts |
 
@@ -44,6 +44,7 @@ pub mod session;
 pub mod store;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+mod timers;
 pub mod writes;
 
 pub use account::Account;
@@ -51,7 +52,7 @@ pub use delivery_class::DeliveryClass;
 pub use engine::{Engine, Settings};
 pub use host::{DomainKind, Host, RouteTable};
 pub use ports::Ports;
-pub use session::{Session, SessionChange, SessionKey};
+pub use session::{Session, SessionChange, SessionKey, Slot};
 pub use store::{Fence, Store, StoreError};
 pub use writes::Logged;
 

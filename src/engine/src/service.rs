@@ -14,12 +14,12 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
 
+use crate::DeliveryClass;
 use crate::hooks::{AccountError, Context, IqAnswer};
 use crate::ports::Undecided;
 use crate::routing::{entity, store};
 use crate::store::{Credentials, StoreError};
 use crate::writes::Step;
-use crate::{DeliveryClass, Ports};
 
 /// The name of the value by which an entity says that it is to end when it has no records left. Where these are lost with the whole
 /// cluster, the shard's leader finds the entity by it and asks for its presence, so that it looks at itself.
@@ -39,7 +39,7 @@ pub trait Service: Send + Sync + 'static {
     ///
     /// # Errors
     /// Some rights may remain.
-    async fn account_removed(&self, ports: &dyn Ports, domain: &str, account: &BareJid) -> Result<(), AccountError>;
+    async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError>;
 }
 
 /// A change to one record of an entity.

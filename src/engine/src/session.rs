@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use vesta_xmpp::{Envelope, FullJid, Jid};
 
 use crate::Timestamp;
@@ -30,8 +31,8 @@ pub struct Session {
     pub available: Option<Available>,
     /// Whether it has asked for the roster and so gets roster pushes (RFC 6121 §2.2).
     pub interested: bool,
-    /// Whether its client wants copies of what the account's other resources send and receive (XEP-0280).
-    pub carbons: bool,
+    /// What modules keep with the session.
+    pub slots: Slots,
     /// The newest entry when its client has read the archive, if it has: it needs no offline messages (XEP-0160) that it finds there.
     pub reads_archive: Option<LogId>,
     /// Whom it has sent available presence to beside the roster (RFC 6121 §4.6): they are told when it ends. Bounded by
@@ -60,8 +61,8 @@ pub enum SessionChange {
     Presence(Option<Available>),
     /// The session has asked for its roster.
     Interested,
-    /// Its client wants copies from now on, or wants them no longer (XEP-0280).
-    Carbons(bool),
+    /// Sets or clears a module's slot.
+    Slot(Slot, Option<Bytes>),
     /// Its client has read the archive, up to this entry.
     ReadsArchive(LogId),
     /// Directed presence went to this entity.
@@ -70,7 +71,45 @@ pub enum SessionChange {
     RemoveDirected(Jid),
 }
 
+/// Names a module's value in a session. By convention it is the number of the module's XEP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Slot(pub u16);
+
+impl Slot {
+    /// The largest value. Every router of the shard holds it for as long as the session lasts.
+    pub const BYTES_MAX: usize = 256;
+}
+
+/// A session's slots, in ascending order. The values are opaque to the engine and the router.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Slots(Box<[(Slot, Bytes)]>);
+
+impl Slots {
+    /// A slot's value, if it is set.
+    pub fn get(&self, slot: Slot) -> Option<&Bytes> {
+        self.0.iter().find(|(it, _)| *it == slot).map(|(_, value)| value)
+    }
+
+    /// Sets or clears a slot.
+    pub fn set(&mut self, slot: Slot, value: Option<Bytes>) {
+        let others = self.0.iter().filter(|(it, _)| *it != slot).cloned();
+        self.0 = others.chain(value.map(|value| (slot, value))).collect();
+        self.0.sort_by_key(|(slot, _)| *slot);
+    }
+
+    /// The slots that are set.
+    pub fn iter(&self) -> impl Iterator<Item = &(Slot, Bytes)> {
+        self.0.iter()
+    }
+}
+
 impl Session {
+    /// A session that has just been bound.
+    pub fn new(key: SessionKey, jid: FullJid, bound_at: Timestamp) -> Self {
+        let (slots, directed) = Default::default();
+        Self { key, jid, bound_at, available: None, interested: false, slots, reads_archive: None, directed }
+    }
+
     /// Applies a change: the one place where it is defined, for the replicated state and for tests.
     pub fn apply(&mut self, change: SessionChange) {
         match change {
@@ -81,7 +120,7 @@ impl Session {
                 self.available = available;
             }
             SessionChange::Interested => self.interested = true,
-            SessionChange::Carbons(carbons) => self.carbons = carbons,
+            SessionChange::Slot(slot, value) => self.slots.set(slot, value),
             SessionChange::ReadsArchive(newest) => self.reads_archive = self.reads_archive.max(Some(newest)),
             SessionChange::AddDirected(to) => {
                 if self.directed.len() < DIRECTED_MAX {

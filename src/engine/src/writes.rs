@@ -336,7 +336,7 @@ impl crate::Account {
     ///
     /// # Errors
     /// The store's.
-    pub async fn load_log(&mut self, ports: &dyn Ports) -> Result<(), StoreError> {
+    pub(crate) async fn load_log(&mut self, ports: &dyn Ports) -> Result<(), StoreError> {
         if !self.log.is_known() {
             ports.load_archive_ids().await?;
             let mut state = ports.heed(ports.store().log_state(ports.fence(), &self.jid, NEWEST).await)?;
@@ -355,7 +355,7 @@ impl crate::Account {
     ///
     /// # Errors
     /// The store's.
-    pub async fn waiting_messages(&mut self, ports: &dyn Ports) -> Result<u64, StoreError> {
+    pub(crate) async fn waiting_messages(&mut self, ports: &dyn Ports) -> Result<u64, StoreError> {
         self.load_log(ports).await?;
         Ok(self.log.waiting())
     }

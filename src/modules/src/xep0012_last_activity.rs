@@ -94,7 +94,7 @@ impl Module for LastActivity {
 impl IqHandler for LastActivity {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let last = match request.scope {
-            Scope::Server => Record { at: self.started_at, status: None }.told(context.ports.now()),
+            Scope::Server => Record { at: self.started_at, status: None }.told(context.now()),
             Scope::OwnAccount => last_of_account(context).await?,
             Scope::OtherAccount if context.presence_is_visible_to(request.from).await? => {
                 last_of_account(context).await?
@@ -109,11 +109,11 @@ impl IqHandler for LastActivity {
 impl Hook<SessionUnavailable> for LastActivity {
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionUnavailable) -> Flow {
         // The last resource goes with its account, too.
-        if is_available(context) || context.account.exists(context.ports).await == Ok(false) {
+        if is_available(context) || context.account_exists().await == Ok(false) {
             return Flow::Continue;
         }
         let status = status_of(&event.stanza).map(|status| cut(status, self.status_bytes_max));
-        let record = Record { at: context.ports.now(), status };
+        let record = Record { at: context.now(), status };
         let change = Change::DataPut { key: KEY.into(), value: record.to_bytes() };
         if let Err(error) = context.write(vec![change]).await {
             tracing::warn!(account = %context.account.jid, %error, "cannot record the last activity; check the database");
@@ -127,9 +127,9 @@ async fn last_of_account(context: &Context<'_>) -> Result<last_activity::LastAct
     if is_available(context) {
         return Ok(last_activity::LastActivity { seconds: 0, status: None });
     }
-    let stored = context.ports.store().data(&context.account.jid, KEY).await?;
+    let stored = context.store().data(&context.account.jid, KEY).await?;
     let record = stored.and_then(|bytes| Record::from_bytes(&bytes)).ok_or(Condition::ItemNotFound)?;
-    Ok(record.told(context.ports.now()))
+    Ok(record.told(context.now()))
 }
 
 fn is_available(context: &Context<'_>) -> bool {

@@ -140,7 +140,7 @@ impl IqHandler for PrivateStorage {
 }
 
 async fn load(context: &Context<'_>) -> Result<Private, StanzaError> {
-    let Some(bytes) = context.ports.store().data(&context.account.jid, KEY).await? else {
+    let Some(bytes) = context.store().data(&context.account.jid, KEY).await? else {
         return Ok(Private::default());
     };
     let read = Element::parse(&bytes).ok().and_then(|element| Private::parse(&element).ok());

@@ -99,7 +99,7 @@ impl IqHandler for VCards {
 }
 
 async fn load(context: &Context<'_>) -> Result<Option<Element>, StanzaError> {
-    let Some(bytes) = context.ports.store().data(&context.account.jid, KEY).await? else { return Ok(None) };
+    let Some(bytes) = context.store().data(&context.account.jid, KEY).await? else { return Ok(None) };
     Element::parse(&bytes).map(Some).map_err(|error| {
         tracing::error!(account = %context.account.jid, %error, "stored vCard is corrupt; the user has to save it again");
         Condition::InternalServerError.into()

@@ -48,7 +48,7 @@ impl Module for Time {
 #[async_trait]
 impl IqHandler for Time {
     async fn answer(&self, context: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
-        let now = DateTime::from_unix_ms(context.ports.now().0);
+        let now = DateTime::from_unix_ms(context.now().0);
         Ok(Some(EntityTime { utc: now, offset_minutes: 0 }.to_element()))
     }
 }

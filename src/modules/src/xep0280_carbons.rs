@@ -28,7 +28,7 @@ use vesta_engine::hooks::{
 };
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::recent;
-use vesta_engine::{DomainKind, Session, SessionChange};
+use vesta_engine::{DomainKind, Session, Slot};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::carbon::{Carbon, Direction, Switch};
 use vesta_xmpp::payload::forwarded::Forwarded;
@@ -46,6 +46,9 @@ pub const SPEC: Spec = Spec {
     since: "0.1.0",
     note: "deviation: an error without the original content is copied only if it answers one of the account's last 64 eligible messages",
 };
+
+/// Set while a session wants copies.
+const ENABLED: Slot = Slot(280);
 
 /// The module.
 pub struct Carbons;
@@ -79,10 +82,7 @@ struct Turn(Switch);
 impl IqHandler for Turn {
     async fn answer(&self, context: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
-        let wanted = self.0 == Switch::Enable;
-        if session.carbons != wanted {
-            context.ports.change(&context.account.jid, session.key, SessionChange::Carbons(wanted)).await?;
-        }
+        context.set_slot(session, ENABLED, (self.0 == Switch::Enable).then(Default::default)).await?;
         Ok(None)
     }
 }
@@ -91,7 +91,7 @@ impl IqHandler for Turn {
 impl Hook<OutboundMessage> for Carbons {
     /// Here rather than when the copy is made: an error can come back before the message is durable.
     async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
-        if context.ports.session_count(&context.account.jid) > 1 {
+        if context.session_count() > 1 {
             remember(context, &event.stanza, Direction::Sent);
         }
         Flow::Continue
@@ -103,7 +103,7 @@ impl Hook<MessageDelivered> for Carbons {
     async fn on(&self, context: &mut Context<'_>, event: &mut MessageDelivered) -> Flow {
         let got = |session: &Session| event.targets.iter().any(|target| target.key == session.key);
         // Mostly nobody else is there.
-        let sessions = context.ports.session_count(&context.account.jid);
+        let sessions = context.session_count();
         if sessions > 1 {
             remember(context, &event.stanza, Direction::Received);
         }
@@ -118,7 +118,7 @@ impl Hook<MessageDelivered> for Carbons {
 impl Hook<MessageSent> for Carbons {
     async fn on(&self, context: &mut Context<'_>, event: &mut MessageSent) -> Flow {
         // The event's session, if it has one, is the sender.
-        if context.ports.session_count(&context.account.jid) > usize::from(context.session.is_some()) {
+        if context.session_count() > usize::from(context.session.is_some()) {
             copy(context, &event.stanza, Direction::Sent, |_| false);
         }
         Flow::Continue
@@ -138,7 +138,7 @@ fn peer(stanza: &Envelope, direction: Direction) -> Option<&Jid> {
 
 /// What a message and its error have in common.
 fn exchange(context: &Context<'_>, stanza: &Envelope, direction: Direction) -> Option<recent::Name> {
-    Some(context.ports.recent().name((peer(stanza, direction)?.bare_str(), stanza.id.as_ref()?)))
+    Some(context.digest((peer(stanza, direction)?.bare_str(), stanza.id.as_ref()?)))
 }
 
 fn remember(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) {
@@ -157,8 +157,8 @@ fn remember(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) 
 fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: Direction) -> bool {
     let is_remembered = |name| context.account.cached::<Eligible>().is_some_and(|eligible| eligible.0.contains(&name));
     // A room's error may echo a `groupchat` message.
-    let is_room = peer(error, direction)
-        .is_some_and(|peer| context.ports.domain_kind(peer.domain()) == Some(DomainKind::Service));
+    let is_room =
+        peer(error, direction).is_some_and(|peer| context.domain_kind(peer.domain()) == Some(DomainKind::Service));
     exchange(context, error, direction).is_some_and(is_remembered) || (!is_room && is_eligible(error, direction))
 }
 
@@ -172,7 +172,7 @@ fn copy(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, got
         return;
     }
     let is_sender = |session: &Session| stanza.from.as_ref().is_some_and(|from| *from == *session.jid);
-    let wants = |session: &&Arc<Session>| session.carbons && !is_sender(session) && !got(session);
+    let wants = |session: &&Arc<Session>| session.slots.get(ENABLED).is_some() && !is_sender(session) && !got(session);
     let sessions = context.sessions();
     let mut targets = sessions.iter().filter(wants).peekable();
     if targets.peek().is_none() {
@@ -196,7 +196,7 @@ fn copy(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, got
     copy.content = content.into();
     let targets: Vec<_> = targets.map(|session| session.key).collect();
     // Without `to`, it is written for each.
-    context.ports.deliver(&context.account.jid, &targets, Arc::new(copy));
+    context.deliver_to_each(&targets, copy);
 }
 
 /// The table of the module's documentation.

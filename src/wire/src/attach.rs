@@ -43,7 +43,7 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | version | what came with it |
 /// |---|---|
 /// | 5 | release 0.1.0 |
-/// | 6 | new archive ids are opaque; frames carry trace contexts |
+/// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots |
 pub const VERSION: u32 = 6;
 /// The oldest version that can still be talked to: that of the release before. Who says an older one is refused.
 pub const OLDEST: u32 = 5;

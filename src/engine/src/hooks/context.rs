@@ -1,23 +1,31 @@
-//! What a handler is given: the account that the event belongs to, and the world.
+//! What a handler is given: the account that the event belongs to, and everything that a module can do.
 
 use std::collections::BTreeMap;
+use std::hash::Hash;
 use std::sync::Arc;
 
-use vesta_xmpp::{Envelope, Jid, Secret, StreamError};
+use bytes::Bytes;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaError, StreamError};
 
 use super::Hooks;
-use crate::accounts;
+use crate::archive_ids::ArchiveIds;
 use crate::engine::Settings;
+use crate::log::{LogId, Mark};
 use crate::logins::Logins;
 use crate::ports::{Sessions, Undecided};
+use crate::recent::Name;
+use crate::roster::Roster;
 use crate::service::Served;
-use crate::store::{Change, StoreError};
-use crate::{Account, Host, Ports, Session, SessionKey};
+use crate::store::{Change, Store, StoreError};
+use crate::{
+    Account, DeliveryClass, DomainKind, Host, Ports, Session, SessionChange, SessionKey, Slot, Timestamp, accounts,
+    presence, routing,
+};
 
 /// The surroundings of one event.
 pub struct Context<'a> {
-    /// The world.
-    pub ports: &'a dyn Ports,
+    pub(crate) ports: &'a dyn Ports,
     /// The account that the event belongs to, and what is cached of it. See [`Scope`](super::Scope) for whose it is.
     pub account: &'a mut Account,
     /// The virtual host.
@@ -56,7 +64,117 @@ pub enum AccountError {
     Undecided(#[from] Undecided),
 }
 
-impl Context<'_> {
+impl<'a> Context<'a> {
+    /// The current time.
+    pub fn now(&self) -> Timestamp {
+        self.ports.now()
+    }
+
+    /// A random 128-bit identifier that can stand in an attribute.
+    pub fn random_id(&self) -> String {
+        self.ports.random_id()
+    }
+
+    /// An identifier of this event's stanza, which stays the same if the stanza is retransmitted to another leader.
+    pub fn stanza_key(&self) -> String {
+        self.ports.ingress().map_or_else(|| self.random_id(), |Mark(ingress)| ingress.to_string())
+    }
+
+    /// A hash that outsiders cannot predict. It is valid until the shard's leader changes.
+    pub fn digest(&self, value: impl Hash) -> Name {
+        self.ports.recent().name(value)
+    }
+
+    /// Who owns a domain, if there is a route to it.
+    pub fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
+        self.ports.domain_kind(domain)
+    }
+
+    /// The store, for reading. Writes go through [`Context::write`].
+    pub fn store(&self) -> &'a dyn Store {
+        self.ports.store()
+    }
+
+    /// The shard's generation. Replicated records of an earlier one may have been lost.
+    pub fn generation(&self) -> u64 {
+        self.ports.fence().generation
+    }
+
+    /// The codec of archive ids.
+    pub async fn load_archive_ids(&self) -> Result<ArchiveIds, StoreError> {
+        self.ports.load_archive_ids().await
+    }
+
+    /// Whether the account exists.
+    pub async fn account_exists(&mut self) -> Result<bool, StoreError> {
+        self.account.exists(self.ports).await
+    }
+
+    /// The account's roster.
+    pub async fn roster(&mut self) -> Result<&Roster, StoreError> {
+        Ok(self.account.roster(self.ports).await?)
+    }
+
+    /// Loads the state of the account's message store, unless it is cached.
+    pub async fn load_log(&mut self) -> Result<(), StoreError> {
+        self.account.load_log(self.ports).await
+    }
+
+    /// How many offline messages the account has.
+    pub async fn offline_messages(&mut self) -> Result<u64, StoreError> {
+        self.account.waiting_messages(self.ports).await
+    }
+
+    /// How many sessions the account has. Cheaper than [`Context::sessions`].
+    pub fn session_count(&self) -> usize {
+        self.ports.session_count(&self.account.jid)
+    }
+
+    /// Sets or clears a session's slot, which outlives leader changes and resumptions. While a rolling upgrade from release 0.1.0 is
+    /// in progress, only slot 280 is set.
+    ///
+    /// # Errors
+    /// The value is larger than [`Slot::BYTES_MAX`], or the leadership has ended.
+    pub async fn set_slot(&self, session: &Session, slot: Slot, value: Option<Bytes>) -> Result<(), StanzaError> {
+        if value.as_ref().is_some_and(|value| value.len() > Slot::BYTES_MAX) {
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text("The value is too large."));
+        }
+        if session.slots.get(slot) != value.as_ref() {
+            self.ports.change(&self.account.jid, session.key, SessionChange::Slot(slot, value)).await?;
+        }
+        Ok(())
+    }
+
+    /// Records that a session's client has read the archive up to `newest`, and does not need those messages from offline storage.
+    pub async fn note_archive_read(&self, session: SessionKey, newest: LogId) -> Result<(), Undecided> {
+        self.ports.change(&self.account.jid, session, SessionChange::ReadsArchive(newest)).await.map(drop)
+    }
+
+    /// Loads the account's filters again, and corrects the presence that the change affects.
+    pub async fn reload_filters(&mut self) -> Result<(), StoreError> {
+        let before = self.account.rules.take().unwrap_or_default();
+        routing::filter::load(self).await?;
+        self.account.roster(self.ports).await?;
+        presence::reconcile(self, &before);
+        Ok(())
+    }
+
+    /// Sends a stanza without `to` to each of these addresses. The account's filters do not apply, but the recipients' do.
+    pub fn send(&self, class: DeliveryClass, stanza: Envelope, to: &[Jid]) {
+        self.ports.send(class, &Arc::new(stanza), to);
+    }
+
+    /// Delivers one stanza to several sessions of the account. Without `to`, each gets it with its own full JID.
+    pub fn deliver_to_each(&self, targets: &[SessionKey], stanza: Envelope) {
+        self.ports.deliver(&self.account.jid, targets, Arc::new(stanza));
+    }
+
+    /// Has a service's entity process an administrator's IQ set, and waits for it. Only an account's event may call this, so that no
+    /// two events wait for each other. An entity that does not exist is no error.
+    pub async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
+        self.ports.administer(entity, payload).await
+    }
+
     /// The account's bound sessions.
     pub fn sessions(&self) -> Sessions {
         self.ports.sessions(&self.account.jid)

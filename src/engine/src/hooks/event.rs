@@ -94,6 +94,39 @@ pub struct SessionEnded {
     pub session: Arc<Session>,
 }
 
+/// A change in how a session's client can be reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// Its connection is lost, and it awaits resumption (XEP-0198).
+    Detached,
+    /// It was resumed, and is active.
+    Resumed,
+    /// Its client is in the background (XEP-0352).
+    Inactive,
+    /// Its client is in use again.
+    Active,
+}
+
+/// See [`Hooks::session_activity`](super::Hooks::session_activity).
+#[derive(Debug)]
+pub struct SessionActivity {
+    /// The session as it is now.
+    pub session: Arc<Session>,
+    /// What has changed.
+    pub activity: Activity,
+}
+
+/// The delay of [`Context::after`](super::Context::after) is over.
+#[derive(Debug)]
+pub struct Timer;
+
+/// The outcome of [`Context::request`](super::Context::request).
+#[derive(Debug)]
+pub struct IqResponse {
+    /// The result or error. `None` after the timeout.
+    pub stanza: Option<Arc<Envelope>>,
+}
+
 /// The context's account has been removed.
 #[derive(Debug)]
 pub struct AccountRemoved;

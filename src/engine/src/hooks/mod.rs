@@ -1,6 +1,7 @@
 //! Where XEP modules take part: every point at which the engine asks them, as methods of [`Hooks`].
 //!
 //! ```text
+//! every stanza from or to an account ──► filter                         detached, resumed, (in)active ──► session_activity
 //! client ──► outbound_message ──► routing ──► inbound_message ──► delivery ──► message_delivered
 //!                 └─ archived, if it is ──► message_sent  │ └─ archived, if it is, before delivery
 //!                                                         └─ nobody takes it ──► undeliverable_message
@@ -15,6 +16,7 @@
 mod context;
 mod disco;
 mod event;
+mod filter;
 #[cfg(test)]
 mod tests;
 
@@ -31,9 +33,11 @@ use crate::service::Service;
 pub use context::{AccountError, Context};
 pub use disco::{Disco, DiscoItem, Identity};
 pub use event::{
-    AccountRemoved, InboundMessage, IqRequest, MessageDelivered, MessageSent, OutboundMessage, SessionAvailable,
-    SessionEnded, SessionUnavailable, UndeliverableMessage,
+    AccountRemoved, Activity, InboundMessage, IqRequest, IqResponse, MessageDelivered, MessageSent, OutboundMessage,
+    SessionActivity, SessionAvailable, SessionEnded, SessionUnavailable, Timer, UndeliverableMessage,
 };
+pub(crate) use filter::RuleSet;
+pub use filter::{Direction, Filter, Rules, Ruling};
 
 /// What a handler says about how the event goes on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -171,6 +175,8 @@ pub struct Hooks {
     iq: HashMap<&'static str, Vec<IqEntry>>,
     registration: Option<Arc<dyn RegistrationHandler>>,
     pub(crate) services: Vec<(String, Arc<dyn Service>)>,
+    pub(crate) filters: Vec<Arc<dyn Filter>>,
+    pub(crate) session_activity: Point<SessionActivity>,
     pub(crate) outbound_message: Point<OutboundMessage>,
     pub(crate) inbound_message: Point<InboundMessage>,
     pub(crate) undeliverable_message: Point<UndeliverableMessage>,
@@ -233,6 +239,17 @@ impl Hooks {
     /// Advertises a stream feature after authentication.
     pub fn stream_feature(&mut self, feature: Element) {
         self.stream_features.push(feature);
+    }
+
+    /// Filters the messages, presence and IQs of every account, in both directions.
+    pub fn filter(&mut self, filter: Arc<dyn Filter>) {
+        self.filters.push(filter);
+    }
+
+    /// A session was detached or resumed, or its client became inactive or active. An event can be repeated or lost when the
+    /// shard's leader changes, and is dropped if the account's queue is full.
+    pub fn session_activity(&mut self, order: Order, handler: Arc<dyn Hook<SessionActivity>>) {
+        self.session_activity.add(order, handler);
     }
 
     /// A message from a session's client, before it is routed. Nothing has happened yet. Handlers may change the stanza.

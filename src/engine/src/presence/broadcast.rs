@@ -6,13 +6,13 @@ use std::sync::Arc;
 use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
 
 use super::priority;
-use crate::hooks::{Context, SessionAvailable, SessionUnavailable};
+use crate::hooks::{Context, Direction, SessionAvailable, SessionUnavailable};
 use crate::ports::Sessions;
 use crate::roster::{Roster, subscribing};
 use crate::routing::deliver;
 use crate::routing::offline;
 use crate::session::Available;
-use crate::{Ports, Session, SessionChange};
+use crate::{DeliveryClass, Session, SessionChange};
 
 /// Initial presence (§4.2), or a new presence of an available resource (§4.4).
 pub(super) async fn available(
@@ -27,7 +27,7 @@ pub(super) async fn available(
     let presence = Available { priority, stanza: stanza.clone(), since: ports.now() };
     let change = SessionChange::Presence(Some(presence));
     let Some(session_now) = ports.change(&context.account.jid, session.key, change).await? else { return Ok(()) };
-    tell_contacts(ports, context.account.roster(ports).await?, &stanza);
+    tell_contacts(context, &stanza);
     // An earlier leader may have made it available, and come no further.
     let may_be_initial = session.available.is_none() || stanza.flags.has(Flags::REPEATED);
     deliver(context, &available_sessions(context), stanza);
@@ -51,7 +51,7 @@ async fn introduce(context: &mut Context<'_>, session: &Arc<Session>) -> Result<
     tell_presence(context, session).await?;
     let roster = context.account.roster(context.ports).await?;
     let requests = subscribing::requests(roster);
-    for request in requests {
+    for request in requests.into_iter().filter(|request| context.account.passes(Direction::Inbound, request)) {
         deliver(context, std::slice::from_ref(session), Arc::new(request));
     }
     Ok(())
@@ -73,11 +73,11 @@ async fn tell_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
             deliver(context, std::slice::from_ref(session), available.stanza.clone());
         }
     }
-    let roster = context.account.roster(ports).await?;
-    for contact in roster.subscriptions() {
+    context.account.roster(ports).await?;
+    for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscriptions) {
         // From the full JID, so that the answers reach the resource that needs them and no other.
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(session.jid.clone());
-        send(ports, probe.with_to(contact.clone()));
+        send(context, probe.with_to(contact.clone()));
     }
     Ok(())
 }
@@ -118,15 +118,13 @@ pub(crate) async fn ended(context: &mut Context<'_>, session: &Arc<Session>) {
 fn tell_directed(context: &Context<'_>, session: &Session, stanza: &Envelope) {
     let roster = context.account.last_known_roster().filter(|_| session.available.is_some());
     for entity in session.directed.iter().filter(|entity| !roster.is_some_and(|roster| roster.sees_us(entity))) {
-        send(context.ports, stanza.clone().with_to(entity.clone()));
+        send(context, stanza.clone().with_to(entity.clone()));
     }
 }
 
 /// Tells the contacts, the account's resources and the modules that a resource is available no longer.
 async fn farewell(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
-    if let Some(roster) = context.account.last_known_roster() {
-        tell_contacts(context.ports, roster, &stanza);
-    }
+    tell_contacts(context, &stanza);
     let heard = context.sessions().into_iter().filter(|it| it.available.is_some() || it.key == session.key);
     deliver(context, &heard.collect::<Sessions>(), stanza.clone());
     let hooks = context.hooks;
@@ -141,7 +139,7 @@ async fn farewell(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc
 pub(crate) fn show_to(context: &Context<'_>, entity: &Jid) -> bool {
     let sessions = available_sessions(context);
     for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
-        send(context.ports, (*available.stanza).clone().with_to(entity.clone()));
+        send(context, (*available.stanza).clone().with_to(entity.clone()));
     }
     !sessions.is_empty()
 }
@@ -150,23 +148,29 @@ pub(crate) fn show_to(context: &Context<'_>, entity: &Jid) -> bool {
 pub(crate) fn withdraw_from(context: &Context<'_>, entity: &Jid) {
     for session in available_sessions(context) {
         let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
-        send(context.ports, stanza.with_to(entity.clone()));
+        send(context, stanza.with_to(entity.clone()));
     }
 }
 
-fn tell_contacts(ports: &dyn Ports, roster: &Roster, stanza: &Envelope) {
-    for contact in roster.subscribers() {
-        send(ports, stanza.clone().with_to(contact.clone()));
+fn tell_contacts(context: &Context<'_>, stanza: &Envelope) {
+    for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscribers) {
+        send(context, stanza.clone().with_to(contact.clone()));
     }
 }
 
-/// Presence that nobody asked for goes where a way is known, and is not missed elsewhere.
-pub(super) fn send(ports: &dyn Ports, stanza: Envelope) {
-    if stanza.to.as_ref().is_some_and(|to| ports.domain_kind(to.domain()).is_some()) {
-        ports.relay(Arc::new(stanza));
+/// Sends presence that the server generates, unless the account's filters stop it. Without a route it is dropped silently.
+pub(super) fn send(context: &Context<'_>, stanza: Envelope) {
+    if context.account.passes(Direction::Outbound, &stanza) {
+        send_unfiltered(context, stanza);
     }
 }
 
-fn available_sessions(context: &Context<'_>) -> Sessions {
+pub(super) fn send_unfiltered(context: &Context<'_>, stanza: Envelope) {
+    if stanza.to.as_ref().is_some_and(|to| context.ports.domain_kind(to.domain()).is_some()) {
+        context.ports.route(DeliveryClass::StateUpdate, Arc::new(stanza));
+    }
+}
+
+pub(super) fn available_sessions(context: &Context<'_>) -> Sessions {
     context.sessions().into_iter().filter(|session| session.available.is_some()).collect()
 }

@@ -5,11 +5,13 @@
 //! | this | a presence stanza from a client: which of the rules it falls under |
 //! | `broadcast` | presence without `to`: to the contacts and the account's other resources (§4.2, §4.4, §4.5) |
 //! | `directed` | presence with `to` (§4.6) |
+//! | `filtered` | presence after a change of the account's filters |
 //! | `probe` | questions for presence (§4.3) |
 //! | `priority` | `<priority/>` (§4.7.2.3) |
 
 mod broadcast;
 mod directed;
+mod filtered;
 mod priority;
 mod probe;
 #[cfg(test)]
@@ -27,6 +29,7 @@ use crate::routing::{bounce, forward};
 
 pub(crate) use broadcast::{ended, refresh, show_to, withdraw_from};
 pub(crate) use directed::notice_error;
+pub(crate) use filtered::reconcile;
 pub(crate) use probe::answer as probe;
 
 /// How much a presence may weigh: it is kept for as long as it holds, by every router of the shard, and in every room.

@@ -8,6 +8,7 @@ mod copy;
 mod decide;
 mod deliver;
 pub(crate) mod entity;
+pub(crate) mod filter;
 mod iq;
 mod keys;
 mod message;
@@ -28,10 +29,10 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Jid, StanzaType};
 
 use crate::engine::Undelivered;
-use crate::hooks::{Context, Scope};
+use crate::hooks::{Context, Direction, Scope};
 use crate::roster::subscribing;
 use crate::writes::{Step, Wait};
-use crate::{Session, StoreError, presence, service};
+use crate::{Session, StoreError, presence, service, timers};
 
 pub(crate) use decide::{Destination, destination};
 pub(crate) use deliver::{bounce, deliver};
@@ -39,6 +40,9 @@ pub(crate) use iq::register;
 
 /// A stanza from a session's client.
 pub(crate) async fn outbound(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
+    if !filter::passes(context, Direction::Outbound, &stanza).await {
+        return;
+    }
     match stanza.kind {
         StanzaType::Message(_) => message::outbound(context, stanza).await,
         StanzaType::Presence(_) => presence::outbound(context, session, stanza).await,
@@ -61,7 +65,7 @@ pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
 pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     if context.account.jid.local().is_none() {
         to_server(context, &stanza).await;
-    } else {
+    } else if filter::passes(context, Direction::Inbound, &stanza).await {
         to_account(context, stanza).await;
     }
 }
@@ -71,6 +75,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
 async fn to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match stanza.kind {
         StanzaType::Message(_) => message::inbound(context, stanza).await,
+        _ if context.account.timers.awaits(&stanza) => Box::pin(timers::respond(context, stanza)).await,
         _ if store::must_wait(context, &stanza) => store::queue_behind(context, stanza),
         _ => at_account(context, stanza).await,
     }

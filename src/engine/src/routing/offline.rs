@@ -21,7 +21,7 @@ use super::deliver::{bounce, deliver, to_takers, with_its_time};
 use super::keys::{marks, origin};
 use super::rules::Verdict;
 use super::store::{New, append, count_offline, serialize, submit};
-use crate::hooks::Context;
+use crate::hooks::{Context, Direction};
 use crate::log::{LogEntry, LogId, LogQuery, LoggedMessage, Mark, View};
 use crate::store::Change;
 use crate::writes::{FLUSH_PAGE_MAX, Step, Wait, Way};
@@ -327,6 +327,9 @@ fn deliver_stored(context: &Context<'_>, message: &LoggedMessage, alone: Option<
         tracing::error!(account = %context.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
         return Vec::new();
     };
+    if !context.account.passes(Direction::Inbound, &stanza) {
+        return Vec::new();
+    }
     // The log is about to forget it: should its sender send it again, the sessions that have got it know.
     if !message.archived
         && let Some(Mark(origin)) = origin(context, &stanza)

@@ -1,7 +1,7 @@
 //! The world, and the actors in it.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::future::Future;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
@@ -18,10 +18,11 @@ use crate::archive_ids::ArchiveIds;
 use crate::engine::{AdminCommand, AdminError, Settings, Undelivered};
 use crate::log::{LogId, Mark};
 use crate::module::Module;
+use crate::ports::ClockPorts;
 use crate::recent::Recent;
 use crate::roster::{RosterItem, Subscription};
 use crate::store::{Change, Credentials, Store, StoreError};
-use crate::{Account, DomainKind, Engine, Host, Ports, Session, SessionKey};
+use crate::{Account, DomainKind, Engine, Host, Session, SessionKey};
 
 /// The virtual hosts of every world.
 const HOSTS: [&str; 2] = ["example.com", "example.net"];
@@ -83,16 +84,7 @@ impl World {
         let mut state = self.ports.state();
         state.ids += 1;
         let key = SessionKey { number: state.ids, epoch: 1 };
-        let session = Session {
-            key,
-            jid,
-            bound_at: state.now,
-            available: None,
-            interested: false,
-            carbons: false,
-            reads_archive: None,
-            directed: BTreeSet::new(),
-        };
+        let session = Session::new(key, jid, state.now);
         state.bound.push(Bound {
             session: Arc::new(session),
             inbox: Default::default(),
@@ -206,6 +198,12 @@ impl World {
     /// Time goes by.
     pub fn advance(&self, milliseconds: u64) {
         self.ports.state().now.0 += milliseconds;
+        let now = self.ports.now();
+        let due: Vec<_> = self.ports.state().timers.extract_if(.., |(due, ..)| *due <= now).collect();
+        for (_, account, id) in due {
+            self.with_account(&account, |engine, account, ports| ready(engine.timer(account, id, ports)));
+            self.settle();
+        }
     }
 
     /// From now on clients are handed what has waited only when they have read everything.

@@ -2,19 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, StreamError};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, Postmark, StreamError};
 
 use super::memory::MemoryStore;
 use crate::archive_ids::ArchiveIds;
-use crate::log::Mark;
-use crate::ports::{Sessions, Undecided};
-use crate::recent::Recent;
+use crate::log::{LogId, Mark};
+use crate::ports::{ClockPorts, OfflinePorts, RoutingPorts, SessionPorts, Sessions, StorePorts, Undecided};
+use crate::recent::{Recent, before_a_turn};
 use crate::service::RecordChange;
 use crate::store::{Change, Fence, Store, StoreError};
-use crate::{DeliveryClass, DomainKind, Logged, Ports, RouteTable, Session, SessionChange, SessionKey, Timestamp};
+use crate::{DeliveryClass, DomainKind, Logged, RouteTable, Session, SessionChange, SessionKey, Timestamp};
 
 /// The one leader there is.
 pub(super) const FENCE: Fence = Fence { shard: 0, generation: 1, term: 1 };
@@ -44,6 +45,7 @@ pub(super) enum Event {
 pub(super) struct State {
     pub(super) now: Timestamp,
     pub(super) ids: u64,
+    pub(super) timers: BTreeSet<(Timestamp, BareJid, u64)>,
     pub(super) bound: Vec<Bound>,
     pub(super) ended: Vec<Bound>,
     pub(super) events: VecDeque<Event>,
@@ -109,7 +111,7 @@ impl WorldPorts {
 }
 
 #[async_trait]
-impl Ports for WorldPorts {
+impl ClockPorts for WorldPorts {
     fn now(&self) -> Timestamp {
         self.state().now
     }
@@ -120,9 +122,27 @@ impl Ports for WorldPorts {
         format!("id-{}", state.ids)
     }
 
+    fn set_timer(&self, account: &BareJid, delay: Duration, id: u64) {
+        let mut state = self.state();
+        let due = Timestamp(state.now.0 + delay.as_millis() as u64);
+        state.timers.insert((due, account.clone(), id));
+    }
+
+    async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) {
+        self.state().derivations += 1;
+        work();
+    }
+}
+
+#[async_trait]
+impl SessionPorts for WorldPorts {
     fn sessions(&self, account: &BareJid) -> Sessions {
         let of_account = |bound: &&Bound| bound.session.jid.bare_str() == account.as_str();
         self.state().bound.iter().filter(of_account).map(|bound| bound.session.clone()).collect()
+    }
+
+    fn session_count(&self, account: &BareJid) -> usize {
+        self.sessions(account).len()
     }
 
     async fn change(
@@ -162,52 +182,12 @@ impl Ports for WorldPorts {
         }
     }
 
-    fn has_capacity(&self, takers: &[SessionKey]) -> bool {
-        let state = self.state();
-        !state.slow || state.bound.iter().all(|it| !takers.contains(&it.session.key) || it.inbox.is_empty())
+    fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>) {
+        self.deliver(account, &[session], answer);
     }
 
-    fn flush_offline_later(&self, account: &BareJid, _: Vec<Vec<SessionKey>>) {
-        self.state().flushing.insert(account.clone());
-    }
-
-    fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
-        self.state().routes.kind(domain)
-    }
-
-    fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]) {
-        to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
-    }
-
-    fn route(&self, _: DeliveryClass, stanza: Arc<Envelope>) {
-        let domain = stanza.to.as_ref().expect("a routed stanza has an address").domain().to_owned();
-        assert!(stanza.from.is_some(), "a routed stanza says from whom it is");
-        assert!(self.domain_kind(&domain).is_some(), "routed to nowhere: {domain}");
-        let mut state = self.state();
-        if state.routes.is_local(&domain) {
-            let ingress = state.ingress.filter(|_| state.is_client_frame);
-            state.events.push_back(Event::Inbound(stanza, ingress));
-        } else {
-            state.remote.push_back(Arc::unwrap_or_clone(stanza));
-        }
-    }
-
-    /// Nothing can wait here, so the entity processes the request after the current event.
-    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
-        let mut state = self.state();
-        if state.undecided {
-            return Err(Undecided);
-        }
-        state.events.push_back(Event::Administer(entity.clone(), payload));
-        Ok(())
-    }
-
-    fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds> {
-        &self.archive_ids
-    }
-
-    fn issues_opaque_ids(&self) -> bool {
-        self.state().opaque_ids
+    async fn close(&self, _: &BareJid, key: SessionKey, error: StreamError) {
+        self.state().end(key, Some(error));
     }
 
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
@@ -228,13 +208,82 @@ impl Ports for WorldPorts {
         }
         Ok(())
     }
+}
+
+#[async_trait]
+impl RoutingPorts for WorldPorts {
+    fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
+        self.state().routes.kind(domain)
+    }
+
+    fn route(&self, _: DeliveryClass, stanza: Arc<Envelope>) {
+        let domain = stanza.to.as_ref().expect("a routed stanza has an address").domain().to_owned();
+        assert!(stanza.from.is_some(), "a routed stanza says from whom it is");
+        assert!(self.domain_kind(&domain).is_some(), "routed to nowhere: {domain}");
+        let mut state = self.state();
+        if state.routes.is_local(&domain) {
+            let ingress = state.ingress.filter(|_| state.is_client_frame);
+            state.events.push_back(Event::Inbound(stanza, ingress));
+        } else {
+            state.remote.push_back(Arc::unwrap_or_clone(stanza));
+        }
+    }
+
+    fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]) {
+        to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
+    }
+
+    /// Nothing can wait here, so the entity processes the request after the current event.
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
+        let mut state = self.state();
+        if state.undecided {
+            return Err(Undecided);
+        }
+        state.events.push_back(Event::Administer(entity.clone(), payload));
+        Ok(())
+    }
 
     fn ingress(&self) -> Option<Mark> {
         self.state().ingress
     }
 
+    fn await_entry(&self, _account: &BareJid, _entry: LogId) {}
+
+    fn await_unlogged(&self, _account: &BareJid, _postmark: Postmark) {}
+
+    fn remembers_since(&self) -> Timestamp {
+        before_a_turn(self.now())
+    }
+
     fn recent(&self) -> &Recent {
         &self.recent
+    }
+}
+
+#[async_trait]
+impl OfflinePorts for WorldPorts {
+    fn share(&self, _account: &BareJid) -> Vec<Arc<Envelope>> {
+        Vec::new()
+    }
+
+    fn has_capacity(&self, takers: &[SessionKey]) -> bool {
+        let state = self.state();
+        !state.slow || state.bound.iter().all(|it| !takers.contains(&it.session.key) || it.inbox.is_empty())
+    }
+
+    async fn have_taken(&self, _takers: &[SessionKey], _handed: &[Vec<SessionKey>]) -> bool {
+        true
+    }
+
+    fn flush_offline_later(&self, account: &BareJid, _: Vec<Vec<SessionKey>>) {
+        self.state().flushing.insert(account.clone());
+    }
+}
+
+#[async_trait]
+impl StorePorts for WorldPorts {
+    fn store(&self) -> &dyn Store {
+        &self.store
     }
 
     fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged) {
@@ -244,20 +293,21 @@ impl Ports for WorldPorts {
         self.store.submit(FENCE, account, changes, Box::new(done));
     }
 
-    async fn close(&self, _: &BareJid, key: SessionKey, error: StreamError) {
-        self.state().end(key, Some(error));
-    }
-
-    async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) {
-        self.state().derivations += 1;
-        work();
-    }
-
-    fn store(&self) -> &dyn Store {
-        &self.store
-    }
-
     fn fence(&self) -> Fence {
         FENCE
+    }
+
+    async fn fence_off(&self, _account: &BareJid) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn yield_to_next(&self) {}
+
+    fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds> {
+        &self.archive_ids
+    }
+
+    fn issues_opaque_ids(&self) -> bool {
+        self.state().opaque_ids
     }
 }

@@ -159,7 +159,7 @@ async fn creation(context: &Context<'_>, form: &Form) -> Result<(BareJid, Query)
     let address = format!("{}@{}", filled_in(form, WHERE)?, context.account.jid.domain());
     let room = BareJid::parse(&address).map_err(|_| Condition::JidMalformed)?;
     let owner = BareJid::parse(filled_in(form, OWNER)?).map_err(|_| Condition::JidMalformed)?;
-    let (listing, generation) = (context.ports.store().data(&room, ROOM).await?, context.ports.fence().generation);
+    let (listing, generation) = (context.store().data(&room, ROOM).await?, context.generation());
     if listing.and_then(|listing| Listing::parse(&listing)).is_some_and(|it| it.holds_in(generation)) {
         return Err(StanzaError::new(Condition::Conflict).with_text(format!("There is a room {room}.")));
     }

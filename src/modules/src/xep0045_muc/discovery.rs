@@ -72,9 +72,7 @@ pub(super) async fn of_service(context: &mut Context<'_>, stanza: &Arc<Envelope>
         }
         (ns::PING, IqType::Get) => None,
         // XEP-0307: a name that no room has.
-        (ns::MUC_UNIQUE, IqType::Get) => {
-            Some(Element::new(ns::MUC_UNIQUE, "unique").with_text(context.ports.random_id()))
-        }
+        (ns::MUC_UNIQUE, IqType::Get) => Some(Element::new(ns::MUC_UNIQUE, "unique").with_text(context.random_id())),
         _ => return Err(Condition::ServiceUnavailable.into()),
     };
     answer(context, stanza, Some(stanza.result(result.as_ref())));
@@ -117,8 +115,8 @@ struct Found {
 
 /// Those of the next `limit` rooms behind `after` that are there.
 async fn page(context: &Context<'_>, key: &str, after: Option<&BareJid>, limit: u32) -> Result<Found, StanzaError> {
-    let found = context.ports.store().data_by_account(context.account.jid.domain(), key, after, limit).await?;
-    let generation = context.ports.fence().generation;
+    let found = context.store().data_by_account(context.account.jid.domain(), key, after, limit).await?;
+    let generation = context.generation();
     let item = |(jid, value): &(BareJid, bytes::Bytes)| {
         let listing = Listing::parse(value).filter(|it| it.holds_in(generation))?;
         Some(Item { name: Some(listing.name).filter(|it| !it.is_empty()), ..Item::new(jid.clone()) })

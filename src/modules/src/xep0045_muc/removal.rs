@@ -3,9 +3,9 @@
 //!
 //! The account's event finds the rooms in the store and sends each a request. Each room is the only writer of its own data.
 
+use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context};
 use vesta_engine::ports::Undecided;
-use vesta_engine::{Ports, StoreError};
 use vesta_xmpp::{BareJid, Element, Envelope};
 
 use super::room::{is_ban, made_by, person_key};
@@ -16,18 +16,19 @@ const NAMESPACE: &str = "urn:vesta:rooms:account-removed";
 const PAGE: u32 = 256;
 
 /// Has every room under `domain` that refers to the account forget it.
-pub(super) async fn revoke(ports: &dyn Ports, domain: &str, account: &BareJid) -> Result<(), AccountError> {
+pub(super) async fn revoke(context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
+    let account = &context.account.jid;
     // The second pass confirms the first: the store decides whether a room is done, not the room's answer.
     for is_confirming in [false, true] {
         for key in [person_key(account), made_by(account)] {
             let mut after = None;
             loop {
-                let mut page = ports.store().data_by_account(domain, &key, after.as_ref(), PAGE).await?;
+                let mut page = context.store().data_by_account(domain, &key, after.as_ref(), PAGE).await?;
                 for (room, _) in page.iter().filter(|(_, value)| !is_ban(value)) {
                     if is_confirming {
                         return Err(Undecided.into());
                     }
-                    ports.administer(room, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;
+                    context.administer(room, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;
                 }
                 if page.len() < PAGE as usize {
                     break;
@@ -47,5 +48,5 @@ pub(super) fn requested(request: &Envelope) -> Option<BareJid> {
 
 /// Whether the request still applies. A delayed one may arrive after the name has a new owner.
 pub(super) async fn is_current(context: &Context<'_>, account: &BareJid) -> Result<bool, StoreError> {
-    context.ports.store().is_removal_pending(account).await
+    context.store().is_removal_pending(account).await
 }

@@ -45,7 +45,7 @@ impl Rooms {
             (ns::DISCO_ITEMS, false) => tell(discovery::items(room, from, &payload)?),
             (ns::ARCHIVE, is_set) => self.of_archive(context, room, from, &payload, is_set).await,
             (ns::REGISTER, false) => tell(room.registration(from)?.to_element()),
-            (ns::REGISTER, true) => done(room.register(from, &Register::parse(&payload)?, context.ports.now())?),
+            (ns::REGISTER, true) => done(room.register(from, &Register::parse(&payload)?, context.now())?),
             (ns::VCARD, false) => tell(card(context, room).await?),
             (ns::VCARD, true) => done(set_card(room, from, &payload)?),
             (ns::COMMANDS, true) => {
@@ -110,7 +110,7 @@ pub(super) fn names_owners(request: &Envelope) -> bool {
 
 /// XEP-0486 §4.4: everybody may read a room's vCard.
 async fn card(context: &Context<'_>, room: &Room) -> Result<Element, StanzaError> {
-    let Some(card) = context.ports.store().data(&room.jid, VCARD).await? else {
+    let Some(card) = context.store().data(&room.jid, VCARD).await? else {
         return Ok(Element::new(ns::VCARD, "vCard"));
     };
     Element::parse(&card).map_err(|_| Condition::InternalServerError.into())
@@ -149,7 +149,7 @@ async fn moderate(
     }
     let (announcement, to) = (retraction.announcement(room), room.everybody());
     if let Some(message) = context.post(stanza, announcement.clone(), &announcement, to).await? {
-        room.remember_message(message, context.ports.now());
+        room.remember_message(message, context.now());
     }
     Ok(())
 }

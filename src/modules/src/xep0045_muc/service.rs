@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use vesta_engine::Ports;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
-use vesta_engine::log::{LogQuery, Mark, View};
+use vesta_engine::log::{LogQuery, View};
 use vesta_engine::service::{Outgoing, Service, is_service_itself};
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::muc::Affiliation;
@@ -55,8 +54,8 @@ impl Service for Rooms {
         }
     }
 
-    async fn account_removed(&self, ports: &dyn Ports, domain: &str, account: &BareJid) -> Result<(), AccountError> {
-        removal::revoke(ports, domain, account).await
+    async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
+        removal::revoke(context, domain).await
     }
 }
 
@@ -86,12 +85,8 @@ impl Rooms {
                 .map(|effects| answering(effects, stanza)),
             (StanzaType::Message(MessageType::Error), _) => Ok(unreachable(&mut room, from, stanza)),
             (StanzaType::Message(MessageType::Groupchat), None) => return say(context, room, stanza).await,
-            (StanzaType::Message(_), None) => room.hear(stanza, context.ports.now()),
-            (StanzaType::Message(_), Some(nick)) => {
-                let ports = context.ports;
-                let unique = || ports.ingress().map_or_else(|| ports.random_id(), |Mark(ingress)| ingress.to_string());
-                room.whisper(stanza, &nick, ports.now(), unique)
-            }
+            (StanzaType::Message(_), None) => room.hear(stanza, context.now()),
+            (StanzaType::Message(_), Some(nick)) => room.whisper(stanza, &nick, context.now(), || context.stanza_key()),
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
                 self.asked(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
                     let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
@@ -167,14 +162,13 @@ impl Rooms {
     /// Whether somebody may make one more.
     async fn check_rooms_of(&self, context: &Context<'_>, maker: &BareJid) -> Outcome {
         let most = self.config.limits.rooms_per_account as usize;
-        let (key, domain, generation) =
-            (made_by(maker), context.account.jid.domain(), context.ports.fence().generation);
+        let (key, domain, generation) = (made_by(maker), context.account.jid.domain(), context.generation());
         if most == 0 {
             return Ok(());
         }
         let (mut count, mut after) = (0, None);
         loop {
-            let found = context.ports.store().data_by_account(domain, &key, after.as_ref(), ROOMS_AT_ONCE).await?;
+            let found = context.store().data_by_account(domain, &key, after.as_ref(), ROOMS_AT_ONCE).await?;
             let is_there = |value| Listing::parse(value).is_some_and(|it| it.holds_in(generation));
             count += found.iter().filter(|(_, value)| is_there(value)).count();
             if count >= most {
@@ -191,15 +185,15 @@ impl Rooms {
     /// Makes the context's room.
     async fn make(&self, context: &mut Context<'_>, owner: Option<&BareJid>) -> Result<Room, StanzaError> {
         context.create_entity().await?;
-        let secret = context.ports.random_id();
+        let secret = context.random_id();
         let room = Room::new(context.account.jid.clone(), owner, secret, self.surroundings(context).await?);
         context.write(room.keep_all().write).await?;
         Ok(room)
     }
 
     async fn surroundings(&self, context: &Context<'_>) -> Result<Surroundings, StanzaError> {
-        let (generation, administrators) = (context.ports.fence().generation, self.administrators.clone());
-        let archive_ids = context.ports.load_archive_ids().await?;
+        let (generation, administrators) = (context.generation(), self.administrators.clone());
+        let archive_ids = context.load_archive_ids().await?;
         Ok(Surroundings { generation, administrators, limits: self.config.limits, archive_ids })
     }
 
@@ -208,12 +202,12 @@ impl Rooms {
         if let Some(room) = context.account.take_cached::<Room>() {
             return Ok(Some(room));
         }
-        if !context.account.exists(context.ports).await? {
+        if !context.account_exists().await? {
             return Ok(None);
         }
         // Behind everything that an earlier leader has said.
-        context.account.load_log(context.ports).await?;
-        let (store, jid) = (context.ports.store(), &context.account.jid);
+        context.load_log().await?;
+        let (store, jid) = (context.store(), &context.account.jid);
         let data = store.all_data(jid).await?;
         let newest = LogQuery { limit: HISTORY_MAX as u32, backwards: true, ..ARCHIVED };
         let newest = store.log_page(jid, &newest).await?;
@@ -261,7 +255,7 @@ fn present(
     stanza: &Envelope,
 ) -> Result<Effects, StanzaError> {
     let element = stanza.to_element().map_err(|_| Condition::BadRequest)?;
-    let (presence, now) = (shown(&element), context.ports.now());
+    let (presence, now) = (shown(&element), context.now());
     match (kind, nick) {
         (PresenceType::Available, Some(nick)) => match element.child(ns::MUC, "x") {
             Some(join) => room.enter(&Entering { session: from, nick, join: Join::parse(join)?, presence, now }),
@@ -318,7 +312,7 @@ fn unreachable(room: &mut Room, from: &Jid, stanza: &Envelope) -> Effects {
 
 /// A message to all: kept before anybody hears it, where it is kept.
 async fn say(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) -> Outcome {
-    let (now, taken_back) = (context.ports.now(), room.taken_back(stanza));
+    let (now, taken_back) = (context.now(), room.taken_back(stanza));
     let (said, effects) = match room.say(stanza, now) {
         Ok(decided) => decided,
         Err(error) => {
@@ -357,8 +351,8 @@ async fn say(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) 
 /// Has the archive forget what a message said. `false`: there is no such message, or it can't be taken back by this one.
 pub(super) async fn bury(context: &Context<'_>, room: &mut Room, retraction: &Retraction) -> Result<bool, StanzaError> {
     let query = LogQuery { ids: Some(vec![retraction.message]), ..ARCHIVED };
-    let found = context.ports.store().log_page(&room.jid, &query).await?;
-    let left = found.first().and_then(|said| room.bury(retraction, said, context.ports.now()));
+    let found = context.store().log_page(&room.jid, &query).await?;
+    let left = found.first().and_then(|said| room.bury(retraction, said, context.now()));
     let Some(left) = left else { return Ok(false) };
     context.write(vec![Change::LogReplace { id: left.id, stanza: left.stanza }]).await?;
     Ok(true)

@@ -119,7 +119,7 @@ impl Hook<UndeliverableMessage> for OfflineMessages {
             Fate::Dropped => Flow::Handled,
             // As if it waited (T14).
             Fate::Waits if !event.account_exists => Flow::Handled,
-            Fate::Waits => match context.account.waiting_messages(context.ports).await {
+            Fate::Waits => match context.offline_messages().await {
                 Ok(waiting) if waiting >= self.messages_max => Flow::Reject(Condition::ServiceUnavailable.into()),
                 Ok(_) => {
                     event.waits = true;

@@ -60,7 +60,7 @@ impl IqHandler for Pages {
             && let Some(newest) = newest_read(context, session, &query, &end).await?
             && session.reads_archive < Some(newest)
         {
-            context.ports.change(&context.account.jid, session.key, SessionChange::ReadsArchive(newest)).await?;
+            context.note_archive_read(session.key, newest).await?;
         }
         for result in results {
             context.deliver(session.key, result);
@@ -95,7 +95,7 @@ impl Pages {
             return Err(Condition::ItemNotFound.into());
         }
         let asked = query.page.clone().unwrap_or_default();
-        let (owner, ids) = (&context.account.jid, context.ports.load_archive_ids().await?);
+        let (owner, ids) = (&context.account.jid, context.load_archive_ids().await?);
         let question = self.question(context, ids, query, &asked).await?;
         if asked.max == Some(0) {
             return Ok((Vec::new(), count(context, &question).await?));
@@ -160,7 +160,7 @@ impl Pages {
         }
         let wanted = ids.len() as u64;
         let query = LogQuery { ids: Some(ids.into_iter().collect()), limit: IDS_MAX as u32, ..everything() };
-        match context.ports.store().log_count(&context.account.jid, &query).await? {
+        match context.store().log_count(&context.account.jid, &query).await? {
             found if found == wanted => Ok(()),
             _ => Err(Condition::ItemNotFound.into()),
         }
@@ -184,7 +184,7 @@ async fn newest_read(
     }
     let start = query.start.and_then(last_before);
     // A client's clock may be ahead.
-    if start.is_some_and(|before| before >= LogId::first_of(context.ports.now())) {
+    if start.is_some_and(|before| before >= LogId::first_of(context.now())) {
         return Ok(None);
     }
     let after = match page.map(|page| &page.position) {
@@ -192,18 +192,18 @@ async fn newest_read(
         Some(Position::Before(_)) => return Ok(None),
         _ => None,
     };
-    let waiting = context.account.waiting_messages(context.ports).await?;
+    let waiting = context.offline_messages().await?;
     if waiting == 0 && !end.complete {
         return Ok(None);
     }
-    let (owner, ids) = (&context.account.jid, context.ports.load_archive_ids().await?);
+    let (owner, ids) = (&context.account.jid, context.load_archive_ids().await?);
     let named = [query.after_id.as_ref(), after].into_iter().flatten().filter_map(|id| ids.parse(owner, id));
     let asked_from = named.chain(start).max();
     // Something may wait that the client has not come across: neither here nor on the pages before.
     if let Some(from) = asked_from.filter(|from| waiting > 0 && session.reads_archive < Some(*from)) {
         let (after, before) = (session.reads_archive, Some(LogId(from.0 + 1)));
         let between = LogQuery { view: View::Waiting, after, before, limit: 1, ..everything() };
-        if !context.ports.store().log_page(&context.account.jid, &between).await?.is_empty() {
+        if !context.store().log_page(&context.account.jid, &between).await?.is_empty() {
             return Ok(None);
         }
     }
@@ -226,8 +226,8 @@ pub(crate) async fn ends(context: &Context<'_>) -> Result<Element, StanzaError> 
 /// The oldest or the newest message.
 async fn end(context: &Context<'_>, newest: bool) -> Result<Option<Bound>, StanzaError> {
     let query = LogQuery { limit: 1, backwards: newest, ..everything() };
-    let found = context.ports.store().log_page(&context.account.jid, &query).await?;
-    let ids = context.ports.load_archive_ids().await?;
+    let found = context.store().log_page(&context.account.jid, &query).await?;
+    let ids = context.load_archive_ids().await?;
     Ok(found
         .first()
         .map(|message| Bound { id: ids.format(&context.account.jid, message.id), timestamp: stamp(message) }))
@@ -235,7 +235,7 @@ async fn end(context: &Context<'_>, newest: bool) -> Result<Option<Bound>, Stanz
 
 /// XEP-0059 §2.6: how many there are, and no message.
 async fn count(context: &Context<'_>, question: &LogQuery) -> Result<Fin, StanzaError> {
-    let count = context.ports.store().log_count(&context.account.jid, question).await?;
+    let count = context.store().log_count(&context.account.jid, question).await?;
     let page = rsm::Page { count: Some(count.try_into().unwrap_or(u32::MAX)), ..rsm::Page::default() };
     Ok(Fin { complete: count == 0, unstable: false, page })
 }
@@ -244,7 +244,7 @@ async fn count(context: &Context<'_>, question: &LogQuery) -> Result<Fin, Stanza
 async fn page(context: &Context<'_>, question: LogQuery) -> Result<(Vec<LoggedMessage>, bool), StanzaError> {
     let (limit, backwards) = (question.limit as usize, question.backwards);
     let question = LogQuery { limit: question.limit + 1, ..question };
-    let mut messages = context.ports.store().log_page(&context.account.jid, &question).await?;
+    let mut messages = context.store().log_page(&context.account.jid, &question).await?;
     if backwards {
         messages.reverse();
     }

@@ -52,9 +52,8 @@ pub(super) async fn want(context: &mut Context<'_>, default: Policy, peer: &Jid)
         Policy::Always => Ok(true),
         Policy::Never => Ok(false),
         Policy::Roster => {
-            let ports = context.ports;
             let contact = peer.to_bare().into();
-            Ok(context.account.roster(ports).await?.get(&contact).is_some_and(|item| item.listed))
+            Ok(context.roster().await?.get(&contact).is_some_and(|item| item.listed))
         }
     }
 }
@@ -69,7 +68,7 @@ async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
     if context.account.cached::<Cached>().is_some() {
         return Ok(());
     }
-    let stored = context.ports.store().data(&context.account.jid, KEY).await?;
+    let stored = context.store().data(&context.account.jid, KEY).await?;
     let read = |bytes: &[u8]| Preferences::parse(&Element::parse(bytes).ok()?).ok();
     let preferences = match stored.as_deref().map(read) {
         Some(None) => {

@@ -6,12 +6,14 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tracing::Instrument;
 use vesta_engine::SessionKey;
+use vesta_engine::hooks::Activity;
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{Announced, Inbound, OLDEST, RequestId, ToManager, ToRouter, VERSION};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::RouterLink;
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
+use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, StanzaType};
 
 use super::managers::{ManagerHandle, Next};
@@ -170,11 +172,13 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
             }
         }
         ToRouter::State { session, epoch, state, since_before } => {
-            if let Some(leading) = router.holding(session.shard)
-                && leading.delivery.set_state(session.number, epoch, state, since_before)
-            {
-                leading.failover.refresh(SessionKey { number: session.number, epoch: epoch.0 });
+            let Some(leading) = router.holding(session.shard) else { return };
+            let key = SessionKey { number: session.number, epoch: epoch.0 };
+            if leading.delivery.set_state(session.number, epoch, state, since_before) {
+                leading.failover.refresh(key);
             }
+            let activity = if state == ClientState::Active { Activity::Active } else { Activity::Inactive };
+            leading.failover.report_activity(key, activity);
         }
         ToRouter::Detached { session, epoch } => detached(router, session, epoch),
         ToRouter::Register { request, account, stanza } => {

@@ -33,6 +33,7 @@ mod forwarding;
 mod logging;
 mod manager;
 mod module;
+mod module_api;
 mod regressions;
 mod resumption;
 mod rooms;

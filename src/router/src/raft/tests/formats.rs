@@ -67,7 +67,7 @@ fn shard_commands() -> Vec<Command> {
         Command::MakeResumable { key, resumption },
         change(SessionChange::Interested),
         change(SessionChange::Presence(Some(available))),
-        change(SessionChange::Carbons(true)),
+        change(SessionChange::Slot(crate::shard::state::FLAG_SLOT, Some(Default::default()))),
         change(SessionChange::ReadsArchive(LogId(6))),
         change(SessionChange::AddDirected(romeo.clone())),
         change(SessionChange::RemoveDirected(romeo.clone())),

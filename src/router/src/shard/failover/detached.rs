@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use vesta_engine::SessionKey;
+use vesta_engine::hooks::Activity;
 use vesta_wire::ManagerName;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::HashMap;
@@ -165,6 +166,7 @@ impl Failover {
                         self.waits_until(key, resumption, clock::instant());
                     }
                 });
+                self.report_activity(key, Activity::Detached);
                 tracing::debug!(%account, session = key.number, "session detached");
             }
             Err(_) => self.enqueue_later(account, Event::Detach(key)),
@@ -178,7 +180,10 @@ impl Failover {
         let Some(lost) = lost else { return };
         let resumption = Resumption { detached_at: None, checkpoint: Vec::new(), ..lost };
         match self.state.propose(Command::MakeResumable { key, resumption }).await {
-            Ok(_) => self.attached_again(account, key),
+            Ok(_) => {
+                self.attached_again(account, key);
+                self.report_activity(key, Activity::Resumed);
+            }
             Err(_) => self.enqueue_later(account, Event::Attach(key)),
         }
     }

@@ -22,6 +22,7 @@ use std::time::Instant;
 
 use futures_util::future::BoxFuture;
 use vesta_engine::SessionKey;
+use vesta_engine::hooks::Activity;
 use vesta_engine::recent::Recent;
 use vesta_xmpp::{BareJid, Envelope, StreamError};
 
@@ -46,6 +47,8 @@ pub enum Event {
     Redeliver(u64),
     /// A session's client has missed presence.
     Refresh(SessionKey),
+    /// Modules are told of a change in a session's activity.
+    Activity(SessionKey, Activity),
 }
 
 /// What failover needs from the shard's leader.
@@ -102,6 +105,13 @@ impl Failover {
         }
         self.drop_confirmed();
         self.advance_window(now);
+    }
+
+    /// Tells the modules, if any wants to know.
+    pub fn report_activity(&self, key: SessionKey, activity: Activity) {
+        if self.router.engine.observes_activity() {
+            self.state.account_of(key).inspect(|account| self.enqueue(account, Event::Activity(key, activity)));
+        }
     }
 
     /// The leader is gone only after its last task has ended, and then nothing is left to do.

@@ -11,7 +11,6 @@
 //! session has come, but not whether it was available, wanted copies, or was in rooms: only its client can say that anew. The contacts are
 //! told that it has gone ([`last_seen`]).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -116,16 +115,8 @@ impl Failover {
             return None;
         }
         let (now, stanza) = (clock::now(), Envelope::new(StanzaType::Presence(PresenceType::Available)));
-        Some(Arc::new(Session {
-            key,
-            jid: jid.clone(),
-            bound_at: now,
-            available: Some(Available { priority: 0, stanza: Arc::new(stanza.with_from(jid.clone())), since: now }),
-            interested: false,
-            carbons: false,
-            reads_archive: None,
-            directed: BTreeSet::new(),
-        }))
+        let available = Some(Available { priority: 0, stanza: Arc::new(stanza.with_from(jid.clone())), since: now });
+        Some(Arc::new(Session { available, ..Session::new(key, jid.clone(), now) }))
     }
 }
 

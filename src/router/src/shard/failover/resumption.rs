@@ -20,6 +20,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use vesta_engine::SessionKey;
+use vesta_engine::hooks::Activity;
 use vesta_wire::attach::{BoundSession, Digest, RequestId, ResumedSession, ToManager};
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::management::{Counters, Refusal, TooMany};
@@ -299,6 +300,7 @@ impl Failover {
         self.attached_again(&jid.to_bare(), key);
         self.unacked.note(key);
         self.router.metrics.resumed();
+        self.report_activity(key, Activity::Resumed);
         // Before the stanzas that are sent again.
         resume.answer(Ok(ResumedSession {
             bound: self.bound_session(key, jid),

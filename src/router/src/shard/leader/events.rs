@@ -69,10 +69,15 @@ impl ShardLeader {
 
     /// Has an event processed again after a while: the shard could not agree. The account's other events go on meanwhile.
     pub fn retry(self: &Arc<Self>, account: &BareJid, work: Work) {
+        self.submit_after(RETRY_AFTER, account, work);
+    }
+
+    /// Submits an event after a delay, or when the leadership ends.
+    pub fn submit_after(self: &Arc<Self>, delay: Duration, account: &BareJid, work: Work) {
         let (leader, account) = (self.clone(), account.clone());
         self.spawn(async move {
             // Over or not: then it is handed on.
-            let _ = leader.state.over.run_until_cancelled(tokio::time::sleep(RETRY_AFTER)).await;
+            let _ = leader.state.over.run_until_cancelled(tokio::time::sleep(delay)).await;
             leader.submit_or_refuse(&account, work);
         });
     }

@@ -58,7 +58,9 @@ impl ShardLeader {
         let mut straight: SmallVec<[SessionKey; 16]> = SmallVec::new();
         let mut behind: SmallVec<[&Jid; 4]> = SmallVec::new();
         for (recipient, key) in recipients.iter().zip(self.sessions_of(recipients)) {
-            match key.filter(|_| self.queues.is_idle(recipient.bare_str())) {
+            match key.filter(|_| {
+                self.queues.may_bypass(recipient.bare_str(), |it| self.router.engine.admits_broadcast(it, stanza))
+            }) {
                 Some(key) => straight.push(key),
                 None => behind.push(recipient),
             }

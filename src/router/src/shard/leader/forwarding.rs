@@ -34,7 +34,7 @@ impl ShardLeader {
             // The next leader learns of these from the managers and from the replicated state.
             Work::Failover(_) | Work::Unknown { .. } => {}
             // The next leader asks for whom something waits.
-            Work::FlushOffline => {}
+            Work::FlushOffline | Work::Timer(_) => {}
             Work::Bind { manager, request, .. } | Work::Register { manager, request, .. } => {
                 self.router.redirect(self.shard, &manager, request);
             }
@@ -95,6 +95,7 @@ impl ShardLeader {
             | Work::Failover(_)
             | Work::Unknown { .. }
             | Work::FlushOffline
+            | Work::Timer(_)
             | Work::Close { .. }
             | Work::Ended { .. } => "session",
         });

@@ -8,11 +8,11 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::log::{LogId, Mark};
-use vesta_engine::ports::{Sessions, Undecided};
+use vesta_engine::ports::{ClockPorts, OfflinePorts, RoutingPorts, SessionPorts, Sessions, StorePorts, Undecided};
 use vesta_engine::recent::{Recent, before_a_turn};
 use vesta_engine::service::RecordChange;
 use vesta_engine::store::{Change, Fence, Store, StoreError};
-use vesta_engine::{DeliveryClass, DomainKind, Logged, Ports, Session, SessionChange, SessionKey, Timestamp};
+use vesta_engine::{DeliveryClass, DomainKind, Logged, Session, SessionChange, SessionKey, Timestamp};
 use vesta_wire::Epoch;
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError};
 use vesta_wire::forward::IngressId;
@@ -22,7 +22,7 @@ use super::events::RETRY_AFTER;
 use super::{ShardLeader, Work};
 use crate::clock;
 use crate::shard::delivery::{AckGuard, Arrived, MessageId};
-use crate::shard::state::{Command, Outcome, Record, in_pieces};
+use crate::shard::state::{Command, FLAG_SLOT, Outcome, Record, in_pieces};
 
 /// How often it is looked whether a session has room for more of what waits.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
@@ -31,6 +31,8 @@ const TAKEN_WITHIN: Duration = Duration::from_millis(250);
 
 /// The feature level at which every router can read opaque archive ids (`vesta_wire::attach::VERSION`).
 const OPAQUE_IDS_LEVEL: u32 = 6;
+/// The feature level at which every router can read session slots. Below it they stay unset.
+const SLOTS_LEVEL: u32 = 6;
 
 /// See the module's documentation.
 pub struct ShardPorts<'a> {
@@ -137,20 +139,29 @@ impl<'a> ShardPorts<'a> {
 }
 
 #[async_trait]
-impl Ports for ShardPorts<'_> {
+impl ClockPorts for ShardPorts<'_> {
     fn now(&self) -> Timestamp {
         self.leader.failover.window.now()
-    }
-
-    fn remembers_since(&self) -> Timestamp {
-        let since = self.leader.state.read(|state| state.window_start().since());
-        since.unwrap_or_else(|| before_a_turn(self.now()))
     }
 
     fn random_id(&self) -> String {
         clock::random_id()
     }
 
+    fn set_timer(&self, account: &BareJid, delay: Duration, id: u64) {
+        self.leader.submit_after(delay, account, Work::Timer(id));
+    }
+
+    async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) {
+        // An error means that the work panicked or the runtime ends; the caller finds no result either way.
+        if let Err(error) = tokio::task::spawn_blocking(work).await {
+            tracing::error!(%error, "a blocking task panicked or was cancelled; report this bug");
+        }
+    }
+}
+
+#[async_trait]
+impl SessionPorts for ShardPorts<'_> {
     fn sessions(&self, account: &BareJid) -> Sessions {
         self.leader.state.read(|state| state.records(account).map(|record| record.session.clone()).collect())
     }
@@ -165,6 +176,11 @@ impl Ports for ShardPorts<'_> {
         key: SessionKey,
         change: SessionChange,
     ) -> Result<Option<Arc<Session>>, Undecided> {
+        if matches!(change, SessionChange::Slot(slot, _) if slot != FLAG_SLOT)
+            && self.leader.router.feature_level() < SLOTS_LEVEL
+        {
+            return Ok(self.leader.state.session(key));
+        }
         let is_presence = matches!(change, SessionChange::Presence(_));
         match self.insist(Command::Change { key, change }).await? {
             Outcome::Changed => {
@@ -183,6 +199,98 @@ impl Ports for ShardPorts<'_> {
         }
     }
 
+    fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>) {
+        self.guard.note_answer(&answer);
+        if !self.guard.answer(session, &answer) {
+            self.deliver(account, &[session], answer);
+        }
+    }
+
+    async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError) {
+        self.leader.submit_or_refuse(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
+    }
+
+    fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
+        self.leader.state.read(|state| state.entities().records(entity))
+    }
+
+    async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), Undecided> {
+        for changes in in_pieces(changes) {
+            // What the leader has cached has to be what the replicas hold.
+            self.insist(Command::ChangeRecords { entity: entity.clone(), changes }).await?;
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl RoutingPorts for ShardPorts<'_> {
+    fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
+        self.leader.router.routes.kind(domain)
+    }
+
+    fn route(&self, class: DeliveryClass, stanza: Arc<Envelope>) {
+        let router = &self.leader.router;
+        match class {
+            _ if self.has_successor.load(Ordering::Relaxed) => {}
+            DeliveryClass::BestEffort => router.route_best_effort(stanza),
+            // The sender retransmits until the guard is done. The recipient's shard tells the classes apart by the stanza.
+            DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
+                self.guard.note_answer(&stanza);
+                router.route(Arrived { stanza, ingress: self.next_part(), guard: self.guard.for_another() });
+            }
+        }
+    }
+
+    fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]) {
+        if class == DeliveryClass::OrderedBroadcast && !self.has_successor.load(Ordering::Relaxed) {
+            return self.leader.router.broadcast(stanza, to, self.leader.state.term(), self.guard.for_another());
+        }
+        to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
+    }
+
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
+        let command = AccountCommand { account: entity.clone(), action: AccountAction::Ask { is_set: true, payload } };
+        match self.leader.state.over.run_until_cancelled(self.leader.router.administer(command)).await {
+            Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(()),
+            Some(Err(error)) => {
+                tracing::warn!(%entity, %error, "an internal request to an entity failed; will retry");
+                Err(Undecided)
+            }
+            None => Err(Undecided),
+        }
+    }
+
+    fn ingress(&self) -> Option<Mark> {
+        let IngressId { session, sequence, part, .. } = self.ingress?;
+        // Not the epoch: a session that is resumed goes on with its numbers.
+        Some(Mark::ingress(self.leader.state.life, session.shard.0, session.number, sequence.0, part))
+    }
+
+    fn await_entry(&self, account: &BareJid, entry: LogId) {
+        if entry != LogId(0) && self.guard.is_awaited() {
+            // Should it come yet again, that is waited for too.
+            self.is_in_log.store(true, Ordering::Relaxed);
+            self.await_message(account, MessageId::Logged(entry.0));
+        }
+    }
+
+    fn await_unlogged(&self, account: &BareJid, postmark: Postmark) {
+        self.await_message(account, MessageId::Unlogged(postmark));
+    }
+
+    fn remembers_since(&self) -> Timestamp {
+        let since = self.leader.state.read(|state| state.window_start().since());
+        since.unwrap_or_else(|| before_a_turn(self.now()))
+    }
+
+    fn recent(&self) -> &Recent {
+        &self.leader.failover.window.recent
+    }
+}
+
+#[async_trait]
+impl OfflinePorts for ShardPorts<'_> {
     fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>> {
         let is_away = |record: &&Record| record.detached().is_some();
         let away: Vec<_> = self
@@ -225,75 +333,12 @@ impl Ports for ShardPorts<'_> {
             leader.submit_or_refuse(&account, Work::FlushOffline);
         });
     }
+}
 
-    fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>) {
-        self.guard.note_answer(&answer);
-        if !self.guard.answer(session, &answer) {
-            self.deliver(account, &[session], answer);
-        }
-    }
-
-    fn yield_to_next(&self) {
-        self.has_successor.store(true, Ordering::Relaxed);
-        self.is_futile.store(true, Ordering::Relaxed);
-    }
-
-    fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
-        self.leader.router.routes.kind(domain)
-    }
-
-    fn route(&self, class: DeliveryClass, stanza: Arc<Envelope>) {
-        let router = &self.leader.router;
-        match class {
-            _ if self.has_successor.load(Ordering::Relaxed) => {}
-            DeliveryClass::BestEffort => router.route_best_effort(stanza),
-            // The sender retransmits until the guard is done. The recipient's shard tells the classes apart by the stanza.
-            DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
-                self.guard.note_answer(&stanza);
-                router.route(Arrived { stanza, ingress: self.next_part(), guard: self.guard.for_another() });
-            }
-        }
-    }
-
-    fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]) {
-        if class == DeliveryClass::OrderedBroadcast && !self.has_successor.load(Ordering::Relaxed) {
-            return self.leader.router.broadcast(stanza, to, self.leader.state.term(), self.guard.for_another());
-        }
-        to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
-    }
-
-    fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
-        self.leader.state.read(|state| state.entities().records(entity))
-    }
-
-    async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), Undecided> {
-        for changes in in_pieces(changes) {
-            // What the leader has cached has to be what the replicas hold.
-            self.insist(Command::ChangeRecords { entity: entity.clone(), changes }).await?;
-        }
-        Ok(())
-    }
-
-    fn ingress(&self) -> Option<Mark> {
-        let IngressId { session, sequence, part, .. } = self.ingress?;
-        // Not the epoch: a session that is resumed goes on with its numbers.
-        Some(Mark::ingress(self.leader.state.life, session.shard.0, session.number, sequence.0, part))
-    }
-
-    fn await_entry(&self, account: &BareJid, entry: LogId) {
-        if entry != LogId(0) && self.guard.is_awaited() {
-            // Should it come yet again, that is waited for too.
-            self.is_in_log.store(true, Ordering::Relaxed);
-            self.await_message(account, MessageId::Logged(entry.0));
-        }
-    }
-
-    fn await_unlogged(&self, account: &BareJid, postmark: Postmark) {
-        self.await_message(account, MessageId::Unlogged(postmark));
-    }
-
-    fn recent(&self) -> &Recent {
-        &self.leader.failover.window.recent
+#[async_trait]
+impl StorePorts for ShardPorts<'_> {
+    fn store(&self) -> &dyn Store {
+        &*self.leader.router.store
     }
 
     fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged) {
@@ -303,16 +348,17 @@ impl Ports for ShardPorts<'_> {
         self.leader.log(account, changes, logged, self.ingress, &self.guard);
     }
 
-    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
-        let command = AccountCommand { account: entity.clone(), action: AccountAction::Ask { is_set: true, payload } };
-        match self.leader.state.over.run_until_cancelled(self.leader.router.administer(command)).await {
-            Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(()),
-            Some(Err(error)) => {
-                tracing::warn!(%entity, %error, "an internal request to an entity failed; will retry");
-                Err(Undecided)
-            }
-            None => Err(Undecided),
-        }
+    fn fence(&self) -> Fence {
+        self.leader.state.fence
+    }
+
+    async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError> {
+        self.leader.fence_off(account).await
+    }
+
+    fn yield_to_next(&self) {
+        self.has_successor.store(true, Ordering::Relaxed);
+        self.is_futile.store(true, Ordering::Relaxed);
     }
 
     fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds> {
@@ -321,28 +367,5 @@ impl Ports for ShardPorts<'_> {
 
     fn issues_opaque_ids(&self) -> bool {
         self.leader.router.feature_level() >= OPAQUE_IDS_LEVEL
-    }
-
-    async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError) {
-        self.leader.submit_or_refuse(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
-    }
-
-    async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) {
-        // An error means that the work panicked or the runtime ends; the caller finds no result either way.
-        if let Err(error) = tokio::task::spawn_blocking(work).await {
-            tracing::error!(%error, "a blocking task panicked or was cancelled; report this bug");
-        }
-    }
-
-    fn store(&self) -> &dyn Store {
-        &*self.leader.router.store
-    }
-
-    fn fence(&self) -> Fence {
-        self.leader.state.fence
-    }
-
-    async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError> {
-        self.leader.fence_off(account).await
     }
 }

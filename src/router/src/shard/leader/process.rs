@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use vesta_engine::engine::Undelivered;
-use vesta_engine::ports::Undecided;
+use vesta_engine::ports::{RoutingPorts, SessionPorts, Undecided};
 use vesta_engine::recent::Name;
-use vesta_engine::{Account, DomainKind, Ports, Session, SessionKey};
+use vesta_engine::{Account, DomainKind, Session, SessionKey};
 use vesta_telemetry::{Span, Value};
 use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, ToManager};
 use vesta_wire::forward::IngressId;
@@ -65,6 +65,7 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
                 }
             }
         }
+        Work::Timer(id) => engine.timer(account, id, &ShardPorts::new(leader)).await,
         Work::Failover(event) => failover(leader, account, event).await,
         Work::FlushOffline => {
             if let Err(error) = engine.flush_offline(account, &ShardPorts::new(leader)).await {
@@ -120,6 +121,11 @@ async fn failover(leader: &Arc<ShardLeader>, account: &mut Account, event: Event
         Event::Refresh(key) => {
             if let Some(session) = leader.state.session(key) {
                 engine.refresh(account, &session, &ShardPorts::new(leader)).await;
+            }
+        }
+        Event::Activity(key, activity) => {
+            if let Some(session) = leader.state.session(key) {
+                engine.activity(account, session, activity, &ShardPorts::new(leader)).await;
             }
         }
         Event::Redeliver(number) => {

@@ -149,7 +149,7 @@ impl Queues {
             slot.waiting = VecDeque::new();
             if phase == Phase::Over {
                 inner.slots.remove(jid);
-            } else if !slot.has_pending_writes() {
+            } else if !slot.is_in_use() {
                 // Else it stays in any case, and the last of what is under way comes by here.
                 match keep() {
                     true => slot.lingers = false,
@@ -180,9 +180,10 @@ impl Queues {
     }
 
     /// Whether nothing of an account waits or is being worked at: what comes now overtakes nothing.
-    pub fn is_idle(&self, account: &str) -> bool {
+    pub fn may_bypass(&self, account: &str, admits: impl FnOnce(Option<&Account>) -> bool) -> bool {
         let inner = self.inner.lock();
-        inner.slots.get(account).is_none_or(Slot::is_idle)
+        let slot = inner.slots.get(account);
+        slot.is_none_or(Slot::is_idle) && admits(slot.and_then(|slot| slot.account.as_deref()))
     }
 
     /// The events that wait.
@@ -213,6 +214,7 @@ impl Inner {
             && let Some(slot) = self.slots.get_mut(&first)
             && std::mem::take(&mut slot.lingers)
             && slot.is_idle()
+            && !slot.is_in_use()
         {
             self.slots.remove(&first);
         }
@@ -237,11 +239,11 @@ impl Phase {
 impl Slot {
     /// Whether nothing waits, is being worked at, or is under way.
     fn is_idle(&self) -> bool {
-        !self.running && self.waiting.is_empty() && !self.has_pending_writes()
+        !self.running && self.waiting.is_empty() && !self.account.as_ref().is_some_and(|it| it.has_pending_writes())
     }
 
-    fn has_pending_writes(&self) -> bool {
-        self.account.as_ref().is_some_and(|account| account.has_pending_writes())
+    fn is_in_use(&self) -> bool {
+        self.account.as_ref().is_some_and(|account| account.is_in_use())
     }
 
     fn take_forwarded(&mut self, phase: Phase) -> Option<Work> {

@@ -38,6 +38,8 @@ pub enum Work {
         /// The frame's.
         guard: AckGuard,
     },
+    /// A module's timer has expired.
+    Timer(u64),
     /// See [`Event`].
     Failover(Event),
     /// A stanza for the account.
@@ -131,13 +133,14 @@ impl Work {
             Work::Inbound(_) | Work::Bind { .. } | Work::Administer { .. } | Work::Register { .. } => true,
             Work::StreamEnded { said_by, .. } => said_by.is_none(),
             // A client's wish: it may try again.
-            Work::Failover(Event::Resume { .. }) => true,
+            Work::Failover(Event::Resume { .. } | Event::Activity(..)) => true,
             Work::Outbound { .. }
             | Work::Rejected { .. }
             | Work::MakeResumable { .. }
             | Work::Failover(_)
             | Work::Unknown { .. }
             | Work::FlushOffline
+            | Work::Timer(_)
             | Work::Close { .. }
             | Work::Ended { .. } => false,
             // Bounded by the engine.

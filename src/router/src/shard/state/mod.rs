@@ -30,6 +30,7 @@ use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, FullJid, Jid};
 
+pub use codec::FLAG_SLOT;
 pub use command::{Checkpoint, Command, Outcome, Redelivery, Unacked};
 pub use entities::{Entities, in_pieces};
 pub use replicated::{Replicated, ShardMachine};
@@ -279,16 +280,7 @@ impl ShardState {
         }
         self.last_session += 1;
         let key = SessionKey { number: self.last_session, epoch: 1 };
-        let session = Session {
-            key,
-            jid,
-            bound_at: at,
-            available: None,
-            interested: false,
-            carbons: false,
-            reads_archive: None,
-            directed: std::collections::BTreeSet::new(),
-        };
+        let session = Session::new(key, jid, at);
         self.insert(Record { session: Arc::new(session), manager, stream, resumption: None });
         Outcome::Bound { session: key, replaced }
     }

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use prost::Message;
 use vesta_engine::log::LogId;
 use vesta_engine::service::RecordChange;
-use vesta_engine::session::Available;
+use vesta_engine::session::{Available, Slot, Slots};
 use vesta_engine::{Session, SessionKey, Timestamp};
 use vesta_wire::attach::Digest;
 use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid};
 
 use super::super::{Departed, Record, Resumption, WindowStart};
-use super::{CodecError, missing};
+use super::{CodecError, FLAG_SLOT, missing};
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct KeyMessage {
@@ -55,7 +55,7 @@ pub(super) struct AvailableMessage {
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct CommandMessage {
-    #[prost(oneof = "CommandKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20")]
+    #[prost(oneof = "CommandKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21")]
     pub(super) kind: Option<CommandKind>,
 }
 
@@ -84,7 +84,7 @@ pub(super) enum CommandKind {
     #[prost(message, tag = "11")]
     Resume(ResumeMessage),
     #[prost(message, tag = "12")]
-    Carbons(CarbonsMessage),
+    Flag(FlagMessage),
     #[prost(message, tag = "13")]
     ChangeRecords(EntityMessage),
     #[prost(message, tag = "14")]
@@ -102,6 +102,8 @@ pub(super) enum CommandKind {
     Unacked(UnackedListMessage),
     #[prost(message, tag = "20")]
     DropUnacked(KeysMessage),
+    #[prost(message, tag = "21")]
+    Slot(SlotMessage),
 }
 
 /// An entity, and records of it.
@@ -224,11 +226,21 @@ pub(super) struct RedeliveryMessage {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct CarbonsMessage {
+pub(super) struct SlotMessage {
+    #[prost(message, optional, tag = "1")]
+    pub(super) key: Option<KeyMessage>,
+    #[prost(uint32, tag = "2")]
+    pub(super) slot: u32,
+    #[prost(bytes = "bytes", optional, tag = "3")]
+    pub(super) value: Option<Bytes>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct FlagMessage {
     #[prost(message, optional, tag = "1")]
     pub(super) key: Option<KeyMessage>,
     #[prost(bool, tag = "2")]
-    pub(super) carbons: bool,
+    pub(super) flag: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -282,11 +294,13 @@ pub(super) struct RecordMessage {
     #[prost(message, optional, tag = "9")]
     pub(super) resumption: Option<ResumptionMessage>,
     #[prost(bool, tag = "10")]
-    pub(super) carbons: bool,
+    pub(super) flag: bool,
     #[prost(bool, tag = "11")]
     pub(super) reads_archive: bool,
     #[prost(fixed64, tag = "12")]
     pub(super) newest_read: u64,
+    #[prost(message, repeated, tag = "13")]
+    pub(super) slots: Vec<SlotMessage>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -377,13 +391,16 @@ impl From<&Departed> for DepartedMessage {
 
 impl RecordMessage {
     pub(super) fn decode(self) -> Result<Record, CodecError> {
+        let mut slots = Slots::default();
+        slots.set(FLAG_SLOT, self.flag.then(Bytes::new));
+        self.slots.into_iter().for_each(|it| slots.set(Slot(it.slot as u16), it.value));
         let session = Session {
             key: key(self.key)?,
             jid: full_jid(&self.jid)?,
             bound_at: Timestamp(self.bound_at_ms),
             available: self.available.map(AvailableMessage::decode).transpose()?,
             interested: self.interested,
-            carbons: self.carbons,
+            slots,
             reads_archive: self.reads_archive.then_some(LogId(self.newest_read)),
             directed: self.directed.iter().map(|text| jid(text)).collect::<Result<_, _>>()?,
         };
@@ -449,13 +466,17 @@ impl From<&Available> for AvailableMessage {
 impl From<&Record> for RecordMessage {
     fn from(record: &Record) -> Self {
         let session = &record.session;
+        let slots = session.slots.iter().filter(|(slot, _)| *slot != FLAG_SLOT);
         Self {
             key: Some(session.key.into()),
             jid: session.jid.to_string(),
             bound_at_ms: session.bound_at.0,
             available: session.available.as_ref().map(AvailableMessage::from),
             interested: session.interested,
-            carbons: session.carbons,
+            flag: session.slots.get(FLAG_SLOT).is_some(),
+            slots: slots
+                .map(|(slot, value)| SlotMessage { key: None, slot: slot.0.into(), value: Some(value.clone()) })
+                .collect(),
             reads_archive: session.reads_archive.is_some(),
             newest_read: session.reads_archive.unwrap_or_default().0,
             directed: session.directed.iter().map(Jid::to_string).collect(),

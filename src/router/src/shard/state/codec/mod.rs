@@ -7,18 +7,22 @@ mod messages;
 use bytes::Bytes;
 use prost::Message;
 use vesta_engine::log::LogId;
-use vesta_engine::{SessionChange, SessionKey, Timestamp};
+use vesta_engine::{SessionChange, SessionKey, Slot, Timestamp};
 use vesta_wire::StreamId;
 use vesta_xmpp::Jid;
 
 use messages::{
-    BindMessage, BoundMessage, CarbonsMessage, ChangeMessage, CheckpointMessage, CheckpointsMessage, CommandKind,
-    CommandMessage, DepartedMessage, DetachMessage, EntityMessage, KeyMessage, KeysMessage, MakeResumableMessage,
+    BindMessage, BoundMessage, ChangeMessage, CheckpointMessage, CheckpointsMessage, CommandKind, CommandMessage,
+    DepartedMessage, DetachMessage, EntityMessage, FlagMessage, KeyMessage, KeysMessage, MakeResumableMessage,
     OutcomeKind, OutcomeMessage, ReadsArchiveMessage, RecordMessage, RedeliveriesMessage, RedeliveryMessage,
-    ResumeMessage, SnapshotMessage, UnackedListMessage, UnackedMessage, entries, full_jid, jid, key, numbers,
+    ResumeMessage, SlotMessage, SnapshotMessage, UnackedListMessage, UnackedMessage, entries, full_jid, jid, key,
+    numbers,
 };
 
 use super::{Checkpoint, Command, Entities, Outcome, Redelivery, ShardState, Unacked, WindowStart};
+
+/// The only slot that protocol 5 knows. It has no value, and keeps its encoding as a flag so that those routers can read it.
+pub const FLAG_SLOT: Slot = Slot(280);
 
 /// Bytes that are no command, outcome or snapshot: a bug, or a node that is too old for what it reads.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -177,7 +181,8 @@ impl Command {
             CommandKind::ReadsArchive(ReadsArchiveMessage { number, epoch, newest }) => {
                 change(SessionKey { number, epoch }, SessionChange::ReadsArchive(LogId(newest)))
             }
-            CommandKind::Carbons(message) => change(key(message.key)?, SessionChange::Carbons(message.carbons)),
+            CommandKind::Flag(it) => change(key(it.key)?, SessionChange::Slot(FLAG_SLOT, it.flag.then(Bytes::new))),
+            CommandKind::Slot(it) => change(key(it.key)?, SessionChange::Slot(Slot(it.slot as u16), it.value)),
             CommandKind::Available(message) => {
                 let available = message.available.ok_or_else(|| missing("the presence"))?;
                 change(key(message.key)?, SessionChange::Presence(Some(available.decode()?)))
@@ -206,7 +211,10 @@ fn encode_change(session: SessionKey, change: &SessionChange) -> CommandKind {
             epoch: session.epoch,
             newest: newest.0,
         }),
-        SessionChange::Carbons(carbons) => CommandKind::Carbons(CarbonsMessage { key: key(), carbons: *carbons }),
+        SessionChange::Slot(FLAG_SLOT, value) => CommandKind::Flag(FlagMessage { key: key(), flag: value.is_some() }),
+        SessionChange::Slot(slot, value) => {
+            CommandKind::Slot(SlotMessage { key: key(), slot: slot.0.into(), value: value.clone() })
+        }
         SessionChange::AddDirected(to) => CommandKind::AddDirected(directed(to)),
         SessionChange::RemoveDirected(to) => CommandKind::RemoveDirected(directed(to)),
     }
@@ -349,7 +357,8 @@ mod tests {
             change(SessionChange::Presence(None)),
             change(SessionChange::Presence(Some(available()))),
             change(SessionChange::Interested),
-            change(SessionChange::Carbons(true)),
+            change(SessionChange::Slot(FLAG_SLOT, Some(Bytes::new()))),
+            change(SessionChange::Slot(Slot(191), Some("value".into()))),
             change(SessionChange::ReadsArchive(LogId(7))),
             change(SessionChange::AddDirected(romeo.clone())),
             change(SessionChange::RemoveDirected(romeo)),
@@ -393,7 +402,8 @@ mod tests {
         state.apply(Command::Change { key, change: SessionChange::Presence(Some(available())) });
         let Command::MakeResumable { resumption, .. } = commands().remove(1) else { panic!("the second one does") };
         state.apply(Command::MakeResumable { key, resumption });
-        state.apply(Command::Change { key, change: SessionChange::Carbons(true) });
+        state.apply(Command::Change { key, change: SessionChange::Slot(FLAG_SLOT, Some(Bytes::new())) });
+        state.apply(Command::Change { key, change: SessionChange::Slot(Slot(191), Some("value".into())) });
         state.apply(Command::Change { key, change: SessionChange::ReadsArchive(LogId(8)) });
         let read = ShardState::decode(&state.encode()).expect("readable");
         assert_eq!(read.all().collect::<Vec<_>>(), state.all().collect::<Vec<_>>());

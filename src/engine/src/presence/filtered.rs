@@ -1,0 +1,48 @@
+//! Corrects presence on both sides when an account's filters change.
+
+use std::sync::Arc;
+
+use vesta_xmpp::{Envelope, PresenceType, StanzaType};
+
+use super::broadcast::{available_sessions, send, send_unfiltered};
+use crate::hooks::{Context, Direction, RuleSet};
+use crate::roster::Roster;
+use crate::routing::deliver;
+
+/// Those who are filtered from now on see the account go offline, and the account sees them go offline. For those who no longer
+/// are, the current presence is exchanged.
+pub(crate) fn reconcile(context: &Context<'_>, before: &RuleSet) {
+    let (account, sessions) = (&*context.account, available_sessions(context));
+    let change = |direction, stanza: &Envelope| {
+        (before.passes(&account.jid, direction, stanza), account.passes(direction, stanza))
+    };
+    let presence = |kind| Envelope::new(StanzaType::Presence(kind));
+    let roster = account.last_known_roster();
+    for session in context.sessions() {
+        let subscribers = roster.filter(|_| session.available.is_some()).into_iter().flat_map(Roster::subscribers);
+        let unavailable = presence(PresenceType::Unavailable).with_from(session.jid.clone());
+        for (peer, is_subscriber) in
+            subscribers.map(|it| (it, true)).chain(session.directed.iter().map(|it| (it, false)))
+        {
+            let unavailable = unavailable.clone().with_to(peer.clone());
+            match (change(Direction::Outbound, &unavailable), &session.available) {
+                ((true, false), _) => send_unfiltered(context, unavailable),
+                ((false, true), Some(current)) if is_subscriber => {
+                    send(context, Envelope::clone(&current.stanza).with_to(peer.clone()))
+                }
+                _ => {}
+            }
+        }
+    }
+    for contact in roster.into_iter().flat_map(Roster::subscriptions) {
+        let unavailable = presence(PresenceType::Unavailable).with_from(contact.clone());
+        match change(Direction::Inbound, &unavailable) {
+            (true, false) => deliver(context, &sessions, Arc::new(unavailable)),
+            (false, true) => {
+                let probe = presence(PresenceType::Probe).with_to(contact.clone());
+                sessions.iter().for_each(|session| send(context, probe.clone().with_from(session.jid.clone())));
+            }
+            _ => {}
+        }
+    }
+}

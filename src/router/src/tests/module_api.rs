@@ -1,0 +1,70 @@
+//! The parts of the module API that the router provides: slots, activity events, timers and best-effort delivery.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order, SessionActivity, Timer};
+use vesta_engine::module::{Module, Spec};
+use vesta_engine::{DeliveryClass, Slot};
+use vesta_xmpp::{Envelope, MessageType, StanzaType};
+
+use super::manager::Manager;
+use super::resumption::DIGEST;
+use super::world::{NAMES, World};
+
+/// Collects a session's activities in a slot, and sends the account their list a second after each.
+struct Recorder;
+const SLOT: Slot = Slot(1);
+
+impl Module for Recorder {
+    fn name(&self) -> &'static str {
+        "recorder"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.session_activity(Order::Copies, self);
+    }
+}
+
+#[async_trait]
+impl Hook<SessionActivity> for Recorder {
+    async fn on(&self, context: &mut Context<'_>, SessionActivity { session, activity }: &mut SessionActivity) -> Flow {
+        let before = session.slots.get(SLOT).cloned().unwrap_or_default();
+        let list = [&before, format!("{activity:?}").as_bytes()].concat();
+        context.set_slot(session, SLOT, Some(list.into())).await.expect("the shard commits");
+        context.after(Duration::from_secs(1), Arc::new(Recorder)).map_or_else(Flow::Reject, |()| Flow::Continue)
+    }
+}
+
+#[async_trait]
+impl Hook<Timer> for Recorder {
+    async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
+        let mut report =
+            Envelope::new(StanzaType::Message(MessageType::Headline)).with_from(context.account.jid.clone());
+        report.id = context.sessions()[0].slots.get(SLOT).map(|list| String::from_utf8_lossy(list).into());
+        context.send(DeliveryClass::BestEffort, report, &[context.account.jid.clone().into()]);
+        Flow::Continue
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn module_sees_detach_and_resume_and_its_slot_survives_a_leader_change() {
+    let world = World::with_modules(vec![Arc::new(Recorder)]).await;
+    let mut manager = Manager::attach(&world, "cm-1").await;
+    let juliet = world.account_at(NAMES[0]).await;
+    let (phone, desktop) = (manager.online(&juliet, "phone").await, manager.online(&juliet, "desktop").await);
+    let is_report = |stanza: &Envelope| stanza.kind == StanzaType::Message(MessageType::Headline);
+    manager.counts(phone, DIGEST).await;
+    manager.loses_connection(phone);
+    assert_eq!(manager.until(desktop, is_report).await.id.as_deref(), Some("Detached"));
+
+    world.kill(NAMES[0]);
+    manager.leader_but(phone.shard, NAMES[0]).await;
+    manager.resumes(&juliet, phone.number, DIGEST, 0).await.expect("the session is there");
+    assert_eq!(manager.until(desktop, is_report).await.id.as_deref(), Some("DetachedResumed"));
+}
