@@ -16,6 +16,7 @@
 //! | [`xep0049_private`] | private XML storage | `private` |
 //! | [`xep0054_vcard`] | vcard-temp | `vcard` |
 //! | [`xep0077_registration`] | in-band registration, off by default | `registration` |
+//! | [`xep0191_blocking`] | block lists | `blocking` |
 //! | [`xep0313_archive`] | message archive, with preferences and stanza ids | `archive` |
 //! | [`xep0160_offline`] | offline messages, with delayed delivery | `offline` |
 //! | [`xep0280_carbons`] | copies for the account's other clients | `carbons` |
@@ -39,6 +40,7 @@ pub mod xep0077_registration;
 pub mod xep0092_version;
 pub mod xep0157_contact_addresses;
 pub mod xep0160_offline;
+pub mod xep0191_blocking;
 pub mod xep0199_ping;
 pub mod xep0202_time;
 pub mod xep0280_carbons;
@@ -79,6 +81,8 @@ pub struct Config {
     pub vcard: xep0054_vcard::Config,
     /// XEP-0077: in-band registration.
     pub registration: xep0077_registration::Config,
+    /// XEP-0191: block lists.
+    pub blocking: xep0191_blocking::Config,
     /// XEP-0313: message archive.
     pub archive: xep0313_archive::Config,
     /// XEP-0160: offline messages.
@@ -119,6 +123,7 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
         (config.private.enabled, Arc::new(xep0049_private::PrivateStorage::new(&config.private))),
         (config.vcard.enabled, Arc::new(xep0054_vcard::VCards::new(&config.vcard))),
         (config.registration.enabled, Arc::new(xep0077_registration::Registration::new(&config.registration))),
+        (config.blocking.enabled, Arc::new(xep0191_blocking::Blocking(config.blocking.clone()))),
         (config.archive.enabled, Arc::new(xep0313_archive::Archive::new(&config.archive))),
         (config.offline.enabled, Arc::new(xep0160_offline::OfflineMessages::new(&config.offline))),
         (config.carbons.enabled, Arc::new(xep0280_carbons::Carbons)),

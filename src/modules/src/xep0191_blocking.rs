@@ -1,0 +1,436 @@
+//! XEP-0191: Blocking Command (version 1.3).
+//!
+//! An account's block list is one value in the store, and a [`Filter`] on all its stanzas. The engine applies filters before it
+//! archives or stores a message, to presence in both directions, and to room traffic.
+//!
+//! | stanza | from a blocked address | to a blocked address |
+//! |---|---|---|
+//! | message, IQ request | `service-unavailable` | `not-acceptable` with `<blocked/>` |
+//! | presence, subscription request | dropped | `not-acceptable` with `<blocked/>`; broadcasts leave the address out |
+//! | room message, or an invitation through a room | dropped, because a room may remove an occupant who returns errors | |
+//!
+//! In a room, people are known by their occupant JID, so blocking someone there means blocking `room@service/nick`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::hooks::{Context, Direction, Filter, Hooks, IqAnswer, IqHandler, IqRequest, Rules, Ruling, Scope};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::store::Change;
+use vesta_engine::{Slot, StoreError};
+use vesta_xmpp::stanza_error::{Condition, ErrorType};
+use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 191,
+    title: "Blocking Command",
+    version: "1.3",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "in a room, block the occupant's JID",
+};
+
+const NAMESPACE: &str = "urn:xmpp:blocking";
+const BLOCKED: &[u8] = b"<blocked xmlns='urn:xmpp:blocking:errors'/></error>";
+/// The list's key in the store. Its value has one prepared JID per line.
+const KEY: &str = "blocklist";
+const BYTES_MAX: usize = 256 * 1024;
+/// Set once a session has requested the list, and therefore gets pushes (§3.3).
+const REQUESTED: Slot = Slot(191);
+
+/// Key `blocking`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables the module. While it is off, stored block lists have no effect.
+    pub enabled: bool,
+    /// Most addresses per block list, within 256 KiB. Blocking more is refused with `policy-violation`.
+    pub items_max: usize,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: true, items_max: 5_000 }
+    }
+}
+
+/// The module.
+pub struct Blocking(pub Config);
+
+impl Module for Blocking {
+    fn name(&self) -> &'static str {
+        "blocking"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.server.feature(NAMESPACE);
+        hooks.iq_get(NAMESPACE, "blocklist", Scope::OwnAccount, self.clone());
+        hooks.iq_set(NAMESPACE, "block", Scope::OwnAccount, self.clone());
+        hooks.iq_set(NAMESPACE, "unblock", Scope::OwnAccount, self.clone());
+        hooks.filter(self);
+    }
+}
+
+#[derive(Debug, Default)]
+struct BlockList(BTreeSet<String>);
+
+impl BlockList {
+    /// The account's list. Only a list with items is cached here: the engine remembers that an account has no rules.
+    async fn load(context: &mut Context<'_>) -> Result<Arc<Self>, StoreError> {
+        if let Some(list) = context.account.cached::<Arc<Self>>() {
+            return Ok(list.clone());
+        }
+        let Some(stored) = context.store().data(&context.account.jid, KEY).await? else { return Ok(Arc::default()) };
+        let list = Arc::new(Self(String::from_utf8_lossy(&stored).lines().map(str::to_owned).collect()));
+        context.account.cache(list.clone());
+        Ok(list)
+    }
+
+    /// §6: an item matches the full JID, the bare JID or the domain.
+    fn contains(&self, jid: &Jid) -> bool {
+        [jid.as_str(), jid.bare_str(), jid.domain()].into_iter().any(|form| self.0.contains(form))
+    }
+
+    /// Whether a room is passing on an invitation from a blocked address (XEP-0045 §7.8.2).
+    fn contains_inviter(&self, stanza: &Envelope) -> bool {
+        let inviter = || {
+            let message = stanza.to_element().ok()?;
+            Jid::parse(message.child(ns::MUC_USER, "x")?.child(ns::MUC_USER, "invite")?.attribute("from")?).ok()
+        };
+        stanza.kind == StanzaType::Message(MessageType::Normal)
+            && stanza.flags.has(Flags::MUC_USER)
+            && inviter().is_some_and(|it| self.contains(&it))
+    }
+}
+
+#[async_trait]
+impl Filter for Blocking {
+    async fn load(&self, context: &mut Context<'_>) -> Result<Option<Arc<dyn Rules>>, StoreError> {
+        let list = BlockList::load(context).await?;
+        Ok((!list.0.is_empty()).then_some(list as _))
+    }
+}
+
+impl Rules for BlockList {
+    fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> Ruling {
+        let error = match (direction, stanza.kind) {
+            (Direction::Inbound, _) if self.contains_inviter(stanza) => None,
+            _ if !self.contains(peer) => return Ruling::Pass,
+            (Direction::Outbound, _) => blocked_error(stanza),
+            // The subject ends a room's join sequence, whoever set it.
+            (_, StanzaType::Message(MessageType::Groupchat))
+                if stanza.flags.has(Flags::WELCOME) && !stanza.flags.has(Flags::BODY) =>
+            {
+                return Ruling::Pass;
+            }
+            (_, StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(_)) => None,
+            _ => stanza.error(&Condition::ServiceUnavailable.into()),
+        };
+        error.map_or(Ruling::Drop, |error| Ruling::Refuse(Box::new(error)))
+    }
+}
+
+/// §3.3: `not-acceptable`, with the application-specific condition.
+fn blocked_error(stanza: &Envelope) -> Option<Envelope> {
+    let mut error = stanza.error(&StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel))?;
+    error.content = [error.content.strip_suffix(b"</error>")?, BLOCKED].concat().into();
+    Some(error)
+}
+
+#[async_trait]
+impl IqHandler for Blocking {
+    async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        let (payload, list) = (request.payload()?, BlockList::load(context).await?);
+        if !request.is_set() {
+            if let Some(session) = context.session {
+                context.set_slot(session, REQUESTED, Some(Default::default())).await?;
+            }
+            return Ok(Some(with_items("blocklist", &list.0)));
+        }
+        let items = parse_items(&payload)?;
+        let changed = match (payload.name(), items.is_empty()) {
+            ("block", true) => {
+                return Err(StanzaError::new(Condition::BadRequest).with_text("Name at least one address to block."));
+            }
+            ("block", false) => &list.0 | &items,
+            (_, true) => BTreeSet::new(),
+            (_, false) => &list.0 - &items,
+        };
+        self.save(context, &list, BlockList(changed)).await?;
+        let sessions = context.sessions().into_iter().filter(|session| session.slots.get(REQUESTED).is_some());
+        let push = Envelope::iq(IqType::Set, &context.random_id(), Some(&with_items(payload.name(), &items)));
+        context.deliver_to_each(&sessions.map(|session| session.key).collect::<Vec<_>>(), push);
+        context.reload_filters().await?;
+        Ok(None)
+    }
+}
+
+impl Blocking {
+    async fn save(&self, context: &mut Context<'_>, before: &BlockList, list: BlockList) -> Result<(), StanzaError> {
+        let value: String = list.0.iter().flat_map(|jid| [jid, "\n"]).collect();
+        // A list above a limit that was lowered can still be shortened.
+        if list.0.len() > before.0.len() && (list.0.len() > self.0.items_max || value.len() > BYTES_MAX) {
+            let text = format!("A block list can hold {} addresses and 256 KiB.", self.0.items_max);
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+        }
+        let key = KEY.to_owned();
+        let change =
+            if value.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value: value.into() } };
+        // A failed write may have been committed.
+        context.account.forget_cached::<Arc<BlockList>>();
+        context.write(vec![change]).await?;
+        context.account.cache(Arc::new(list));
+        Ok(())
+    }
+}
+
+fn parse_items(payload: &Element) -> Result<BTreeSet<String>, StanzaError> {
+    let parse = |item: &Element| {
+        let missing =
+            || StanzaError::new(Condition::BadRequest).with_text("Each child must be an item with a jid attribute.");
+        let jid = item.attribute("jid").filter(|_| item.is(NAMESPACE, "item")).ok_or_else(missing)?;
+        let jid =
+            Jid::parse(jid).map_err(|error| StanzaError::new(Condition::JidMalformed).with_text(error.to_string()))?;
+        Ok(jid.to_string())
+    };
+    payload.children().map(parse).collect()
+}
+
+fn with_items(name: &str, jids: &BTreeSet<String>) -> Element {
+    jids.iter().fold(Element::new(NAMESPACE, name), |parent, jid| {
+        parent.with_child(Element::new(NAMESPACE, "item").with("jid", jid))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_engine::Timestamp;
+    use vesta_engine::testing::{Actor, World};
+
+    use super::*;
+
+    const JULIET: &str = "juliet@example.com";
+    const TYBALT: &str = "tybalt@example.net";
+    const ROOM: &str = "ball@rooms.example.com";
+
+    fn world() -> World {
+        let config = crate::Config { blocking: Config { enabled: true, items_max: 3 }, ..Default::default() };
+        World::new(crate::all(&config, Timestamp::default()))
+    }
+
+    fn pair(world: &World) -> [Actor<'_>; 2] {
+        [JULIET, TYBALT].map(|account| world.online(&format!("{account}/pc")))
+    }
+
+    fn set(actor: &Actor<'_>, command: &str, jids: &[&str]) {
+        let items: String = jids.iter().map(|jid| format!("<item jid='{jid}'/>")).collect();
+        actor.sends(&format!("<iq type='set' id='b'><{command} xmlns='{NAMESPACE}'>{items}</{command}></iq>"));
+    }
+
+    /// The XML of everything that the actor has received.
+    fn received(actor: &Actor<'_>) -> Vec<String> {
+        let text = |stanza: Envelope| {
+            let mut xml = Vec::new();
+            stanza.write(&mut xml, None);
+            String::from_utf8(xml).expect("UTF-8").replace('"', "'")
+        };
+        std::iter::from_fn(|| actor.takes()).map(text).collect()
+    }
+
+    /// Asserts that the actor has received one stanza per pattern, and that each contains its pattern's words.
+    #[track_caller]
+    fn gets(actor: &Actor<'_>, patterns: &[&str]) {
+        let stanzas = received(actor);
+        let matches = |(stanza, pattern): (&String, &&str)| pattern.split(' ').all(|word| stanza.contains(word));
+        assert!(stanzas.len() == patterns.len() && stanzas.iter().zip(patterns).all(matches), "{stanzas:#?}");
+    }
+
+    fn block(world: &World, actor: &Actor<'_>, jid: &str) {
+        set(actor, "block", &[jid]);
+        world.forget_received();
+    }
+
+    fn chat(actor: &Actor<'_>, to: &str) {
+        actor.sends(&format!("<message type='chat' to='{to}'><body>words</body></message>"));
+    }
+
+    #[test]
+    fn list_is_stored_and_pushed_only_to_sessions_that_requested_it() {
+        let world = world();
+        let [phone, desktop] = ["phone", "desktop"].map(|resource| world.online(&format!("{JULIET}/{resource}")));
+        let request = format!("<iq type='get' id='g'><blocklist xmlns='{NAMESPACE}'/></iq>");
+        desktop.sends(&request);
+        gets(&desktop, &["result <blocklist"]);
+        set(&phone, "block", &["Tybalt@Example.NET", "spam.example"]);
+        gets(&phone, &["result"]);
+        gets(&desktop, &["'set' <block 'tybalt@example.net' 'spam.example'"]);
+        set(&phone, "unblock", &["spam.example"]);
+        gets(&desktop, &["'set' <unblock 'spam.example'"]);
+        world.forget_caches();
+        desktop.sends(&request);
+        desktop.receives(&format!(
+            "<iq type='result' id='g'><blocklist xmlns='{NAMESPACE}'><item jid='{TYBALT}'/></blocklist></iq>"
+        ));
+        set(&desktop, "unblock", &[]);
+        world.forget_received();
+        desktop.sends(&request);
+        desktop.receives(&format!("<iq type='result' id='g'><blocklist xmlns='{NAMESPACE}'/></iq>"));
+    }
+
+    #[test]
+    fn invalid_or_oversized_request_is_refused_and_changes_nothing() {
+        let world = world();
+        let [juliet, tybalt] = pair(&world);
+        for (jids, condition) in [
+            (&[][..], "bad-request"),
+            (&[TYBALT, "@"], "jid-malformed"),
+            (&[TYBALT, "a", "b", "c"], "policy-violation"),
+        ] {
+            set(&juliet, "block", jids);
+            gets(&juliet, &[condition]);
+        }
+        chat(&tybalt, JULIET);
+        gets(&juliet, &["words"]);
+    }
+
+    #[test]
+    fn messages_and_iqs_are_refused_both_ways_by_full_jid_bare_jid_and_domain() {
+        for item in ["tybalt@example.net/pc", TYBALT, "example.net"] {
+            let world = world();
+            let [juliet, tybalt] = pair(&world);
+            block(&world, &juliet, item);
+            world.forget_caches();
+            for (sender, to, error) in
+                [(tybalt, JULIET, "service-unavailable"), (juliet, TYBALT, "'cancel' not-acceptable blocking:errors")]
+            {
+                chat(&sender, &format!("{to}/pc"));
+                sender.sends(&format!("<iq type='get' id='p' to='{to}/pc'><ping xmlns='urn:xmpp:ping'/></iq>"));
+                sender.sends(&format!("<iq type='result' id='r' to='{to}/pc'/>"));
+                gets(&sender, &[error, error]);
+            }
+            world.nobody_receives_anything();
+        }
+    }
+
+    #[test]
+    fn own_account_and_server_are_never_blocked() {
+        let world = world();
+        let [juliet, _] = pair(&world);
+        block(&world, &juliet, "example.com");
+        juliet.sends("<iq type='get' id='p' to='example.com'><ping xmlns='urn:xmpp:ping'/></iq>");
+        chat(&juliet, JULIET);
+        gets(&juliet, &["result", "words"]);
+    }
+
+    #[test]
+    fn presence_stops_both_ways_and_returns_after_unblocking() {
+        let world = world();
+        world.befriend(JULIET, TYBALT);
+        let [juliet, tybalt] = pair(&world);
+        set(&juliet, "block", &[TYBALT]);
+        gets(&tybalt, &["unavailable juliet@example.com/pc"]);
+        gets(&juliet, &["unavailable from='tybalt", "result"]);
+
+        juliet.sends("<presence><show>away</show></presence>");
+        tybalt.sends("<presence><show>dnd</show></presence>");
+        let probing = world.connect(&format!("{TYBALT}/phone"));
+        probing.sends("<presence/>");
+        let leaving = world.connect(&format!("{JULIET}/phone"));
+        leaving.sends("<presence/>");
+        world.forget_caches();
+        leaving.disconnects();
+        assert!([tybalt, probing].iter().flat_map(received).all(|it| !it.contains("juliet")));
+        assert!(received(&juliet).iter().all(|it| !it.contains("tybalt")));
+
+        set(&juliet, "unblock", &[TYBALT]);
+        gets(&tybalt, &["juliet@example.com/pc away"]);
+        assert!(received(&juliet).iter().any(|it| it.contains("dnd")));
+    }
+
+    #[test]
+    fn subscription_requests_are_dropped_even_if_they_came_before() {
+        let world = world();
+        let [juliet, tybalt] = pair(&world);
+        tybalt.sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));
+        block(&world, &juliet, "example.net");
+        world.online("paris@example.net/pc").sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));
+        gets(&juliet, &[]);
+        let phone = world.connect(&format!("{JULIET}/phone"));
+        phone.sends("<presence/>");
+        assert!(received(&phone).iter().all(|it| !it.contains("subscribe")));
+    }
+
+    #[test]
+    fn nothing_blocked_reaches_offline_storage_or_the_archive() {
+        let world = world();
+        let [juliet, tybalt] = pair(&world);
+        block(&world, &juliet, TYBALT);
+        chat(&juliet, TYBALT);
+        juliet.disconnects();
+        world.forget_caches();
+        chat(&tybalt, JULIET);
+        gets(&tybalt, &["service-unavailable"]);
+        let juliet = world.connect(&format!("{JULIET}/pc"));
+        set(&juliet, "unblock", &[]);
+        juliet.sends("<presence/>");
+        juliet.sends(&format!("<iq type='set' id='q'><query xmlns='{}'/></iq>", ns::ARCHIVE));
+        gets(&juliet, &["result", "<presence", "result <fin"]);
+    }
+
+    #[test]
+    fn offline_message_from_before_the_block_is_not_delivered() {
+        let world = world();
+        world.account(JULIET);
+        [TYBALT, "nurse@example.com"].iter().for_each(|sender| chat(&world.online(&format!("{sender}/pc")), JULIET));
+        let juliet = world.connect(&format!("{JULIET}/pc"));
+        block(&world, &juliet, TYBALT);
+        juliet.sends("<presence/>");
+        gets(&juliet, &["<presence", "nurse words"]);
+    }
+
+    #[test]
+    fn invitations_and_an_occupants_messages_are_blocked_and_the_user_stays_in_the_room() {
+        let world = world();
+        let [juliet, tybalt] = pair(&world);
+        let join = |actor: &Actor<'_>, nick| {
+            actor.sends(&format!("<presence to='{ROOM}/{nick}'><x xmlns='{}'/></presence>", ns::MUC))
+        };
+        let say = |actor: &Actor<'_>, content| {
+            actor.sends(&format!("<message type='groupchat' to='{ROOM}'>{content}</message>"))
+        };
+        let invite = || {
+            tybalt.sends(&format!(
+                "<message to='{ROOM}'><x xmlns='{}'><invite to='{JULIET}'/></x></message>",
+                ns::MUC_USER
+            ))
+        };
+        join(&tybalt, "cat");
+        tybalt.sends(&format!(
+            "<iq type='set' id='c' to='{ROOM}'><query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query></iq>",
+            ns::MUC_OWNER
+        ));
+        say(&tybalt, "<subject>masks</subject>");
+        invite();
+        gets(&juliet, &["<invite"]);
+        block(&world, &juliet, TYBALT);
+        invite();
+        gets(&juliet, &[]);
+
+        block(&world, &juliet, &format!("{ROOM}/cat"));
+        join(&juliet, "dove");
+        gets(&juliet, &["<presence dove", "masks"]);
+        say(&tybalt, "<body>words</body>");
+        chat(&tybalt, &format!("{ROOM}/dove"));
+        gets(&juliet, &[]);
+        say(&juliet, "<body>peace</body>");
+        gets(&juliet, &["groupchat peace"]);
+    }
+}
