@@ -1,4 +1,5 @@
-//! What the engine asks of the world while it handles one event. The router implements it on the cluster, tests on maps.
+//! What the engine needs from its surroundings during an event. The router implements it on the cluster, and tests in
+//! memory.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -15,7 +16,7 @@ use crate::service::RecordChange;
 use crate::store::{Change, Fence, Store};
 use crate::{DeliveryClass, DomainKind, Logged, Session, SessionChange, SessionKey, StoreError, Timestamp};
 
-/// Sessions of an account: one or two, mostly.
+/// An account's sessions, usually one or two.
 pub type Sessions = SmallVec<[Arc<Session>; 2]>;
 
 /// Everything that the engine can do during one event. Each event gets its own, so that the router can tell when the work that it
@@ -27,33 +28,32 @@ impl<T: ClockPorts + SessionPorts + RoutingPorts + OfflinePorts + StorePorts + S
 /// Time, randomness and blocking work.
 #[async_trait]
 pub trait ClockPorts {
-    /// The time now.
+    /// The current time.
     fn now(&self) -> Timestamp;
 
-    /// A new random identifier of 128 bit, as text that may stand in an attribute.
+    /// A random 128-bit identifier that can stand in an attribute.
     fn random_id(&self) -> String;
 
     /// Calls [`Engine::timer`](crate::Engine::timer) with `id` after `delay`, unless the leadership ends first.
     fn set_timer(&self, account: &BareJid, delay: Duration, id: u64);
 
-    /// Runs work that computes for milliseconds (a key's derivation) away from the threads that serve events, and returns when
-    /// it is done.
+    /// Runs CPU-heavy work, such as key derivation, on another thread and waits for it.
     async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>);
 }
 
 /// The sessions and replicated records of the event's own account.
 #[async_trait]
 pub trait SessionPorts {
-    /// The account's bound sessions as of now, in the order of binding. The account must be the event's own.
+    /// The account's sessions, in the order of binding.
     fn sessions(&self, account: &BareJid) -> Sessions;
 
-    /// How many [`Ports::sessions`] there are, for who need not know them.
+    /// The number of the account's sessions.
     fn session_count(&self, account: &BareJid) -> usize;
 
-    /// Changes a session's replicated record and returns it as it is then; `None` when it has ended meanwhile.
+    /// Changes a session's replicated record and returns it. `None`: the session has ended.
     ///
     /// # Errors
-    /// The shard's leadership has ended before it agreed. It may still happen; the event is the next leader's.
+    /// The leadership has ended. The change may still commit, and the event goes to the next leader.
     async fn change(
         &self,
         account: &BareJid,
@@ -61,24 +61,22 @@ pub trait SessionPorts {
         change: SessionChange,
     ) -> Result<Option<Arc<Session>>, Undecided>;
 
-    /// Hands a stanza to sessions of the event's own account: once each, in order. A stanza without `to` is written with each
-    /// session's full JID.
+    /// Delivers a stanza to sessions, in the order of the calls. Without `to`, each gets it with its own full JID.
     fn deliver(&self, account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>);
 
-    /// Hands the event's own session the answer to what it asked for, when all that the event brought forth is done: whoever is
-    /// told of the change knows of it by then.
+    /// Delivers the response to the event's own session, once all the work that the event caused is done.
     fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>);
 
-    /// Ends a session of the event's own account with a stream error. Its end comes back as an event.
+    /// Ends a session with a stream error. Its end comes back as an event.
     async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError);
 
-    /// The records of the event's own entity ([`crate::service`]), in the order of their names.
+    /// An [entity's](crate::service) records, in the order of their names.
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)>;
 
-    /// Changes records of the event's own entity, a few all at once and very many piece by piece, and returns when the shard has agreed.
+    /// Changes an entity's records and waits for the commit. Changes of up to 256 KiB are atomic.
     ///
     /// # Errors
-    /// The shard has another leader by now, to whom the event goes: nothing more is to be done about it here.
+    /// The leadership has ended, and the event goes to the next leader.
     async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), Undecided>;
 }
 
@@ -101,64 +99,60 @@ pub trait RoutingPorts {
     /// The entity refused or could not be reached. It may have processed the request.
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided>;
 
-    /// What the event's stanza is recognised by when it comes again, because nobody knows whether it was done: where it came into the
-    /// cluster. `None` for what a server made.
+    /// The deduplication key of the event's stanza. `None` for stanzas that the server generates.
     fn ingress(&self) -> Option<Mark>;
 
-    /// The event's stanza has come before, and was dealt with: whoever waits for the event also waits until sessions of its account have got
-    /// that entry of the log.
+    /// The event's stanza is a duplicate of a stored message. Its sender waits until the sessions' managers have that
+    /// one.
     fn await_entry(&self, account: &BareJid, entry: LogId);
 
-    /// The same of a message that is in no log.
+    /// The same for a message that is not stored.
     fn await_unlogged(&self, account: &BareJid, postmark: Postmark);
 
-    /// What was stored within the window ([`crate::recent`]) has no id from before this moment.
+    /// The start of the [deduplication window](crate::recent).
     fn remembers_since(&self) -> Timestamp;
 
-    /// What has come lately to the accounts of the event's shard.
+    /// The deduplication keys of the shard's recent stanzas.
     fn recent(&self) -> &Recent;
 }
 
 /// Flow control for offline messages.
 #[async_trait]
 pub trait OfflinePorts {
-    /// Messages to the account's bare JID that were handed to nobody but sessions whose clients have lost their connections and may resume
-    /// them, in order, each once. From now on they count as handed to another one too.
+    /// The messages to the bare JID that only detached sessions hold, in order. From now on they count as sent to one
+    /// more session.
     fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>>;
 
-    /// Whether there is room for more of what has waited for clients of these sessions: one is there and keeps up.
+    /// Whether one of these sessions is connected and keeps up.
     fn has_capacity(&self, takers: &[SessionKey]) -> bool;
 
-    /// Whether each of some messages would come to one at least of those sessions that were `handed` it, should this process be lost. Where
-    /// these may be away for long, it is enough that one of all `takers` is there.
+    /// Whether each message has reached the manager of a session that it was `handed` to. If those are abandoned, one
+    /// of the `takers` must be connected instead.
     async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool;
 
-    /// Has [`Engine::flush_offline`](crate::Engine::hand_on) called when the event's own account [has taken](Ports::have_taken) what it was `handed`
-    /// and has room for more, or when others take its messages by then, or nobody.
+    /// Calls [`Engine::flush_offline`](crate::Engine::flush_offline) when the sessions have received what was `handed`
+    /// to them and have capacity, or when the set of available sessions changes.
     fn flush_offline_later(&self, account: &BareJid, handed: Vec<Vec<SessionKey>>);
 }
 
 /// Durable data.
 #[async_trait]
 pub trait StorePorts {
-    /// Durable data.
+    /// The store.
     fn store(&self) -> &dyn Store;
 
-    /// Hands changes of the event's own account to the store and returns at once. When they are durable, or can't be, `logged` comes
-    /// back as an event of the account ([`Engine::logged`](crate::Engine::logged)): in the order of these calls, before events that
-    /// came later, and what waits for this event waits for that one too. No changes: when those before them are.
+    /// Submits changes without waiting. `logged` comes back through [`Engine::logged`](crate::Engine::logged) when they
+    /// complete, in the order of the calls and ahead of later events. The event's sender waits for that too. Without
+    /// changes it only waits for earlier writes.
     fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged);
 
-    /// What proves to the store that no newer leader owns the account.
+    /// The fence for this leader's writes.
     fn fence(&self) -> Fence;
 
-    /// Waits until no write of an earlier leader can come any more: what is read from then on may be cached.
-    ///
-    /// # Errors
-    /// The store's.
+    /// Waits until no write of an earlier leader can still arrive, so that reads may be cached.
     async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError>;
 
-    /// The store knows of a newer leader: the event is that one's, and nothing that follows from it here is said to anybody.
+    /// The store has seen a newer leader. The event goes to that one, and sends nothing more.
     fn yield_to_next(&self);
 
     /// The process's cache of the deployment's archive id codec.
@@ -174,7 +168,7 @@ impl dyn Ports + '_ {
         self.route(DeliveryClass::of(&stanza), stanza);
     }
 
-    /// Heeds what the store says to an operation that carries [`Ports::fence`].
+    /// Yields to the next leader if a write was fenced.
     pub(crate) fn heed<T>(&self, outcome: Result<T, StoreError>) -> Result<T, StoreError> {
         if matches!(outcome, Err(StoreError::Fenced)) {
             self.yield_to_next();
@@ -183,7 +177,7 @@ impl dyn Ports + '_ {
     }
 }
 
-/// The cluster could not agree in time. The change may still happen.
+/// The shard could not commit in time. The change may still happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the shard has no leader or can't reach its majority just now")]
 pub struct Undecided;

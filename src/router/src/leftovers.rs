@@ -1,5 +1,5 @@
-//! Has entities go that the end of a whole cluster has left: rooms that are to end with their last occupant, where nobody knows any more
-//! who was there ([`UNTIL_EMPTY`]). Whenever a router has begun to lead shards it looks for those of them, once and in small steps.
+//! Removes the temporary entities ([`UNTIL_EMPTY`]) whose records were lost with the whole cluster, once per
+//! leadership.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use vesta_xmpp::BareJid;
 
 use crate::router::Router;
 
-/// How often it is looked whether shards are led that were not.
+/// How often to check for new leaderships.
 const EVERY: Duration = Duration::from_secs(10);
-/// How many entities are looked at in a step: each that is to go costs the store some questions.
+/// Entities per step. Each removal costs several queries.
 const STEP: u32 = 100;
-/// How long it rests between two steps.
+/// The pause between steps.
 const REST: Duration = Duration::from_millis(200);
 
 /// Runs until the router ends.
@@ -40,7 +40,7 @@ pub async fn run(router: Arc<Router>) {
     }
 }
 
-/// Asks the entities of these shards that have lost their records. Somebody may come meanwhile: that is theirs to know.
+/// Probes these shards' temporary entities that have no records, so that they remove themselves.
 async fn look(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<(), StoreError> {
     for domain in router.routes.domains(DomainKind::Service) {
         let mut after: Option<BareJid> = None;
@@ -64,7 +64,7 @@ async fn look(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<
 
 fn is_left(router: &Router, shards: &BTreeMap<ShardId, Term>, entity: &BareJid) -> bool {
     let shard = shard_of(entity.as_str(), router.shards());
-    // Where it is led elsewhere by now, the next leader looks.
+    // Otherwise the next leader does it.
     let leading = router.leading(shard).filter(|_| shards.contains_key(&shard));
     leading.is_some_and(|leading| !leading.state.read(|state| state.entities().contains(entity)))
 }

@@ -1,16 +1,15 @@
-//! The session-routing tier: who is connected, in what presence, and where each stanza goes.
+//! The session-routing tier: who is connected, with which presence, and where each stanza goes.
 //!
-//! | folder | subject |
+//! | module | subject |
 //! |---|---|
 //! | [`raft`] | many Raft groups on one node, on openraft |
-//! | [`meta`] | group 0: the routers of the cluster, and which of them hold which shard |
-//! | `shard` | the sessions of the accounts that hash to a shard, and the work of its leader |
-//! | [`links`] | connection managers and other routers: what comes in, what goes out, what waits |
-//! | [`router`] | the node: its place in the cluster, its shards, and who leads the others |
-//! | `routing` | the way of a stanza from shard to shard |
-//! | `retention` | what archives need not keep any longer |
-//! | `leftovers` | rooms that the end of a whole cluster has left |
-//! | [`administration`] | what operators and other routers may ask |
+//! | [`meta`] | group 0: the cluster's routers, and the placement of shards |
+//! | `shard` | a shard's sessions and entities, and the work of its leader |
+//! | [`links`] | links to connection managers and other routers |
+//! | [`router`] | the node: its membership, its shards, and the other shards' leaders |
+//! | `routing` | a stanza's way from shard to shard |
+//! | `retention`, `leftovers` | cleanup of expired messages and of temporary entities |
+//! | [`administration`] | requests of operators and other routers |
 
 pub mod administration;
 mod clock;
@@ -33,8 +32,7 @@ pub use config::{LogPlace, RouterConfig};
 pub use metrics::RouterMetrics;
 pub use router::{Acceptor, Dialers, Parts, Router};
 
-/// The log holds something that this version can't read. Going on would let this replica's state part from the others': the
-/// process ends.
+/// Exits, because skipping an undecodable entry would make this replica diverge.
 fn unreadable(error: &dyn std::fmt::Display) -> ! {
     tracing::error!(%error, "cannot decode a Raft entry from a newer version; exiting. Upgrade this router");
     std::process::exit(70);

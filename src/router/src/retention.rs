@@ -1,5 +1,4 @@
-//! Takes away what archives need not keep any longer, in small steps. For each virtual host, and for each service, whose rooms have archives
-//! too, one router does it: the one that leads the shard of the domain's own address.
+//! Prunes expired archive entries. For each host and service, the leader of the domain's shard does it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,11 +9,10 @@ use vesta_wire::ids::shard_of;
 use crate::clock;
 use crate::router::Router;
 
-/// How often it is looked whether there is something.
 const EVERY: Duration = Duration::from_secs(60);
-/// How many entries are taken in a step. The database has others to serve.
+/// Entries per step.
 const STEP: u32 = 500;
-/// How long it rests between two steps.
+/// The pause between steps.
 const REST: Duration = Duration::from_millis(200);
 
 /// Runs until the router ends.

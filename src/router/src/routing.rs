@@ -1,4 +1,4 @@
-//! The way of a stanza: to the leader of its recipient's shard, be that this node or another one, or back to its sender as an error.
+//! Routes stanzas to the leader of their recipient's shard, on this router or another, or bounces them.
 
 use std::sync::Arc;
 
@@ -16,8 +16,7 @@ use crate::shard::delivery::{AckGuard, Arrived, Broadcast, MessageId, again};
 use crate::shard::leader::{NotNow, Refused, ShardLeader, Work};
 
 impl Router {
-    /// Gives a stanza to the owner of its `to`: here, or through the link to the router that leads its shard. What can't be routed
-    /// comes back as an error.
+    /// Routes a stanza to the owner of its `to`. One that cannot be routed is bounced.
     pub fn route(self: &Arc<Self>, arrived: Arrived) {
         let Some(to) = &arrived.stanza.to else {
             tracing::error!(kind = ?arrived.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
@@ -39,13 +38,12 @@ impl Router {
         }
     }
 
-    /// Gives something to the leader of its shard, be it this node.
     fn send(self: &Arc<Self>, shard: ShardId, parcel: Parcel) {
-        // What waits for the shard's leader goes first, so that nothing is overtaken (P3). A leadership that is coming to its end
-        // still takes what has to stay behind the events that it hands on.
+        // Queued stanzas go first (P3). An ending leadership still takes stanzas, so that they stay behind the events
+        // that it forwards.
         let leading = if self.lanes.is_idle(shard) { self.holding(shard) } else { None };
         let Some(leading) = leading else { return self.forward(shard, parcel) };
-        // Where nobody else can lead, nothing will have to go elsewhere.
+        // A single process never has to forward.
         let parcel = if self.config.is_alone() { Ok(parcel) } else { self.lanes.pass(&leading, parcel) };
         match parcel {
             Ok(parcel) => drop(self.submit(&leading, parcel)),
@@ -53,7 +51,7 @@ impl Router {
         }
     }
 
-    /// Gives something to a leadership of this router. `false`: that is over, and it goes elsewhere.
+    /// Submits to a local leadership. `false`: it has ended, and the parcel is forwarded.
     pub fn submit(self: &Arc<Self>, leading: &Arc<ShardLeader>, parcel: Parcel) -> bool {
         match parcel {
             Parcel::One(arrived) => self.submit_one(leading, arrived),
@@ -84,7 +82,7 @@ impl Router {
                 return false;
             }
             Err(Refused::Full(work)) => leading.refuse(match *work {
-                // Its sender is told with the client's frame: should this router be lost, either neither has happened or both.
+                // The error is tied to the client's frame, so that neither or both survive this router's loss.
                 Work::Inbound(arrived) => Work::Inbound(Arrived { guard: arrived.guard.out_of_lane(), ..arrived }),
                 work => work,
             }),
@@ -92,7 +90,7 @@ impl Router {
         true
     }
 
-    /// Gives a stanza without `to` to each of these full JIDs: once to the leader of each shard. `term`: of the room's leader, who says it.
+    /// Sends a stanza without `to` to these addresses, once per shard. `term`: that of the sending entity's leader.
     pub fn broadcast(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, guard: AckGuard) {
         self.metrics.broadcast(stanza);
         self.metrics.fan_out(stanza.kind, to.len());
@@ -114,13 +112,13 @@ impl Router {
         guard.done();
     }
 
-    /// What a client's frame is known by at the session that it comes to. Nothing where nobody else can lead: nobody would send it again.
+    /// The key by which the recipient's session recognises a frame. A single process needs none.
     pub fn postmark(&self, IngressId { session, sequence, .. }: IngressId) -> Option<Postmark> {
         let sender = || session.number.wrapping_mul(self.shards().into()).wrapping_add(session.shard.0.into());
         (!self.config.is_alone()).then(|| Postmark { sender: sender(), sequence: sequence.0, origin: 0 })
     }
 
-    /// Has `from` ask for the presence of `to`, which it may have missed (RFC 6121 §4.3): later, where too much waits already.
+    /// Probes `to` for `from` (RFC 6121 §4.3), later if the lanes are crowded.
     pub fn probe(self: &Arc<Self>, from: impl Into<Jid>, to: impl Into<Jid>) {
         if self.lanes.is_crowded() {
             return self.lanes.put_off(from.into(), to.into());
@@ -133,11 +131,11 @@ impl Router {
         });
     }
 
-    /// No manager has taken a message that somebody waits for, and its shard is not led here any more. Whoever sent it sends it
-    /// again to the next leader, in its order; where that is this router itself, this is it.
+    /// An ended leadership holds an awaited message. Its sender retransmits it, and if that is this router, it does so
+    /// here.
     pub fn return_undone(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, guard: AckGuard) {
         match guard.session_frame() {
-            // Who has missed something in a room finds it there.
+            // A missed broadcast is in its source's archive.
             Some(_) if MessageId::to_account(&stanza).is_none() => guard.done(),
             Some(ingress) => {
                 self.forward(shard, Parcel::One(Arrived { stanza: again(stanza), ingress: Some(ingress), guard }));
@@ -146,7 +144,7 @@ impl Router {
         }
     }
 
-    /// Gives something to the leader of its shard, behind all that waits for that.
+    /// Queues a parcel in its shard's lane.
     pub fn forward(self: &Arc<Self>, shard: ShardId, parcel: Parcel) {
         if let Err(parcel) = self.lanes.push(shard, parcel) {
             let busy = StanzaError::new(Condition::ResourceConstraint)
@@ -155,19 +153,18 @@ impl Router {
         }
     }
 
-    /// A stanza can't be routed: its sender is told, and that is that. Where it is a frame of a client's, the two go together: should this
-    /// router be lost, either neither has happened or both.
+    /// Bounces a stanza that cannot be routed. The error is tied to the client's frame, if there is one.
     pub fn fail(self: &Arc<Self>, Arrived { stanza, ingress, guard }: Arrived, error: &StanzaError) {
         if guard.is_left_to_others() {
             return;
         }
         guard.fail(error.condition);
-        // No client has asked: see `Router::probe`.
+        // The server's own probe.
         if ingress.is_none() && stanza.kind == StanzaType::Presence(PresenceType::Probe) {
             return guard.done();
         }
         let is_kept = |answer: Envelope| {
-            // What follows from the frame elsewhere comes without its mark, and from somebody else: a room, for instance.
+            // Without an ingress id the stanza is from someone else, such as an entity.
             let frame = guard.session_frame().filter(|_| ingress.is_some());
             let Some(IngressId { session, epoch, .. }) = frame else { return false };
             guard.answer(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
@@ -179,7 +176,6 @@ impl Router {
         guard.done();
     }
 
-    /// Sends an error back to the sender of a stanza, if it may be answered.
     pub fn bounce(self: &Arc<Self>, stanza: &Envelope, error: &StanzaError) {
         self.metrics.bounced();
         let Some(answer) = stanza.error(error) else { return };

@@ -6,10 +6,8 @@ use std::time::Duration;
 use crate::clock;
 use crate::router::Router;
 
-/// How often it is looked whether a manager is lost, and whose time to be resumed is over.
 const EVERY: Duration = Duration::from_secs(1);
-/// Every tenth time all sessions are looked at, also where no manager is lost: there may be very many, of which hardly ever one is
-/// to end so.
+/// Every tenth sweep looks at all sessions, which is expensive and rarely finds anything.
 const THOROUGHLY_EVERY: u64 = 10;
 /// Runs until the router ends.
 pub async fn run(router: Arc<Router>) {

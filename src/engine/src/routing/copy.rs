@@ -1,4 +1,4 @@
-//! x
+//! The last stage: tells modules of sent and delivered messages, so that they can copy them to other sessions.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::Session;
 use crate::hooks::{Context, MessageDelivered, MessageSent};
 use crate::ports::Sessions;
 
-/// A message of the account has been routed, and is durable if it had to be.
+/// A message from the account has been routed, and stored if that was required.
 pub(super) async fn sent(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let point = &context.hooks.message_sent;
     if !point.is_empty() {
@@ -16,7 +16,7 @@ pub(super) async fn sent(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     }
 }
 
-/// Whether the account has sessions beside the one that has sent a stanza.
+/// Whether the account has sessions other than the stanza's sender.
 pub(super) fn has_others(context: &Context<'_>, stanza: &Envelope) -> bool {
     let is_other = |session: &Session| stanza.from.as_ref().is_none_or(|from| from.as_str() != session.jid.as_str());
     context.sessions().iter().any(|session| is_other(session))

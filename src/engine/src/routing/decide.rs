@@ -1,4 +1,4 @@
-//! x
+//! The second stage: decides by RFC 6121 §8 where a stanza goes and which sessions get it.
 
 use std::sync::Arc;
 
@@ -12,16 +12,16 @@ use crate::hooks::{Context, Flow, UndeliverableMessage};
 use crate::log::LogId;
 use crate::ports::Sessions;
 
-/// Where an address lies, seen from the account of the event.
+/// Where an address is, seen from the event's account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Destination {
     /// The account itself: its bare JID or one of its full JIDs, or no address at all.
     OwnAccount,
     /// The domain of the account's own virtual host.
     Server,
-    /// Another account or another virtual host, here or anywhere that can be reached.
+    /// Any other address that has a route.
     Elsewhere,
-    /// A domain that nobody serves.
+    /// A domain without a route.
     Nowhere,
 }
 
@@ -38,7 +38,7 @@ pub(crate) fn destination(context: &Context<'_>, to: Option<&Jid>) -> Destinatio
     }
 }
 
-/// What the address and the resources come to, and the sessions meant.
+/// The row of the rule table that applies, and the sessions that the address selects.
 pub(super) fn situation(stanza: &Envelope, sessions: &Sessions) -> (Situation, Sessions) {
     if let Some(resource) = stanza.to.as_ref().and_then(Jid::resource) {
         let found = sessions.iter().find(|session| session.jid.resource() == resource);
@@ -53,16 +53,15 @@ pub(super) fn situation(stanza: &Envelope, sessions: &Sessions) -> (Situation, S
     (if targets.is_empty() { Situation::NoTakers } else { Situation::Takers }, targets)
 }
 
-/// Whom a message reaches.
+/// Which kind of session a message reaches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reach {
-    /// Nobody.
     Nobody,
-    /// A resource that is connected and has not said whether it takes messages of the account: it may be handed what waits yet.
+    /// A session that has sent no presence yet. It may still get the offline messages.
     Connected,
-    /// One that takes none, and is handed nothing of what waits as long as that is so.
+    /// A session with a negative priority, which gets no offline messages.
     Aside,
-    /// Those who take the account's messages: they have been handed what waited.
+    /// Sessions that take messages to the bare JID. They have been sent the offline messages.
     Takers,
 }
 
@@ -78,13 +77,12 @@ impl Reach {
     }
 }
 
-/// Whom a message reaches that was accepted.
 pub(super) fn reach(context: &Context<'_>, stanza: &Envelope) -> Reach {
     Reach::of(&takers(context, stanza).1)
 }
 
-/// Who takes a message that was accepted. One for a resource that is gone by now is not sent back because of its type. Those who take it and
-/// have it already are left out.
+/// The sessions that get an accepted message. It is not bounced if its resource has gone since. Sessions that have read
+/// it from the archive are left out.
 pub(super) fn takers(context: &Context<'_>, stanza: &Envelope) -> (Verdict, Sessions) {
     let (situation, targets) = situation(stanza, &context.sessions());
     let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && situation == Situation::NoMatch;
@@ -96,13 +94,13 @@ pub(super) fn takers(context: &Context<'_>, stanza: &Envelope) -> (Verdict, Sess
     (verdict, targets)
 }
 
-/// Whether a session's client has found a message in the archive, if that has it: there it is in its order (P3), and here it would be late.
+/// Whether the session's client has read past the message in the archive. Delivering it now would be out of order (P3).
 fn has_read(session: &Session, stanza: &Envelope) -> bool {
     let was_there = |newest| LogId(stanza.logged) <= newest;
     stanza.logged > 0 && session.reads_archive.is_some_and(was_there)
 }
 
-/// Follows [`Verdict::AsBare`]: the verdict for the bare JID, and its takers. There are none but for the two verdicts that name them.
+/// Resolves [`Verdict::AsBare`] to the verdict and the sessions for the bare JID.
 pub(super) fn resolve(
     context: &Context<'_>,
     stanza: &Envelope,
@@ -120,20 +118,20 @@ pub(super) fn resolve(
     }
 }
 
-/// What becomes of a message that nobody takes (RFC 6121 §8.5.2.2.1).
+/// What happens to a message that no session takes (RFC 6121 §8.5.2.2.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// It waits in the log.
+    /// It is stored offline.
     Waits,
-    /// A module has dealt with it.
+    /// A module has handled it.
     Dropped,
-    /// Nobody has anything to do with it.
+    /// No module wants it.
     Unwanted,
-    /// It is refused, and must be kept in no other way.
+    /// It is refused, and must not be stored.
     Refused(StanzaError),
 }
 
-/// Asks the modules about a message that nobody takes.
+/// Asks the modules about a message that no session takes.
 pub(super) async fn fate(context: &mut Context<'_>, stanza: &Arc<Envelope>, account_exists: bool) -> Fate {
     // The unacked messages of a removed account's sessions come here too.
     let account_exists = account_exists && !context.account.is_known_missing();
@@ -147,7 +145,7 @@ pub(super) async fn fate(context: &mut Context<'_>, stanza: &Arc<Envelope>, acco
     }
 }
 
-/// Whether the archive shows an entry, by the owner's copy of its message.
+/// Whether a stored message is in the archive, which gives the owner's copy a stanza id.
 pub(super) fn is_archived(context: &Context<'_>, stanza: &Envelope) -> bool {
     stanza.to_element().is_ok_and(|element| StanzaId::of(&element, context.account.jid.as_str()).is_some())
 }

@@ -1,4 +1,4 @@
-//! x
+//! The fourth stage: puts stanzas into sessions' outboxes, and sends responses.
 
 use std::sync::Arc;
 
@@ -13,7 +13,6 @@ use crate::log::{LogId, bear_id};
 use crate::writes::Entry;
 use crate::{Session, SessionKey};
 
-/// Hands a stanza to sessions of the account.
 pub(crate) fn deliver(context: &Context<'_>, targets: &[Arc<Session>], stanza: Arc<Envelope>) {
     if !targets.is_empty() {
         let keys: SmallVec<[SessionKey; 4]> = targets.iter().map(|session| session.key).collect();
@@ -21,17 +20,17 @@ pub(crate) fn deliver(context: &Context<'_>, targets: &[Arc<Session>], stanza: A
     }
 }
 
-/// Answers a stanza with an error, where it may be answered.
+/// Answers a stanza with an error, unless it is a response itself.
 pub(crate) fn bounce(context: &Context<'_>, stanza: &Envelope, error: &StanzaError) {
     if let Some(answer) = stanza.error(error) {
         reply(context, answer);
     }
 }
 
-/// Sends an answer back: straight to the session that the event came from, else on its way.
+/// Sends a response: directly if it is for the event's session, otherwise by routing.
 pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
     match (context.session, &answer.to) {
-        // A session that ends with the event does not wait for its answer.
+        // A session that ends with this event cannot wait for a deferred answer.
         (Some(session), Some(to)) if *to == *session.jid && context.parting.is_some() => {
             context.ports.deliver(&context.account.jid, &[session.key], Arc::new(answer));
         }
@@ -43,7 +42,7 @@ pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
     }
 }
 
-/// XEP-0198 §4: it comes late.
+/// Adds a delay stamp to a stored message that is delivered late (XEP-0198 §4).
 pub(super) fn with_its_time(context: &Context<'_>, mut stanza: Arc<Envelope>) -> Arc<Envelope> {
     if stanza.logged > 0 && !stanza.flags.has(Flags::COPY) {
         let came = LogId(stanza.logged);
@@ -52,7 +51,7 @@ pub(super) fn with_its_time(context: &Context<'_>, mut stanza: Arc<Envelope>) ->
     stanza
 }
 
-/// The owner's copy of a message that has an entry.
+/// The owner's copy of a stored message.
 pub(super) fn with_stanza_id(context: &Context<'_>, mut stanza: Arc<Envelope>, entry: Entry) -> Arc<Envelope> {
     bear_id(Arc::make_mut(&mut stanza), &context.account.jid, context.ports.archive_ids(), entry.id, entry.archived);
     stanza

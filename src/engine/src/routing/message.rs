@@ -1,4 +1,4 @@
-//! x
+//! A message's path, from top to bottom. The stages are described in the [parent module](super).
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ pub(super) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope
         }
     }
     match destination(context, stanza.to.as_ref()) {
-        // To the account itself one entry is enough: the message comes in here as well.
+        // A message to the account itself is stored once, as an inbound message.
         Destination::OwnAccount => Box::pin(inbound(context, stanza)).await,
         Destination::Server => Box::pin(refuse(context, stanza, Condition::ServiceUnavailable)).await,
         Destination::Nowhere => Box::pin(refuse(context, stanza, Condition::RemoteServerNotFound)).await,
@@ -96,10 +96,11 @@ pub(super) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     }
 }
 
-/// A message for the account that is accepted, and whom it reaches now.
+/// Stores an accepted message if it is archived or offline, and otherwise delivers it. [`stored`] continues after the
+/// write.
 ///
 /// # Errors
-/// What its sender is to be told; nothing has happened.
+/// The error for the sender. Nothing has been stored or delivered.
 async fn store_or_deliver(
     context: &mut Context<'_>,
     stanza: Arc<Envelope>,
@@ -137,7 +138,7 @@ async fn store_or_deliver(
         true => false,
         false => match fate(context, &stanza, true).await {
             Fate::Waits => true,
-            // It overtakes rather than get lost: its recipient is there.
+            // The recipient is online, so the message overtakes instead of being lost.
             _ if reach == Reach::Takers => false,
             Fate::Dropped | Fate::Unwanted if archived => false,
             Fate::Dropped => return Ok(()),
@@ -171,7 +172,7 @@ pub(super) async fn stored(context: &mut Context<'_>, stanza: Arc<Envelope>, ent
     copy::stored_offline(context, stanza).await;
 }
 
-/// A message that needed no entry when it came: to whoever takes it now, or it may need one after all.
+/// Delivers an unstored message that had to wait for its sender's earlier ones, or stores it offline.
 pub(super) async fn deliver_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let verdict = match offline::is_overtaking(context, &stanza).await {
         true => Verdict::Keep,
@@ -184,11 +185,10 @@ pub(super) async fn deliver_behind(context: &mut Context<'_>, stanza: Arc<Envelo
     }
 }
 
-/// A message that a session has not taken: the table again. What was not for that session alone has gone to every taker of that time, so that
-/// another one has it.
+/// Routes a message again whose session ended without receiving it. If it went to all sessions, another one has it.
 pub(super) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_only: bool) {
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
-        return; // Who enters the room store_again finds it there.
+        return; // It is in the room's archive.
     }
     let went_to_all = !is_only && takers(context, &stanza).0 == Verdict::ToTakers;
     if !went_to_all {
@@ -196,7 +196,7 @@ pub(super) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>
     }
 }
 
-/// T14: as if the account were there and offline.
+/// Answers as if the account existed and were offline (T14).
 async fn no_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match fate(context, &stanza, false).await {
         Fate::Waits | Fate::Dropped => {}

@@ -1,8 +1,18 @@
-//! RFC 6121 §8 and RFC 6120 §10: where a stanza goes.
+//! Where a stanza goes, by RFC 6121 §8 and RFC 6120 §10.
 //!
-//! Outbound (from a client): the rules of the sender's server. A stanza for the sender's own account or for the server is handled at
-//! once; everything else leaves through [`Ports::route`](crate::Ports::route). Inbound (for an account): the rules of the
-//! recipient's server, from the table in [`rules`].
+//! A stanza passes the engine twice: [`outbound`] in its sender's account, and [`inbound`] in its recipient's. Between
+//! the two it is routed, unless it is for the sender's own account or server. `message` takes a message through these
+//! stages:
+//!
+//! | stage | files | does |
+//! |---|---|---|
+//! | filter | `filter` | applies the account's filters |
+//! | decide | `decide`, `rules` | selects the sessions by RFC 6121 §8.5 |
+//! | store | `store`, `offline`, `keys` | deduplicates, and writes to the archive or offline storage; [`written`] continues afterwards |
+//! | deliver | `deliver` | fills the sessions' outboxes |
+//! | copy | `copy` | lets modules copy it to other sessions |
+//!
+//! `iq` answers requests to the server and to accounts. `entity` stores and orders the messages of services.
 
 mod copy;
 mod decide;
@@ -50,10 +60,10 @@ pub(crate) async fn outbound(context: &mut Context<'_>, session: &Arc<Session>, 
     }
 }
 
-/// Sends a stanza of the account on its way.
+/// Routes a stanza from the account.
 pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match destination(context, stanza.to.as_ref()) {
-        // On the heap: these are few, and the future of every event is as large as that of the largest.
+        // Boxed, because this is rare and every event's future is as large as the largest.
         Destination::OwnAccount => Box::pin(to_account(context, stanza)).await,
         Destination::Server => to_server(context, &stanza).await,
         Destination::Elsewhere => context.ports.relay(stanza),
@@ -61,7 +71,7 @@ pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     }
 }
 
-/// A stanza for the account, or, where the account is a virtual host's bare JID, for that host.
+/// A stanza for the account, or for a virtual host itself.
 pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     if context.account.jid.local().is_none() {
         to_server(context, &stanza).await;
@@ -70,8 +80,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     }
 }
 
-/// A stanza for the account, in its turn: behind messages of the same sender that are not durable yet. A message may have to be stored
-/// itself and finds its place later.
+/// A stanza for the account. It waits behind its sender's messages that are still being stored (P3).
 async fn to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match stanza.kind {
         StanzaType::Message(_) => message::inbound(context, stanza).await,
@@ -140,7 +149,7 @@ pub(crate) async fn written(context: &mut Context<'_>, step: Step, outcome: Resu
     }
 }
 
-/// RFC 6121 §8.4: a stanza for a virtual host itself. Presence is nothing to it.
+/// RFC 6121 §8.4: a stanza for a virtual host itself. Presence is ignored.
 async fn to_server(context: &mut Context<'_>, stanza: &Envelope) {
     let bare = stanza.to.as_ref().is_none_or(Jid::is_domain);
     match stanza.kind {
@@ -152,10 +161,10 @@ async fn to_server(context: &mut Context<'_>, stanza: &Envelope) {
     }
 }
 
-/// A stanza that was handed to a session which has ended without taking it.
+/// A stanza whose session ended without receiving it.
 pub(crate) async fn undelivered(context: &mut Context<'_>, Undelivered { stanza, is_only }: Undelivered) {
     if stanza.from.is_none() {
-        return; // a push of our own: the next session reads its roster anew
+        return; // A push: the next session reads the state itself.
     }
     match stanza.kind {
         StanzaType::Message(_) => message::undelivered(context, stanza, is_only).await,
@@ -163,7 +172,7 @@ pub(crate) async fn undelivered(context: &mut Context<'_>, Undelivered { stanza,
             (Situation::Match, targets) => deliver(context, &targets, stanza),
             _ => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         },
-        // Presence is told anew to the next session.
+        // The next session probes for presence.
         StanzaType::Presence(_) => {}
     }
 }

@@ -1,15 +1,15 @@
-//! Messages that wait for a client that takes them (XEP-0160), and that nothing overtakes them (P3).
+//! Offline messages (XEP-0160), and how newer messages are kept from overtaking them (P3).
 //!
-//! | where a younger message could pass an older one of its sender | what is done |
+//! | risk of overtaking | remedy |
 //! |---|---|
-//! | it goes to a resource that has sent no presence | offline messages of the same sender to the same full JID are sent first |
-//! | a session begins to take messages while entries are under way | the store gets to have them all first; then everything is read from there |
-//! | a session was handed what waited, and ends without having taken it | it waits again at its old place |
-//! | a session reads more slowly than what waits is handed to it | what comes from the same senders meanwhile waits behind it |
-//! | the leader is lost amid that | the next one asks the store what waits before the first message to the account goes out |
+//! | a message goes to a resource without presence | its sender's offline messages to the same full JID are sent first |
+//! | a session becomes available during writes | the writes complete, then everything is read from the store |
+//! | a session ends without receiving offline messages | they are stored again under their old ids |
+//! | a session reads more slowly than the flush | new messages from the same senders are stored behind them |
+//! | the leader is lost during a flush | the next one asks the store before it delivers anything to the account |
 //!
-//! A message that the archive does not keep gets its place only when it has to wait: where there is an archive, it may come behind what was
-//! archived meanwhile.
+//! An unarchived message gets its id only when it is stored offline, so it may come after messages archived in the
+//! meantime.
 
 use std::sync::Arc;
 
@@ -27,9 +27,9 @@ use crate::store::Change;
 use crate::writes::{FLUSH_PAGE_MAX, Step, Wait, Way};
 use crate::{Session, SessionKey, StoreError};
 
-/// How many messages are read from the store and handed on together.
+/// How many messages are read and sent at a time.
 const PAGE: u32 = FLUSH_PAGE_MAX;
-/// How many bytes of them, where there are several.
+/// The size at which a page is cut short.
 const PAGE_BYTES: usize = 512 * 1024;
 
 /// Whether a message would overtake offline messages of the same sender (P3), and so has to be stored behind them. For a resource
@@ -39,7 +39,7 @@ pub(in crate::routing) async fn would_overtake(
     stanza: &Envelope,
     reach: Reach,
 ) -> Result<bool, StoreError> {
-    // Others never wait (RFC 6121 §8.5.2.2.1).
+    // Other types are never stored offline (RFC 6121 §8.5.2.2.1).
     let may_wait = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
     if reach == Reach::Takers && has_waited(context).await? {
         schedule_flush(context);
@@ -56,7 +56,7 @@ pub(in crate::routing) async fn would_overtake(
     if context.account.log.is_waiting_under_way(from) {
         return Ok(true);
     }
-    // Whoever is there gets what needs no store, and does not wait for one that is away.
+    // Live delivery does not wait for an unavailable database.
     if context.ports.store().is_away() {
         return Ok(false);
     }
@@ -127,22 +127,22 @@ async fn flush_page(
     Ok(true)
 }
 
-/// Whether messages have waited for the account lately: one that comes now may be among them already, and some may wait still though somebody
-/// takes them. After a change of leader only the store knows.
+/// Whether the account has had offline messages recently. If so, a new message may be a duplicate of one, or may
+/// overtake one.
 pub(super) async fn has_waited(context: &mut Context<'_>) -> Result<bool, StoreError> {
-    // Where nobody lets messages wait, none do.
+    // No module stores messages offline.
     if context.hooks.undeliverable_message.is_empty() {
         return Ok(false);
     }
     match load_if_there(context).await {
         Err(StoreError::Fenced) => Err(StoreError::Fenced),
-        // Whoever is there gets what needs no store.
+        // Live delivery does not depend on the database.
         Err(_) => Ok(false),
         Ok(()) => Ok(context.account.log.has_waited()),
     }
 }
 
-/// Makes sure that the state of the log is known, if the store is there.
+/// Loads the message store's state, unless the database is unavailable.
 async fn load_if_there(context: &mut Context<'_>) -> Result<(), StoreError> {
     if !context.account.log.is_known() {
         check_store(context)?;
@@ -150,7 +150,7 @@ async fn load_if_there(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.account.load_log(context.ports).await
 }
 
-/// What has waited goes on waiting while the store is away: to ask for it would hold up all that comes to the account.
+/// Fails at once during a database outage, because a query would block the account's queue.
 fn check_store(context: &Context<'_>) -> Result<(), StoreError> {
     match context.ports.store().is_away() {
         true => Err(StoreError::Unavailable("it was away when it was last asked".into())),
@@ -158,23 +158,24 @@ fn check_store(context: &Context<'_>) -> Result<(), StoreError> {
     }
 }
 
-/// Somebody takes messages, and some wait all the same, or nobody can tell: an earlier leader was handing them on, or the store was away.
+/// Schedules a flush if offline messages may remain although a session is available, after a leader change or a
+/// database outage.
 fn schedule_flush(context: &mut Context<'_>) {
     if context.account.log.waiting() > 0 || !context.account.log.is_known() {
         flush_later(context, Vec::new());
     }
 }
 
-/// What waits is handed on when there is room for it, and what was `handed` before is taken.
+/// Continues the flush when the sessions have capacity and have received what was `handed` to them.
 fn flush_later(context: &mut Context<'_>, handed: Vec<Vec<SessionKey>>) {
     if context.account.log.begin_flush() {
         context.ports.flush_offline_later(&context.account.jid, handed);
     }
 }
 
-/// The same for a message whose turn has come: something may have come to wait since it came. Where the store can't tell, it may have.
+/// [`would_overtake`] for a message that is about to be delivered. `true` if the store cannot tell.
 pub(super) async fn is_overtaking(context: &mut Context<'_>, stanza: &Envelope) -> bool {
-    // The usual case. The log is known where anything was under way.
+    // The usual case. The count is loaded, because the message had to wait for a write.
     if context.account.log.waiting() == 0 {
         return false;
     }
@@ -182,11 +183,12 @@ pub(super) async fn is_overtaking(context: &mut Context<'_>, stanza: &Envelope) 
     would_overtake(context, stanza, reach).await.unwrap_or(true)
 }
 
-/// A message that was accepted, has no entry, and has come to nobody: it waits, if it may. `is_returned`: somebody had it, and did not take it.
+/// Stores an accepted, unarchived message offline if that is allowed. `is_returned`: its session ended without
+/// receiving it.
 pub(in crate::routing) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) {
     let outcome = match fate(context, stanza, true).await {
         Fate::Waits => wait(context, stanza, is_returned).await,
-        // It would have been overtaking, and can't wait.
+        // It cannot be stored, so it overtakes.
         _ if reach(context, stanza) == Reach::Takers => {
             to_takers(context, stanza).await;
             Ok(())
@@ -207,8 +209,8 @@ async fn wait(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bo
     append(context, stanza, new, |entry| Step::Received { stanza: stanza.clone(), entry, is_returned })
 }
 
-/// A message that has an entry has come to nobody: it waits, if it may, at its old place. `false`: it does not. Then the archive has it, or
-/// its sender is told.
+/// Marks a stored message as offline again, under its old id. `false`: that is not allowed, and it is archived or was
+/// bounced.
 pub(in crate::routing) async fn store_again(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
     let Some(from) = stanza.from.clone() else { return false };
     let refused = match fate(context, stanza, true).await {
@@ -223,7 +225,7 @@ pub(in crate::routing) async fn store_again(context: &mut Context<'_>, stanza: &
         return false;
     }
     let id = LogId(stanza.logged);
-    // What the archive does not show was forgotten when it was handed on: it comes back. Other entries stay as they are.
+    // An unarchived entry was deleted on delivery and is restored. An existing entry stays unchanged.
     let forgotten = LogEntry {
         id,
         peer: from.clone(),
@@ -239,13 +241,14 @@ pub(in crate::routing) async fn store_again(context: &mut Context<'_>, stanza: &
     true
 }
 
-/// A session begins to take messages: it is handed what only others have whose clients are away, then what waits (XEP-0160 §3).
+/// A session starts taking messages. It gets those that only detached sessions hold, then the offline messages
+/// (XEP-0160 §3).
 pub(crate) async fn begin(context: &mut Context<'_>, session: &Arc<Session>) {
-    // Where nobody lets messages wait, none do.
+    // No module stores messages offline.
     if context.hooks.undeliverable_message.is_empty() {
         return;
     }
-    // Before the store is asked for anything: that may be away.
+    // First, because this works without the database.
     share_detached(context, session).await;
     let begun = async {
         load_if_there(context).await?;
@@ -257,20 +260,20 @@ pub(crate) async fn begin(context: &mut Context<'_>, session: &Arc<Session>) {
         Ok(())
     };
     log_failure(begun.await, context);
-    // The store may have failed amid it.
+    // The database may have failed during the flush.
     schedule_flush(context);
 }
 
-/// There is room for more of what waits, or nobody takes messages any more: then it waits for whoever does next.
+/// Continues a flush, unless no session takes messages any more.
 pub(crate) async fn resume_flush(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.account.log.end_flush();
     if !context.sessions().iter().any(|session| session.takes_messages()) {
         return Ok(());
     }
     check_store(context)?;
-    // Before what waited is forgotten there: it may come again from whoever sent it, who has not heard from an earlier leader.
+    // Loads the deduplication keys before the entries are deleted: their senders may still retransmit them.
     context.account.load_log(context.ports).await?;
-    // What is under way to wait is to be there when it is read.
+    // Waits for pending writes, so that the flush reads them.
     context.write(Vec::new()).await?;
     flush_offline(context).await
 }
@@ -281,12 +284,12 @@ fn log_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
     }
 }
 
-/// What only sessions have been handed whose clients are away: those may never come back (XEP-0198), and nobody else would see it.
+/// Gives a session the messages that only detached sessions hold, because those may never be resumed (XEP-0198).
 async fn share_detached(context: &mut Context<'_>, session: &Session) {
     let stanzas = context.ports.share(&context.account.jid);
     for stanzas in stanzas.chunks(PAGE as usize) {
         let ids = stanzas.iter().map(|stanza| LogId(stanza.logged)).filter(|id| *id > LogId(0)).collect();
-        // Where the store can't tell, they come as the others have them.
+        // If the store cannot be read, the copies in memory are sent.
         let logged = match context.ports.store().is_away() {
             true => Vec::new(),
             false => entries_of(context, ids).await.unwrap_or_default(),
@@ -305,23 +308,22 @@ async fn share_detached(context: &mut Context<'_>, session: &Session) {
     }
 }
 
-/// A message that others were handed: a session that was there by then may have got it with them, as an earlier leader knew. That much younger
-/// ones have come to it is no proof: of what no archive has, only that counts which is known by itself to have come.
+/// Marks an archived message as a possible duplicate if the session was bound when it arrived. Unarchived messages are
+/// deduplicated by their own keys.
 fn mark_if_seen(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
     let was_there = LogId(stanza.logged) >= LogId::first_of(session.bound_at);
     let mut flags = stanza.flags.without(Flags::AGAIN);
     if stanza.logged > 0 && was_there && is_archived(context, &stanza) {
         flags.set(Flags::AGAIN);
     }
-    // What need not be changed stays the same: of two sessions that hold it, whichever ends leaves it to the other.
+    // Copied only if it changes: sessions recognise a shared message by its address in memory.
     if stanza.flags != flags {
         Arc::make_mut(&mut stanza).flags = flags;
     }
     stanza
 }
 
-/// A message that has waited: to those whom it is for, or to one of them alone. Who has found it in the archive is spared it.
-/// Returns who is handed it.
+/// Delivers an offline message to its recipients, or only to `alone`. Returns the sessions that get it.
 fn deliver_stored(context: &Context<'_>, message: &LoggedMessage, alone: Option<&Session>) -> Vec<SessionKey> {
     let Some(mut stanza) = message.read(&context.account.jid, context.ports.archive_ids()) else {
         tracing::error!(account = %context.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
@@ -330,7 +332,7 @@ fn deliver_stored(context: &Context<'_>, message: &LoggedMessage, alone: Option<
     if !context.account.passes(Direction::Inbound, &stanza) {
         return Vec::new();
     }
-    // The log is about to forget it: should its sender send it again, the sessions that have got it know.
+    // The entry is about to be deleted, so the sessions must recognise a retransmission.
     if !message.archived
         && let Some(Mark(origin)) = origin(context, &stanza)
     {
@@ -347,7 +349,7 @@ fn deliver_stored(context: &Context<'_>, message: &LoggedMessage, alone: Option<
     takers.iter().map(|taker| taker.key).collect()
 }
 
-/// Those of a page of entries that the archive shows.
+/// The archived entries among `ids`.
 async fn entries_of(context: &Context<'_>, ids: Vec<LogId>) -> Result<Vec<LoggedMessage>, StoreError> {
     if ids.is_empty() {
         return Ok(Vec::new());
@@ -366,7 +368,8 @@ async fn entries_of(context: &Context<'_>, ids: Vec<LogId>) -> Result<Vec<Logged
     context.ports.store().log_page(&context.account.jid, &query).await
 }
 
-/// See [`Engine::send_again`](crate::Engine::send_again). That goes before all that comes now (P3), and so waits for a store that is away.
+/// See [`Engine::send_again`](crate::Engine::send_again). This must precede new messages (P3), so it waits out a
+/// database outage.
 pub(crate) async fn send_again(
     context: &mut Context<'_>,
     session: SessionKey,
@@ -383,9 +386,9 @@ pub(crate) async fn send_again(
     Ok(())
 }
 
-/// Hands on what waits, page by page, as long as there is room. A page waits no longer when this leader is not the only one to have it: should
-/// it be lost before, the next one reads the page again. Sessions that have got a message are passed over. A slow one holds up the others only
-/// by what is for it alone.
+/// Sends the offline messages page by page while there is capacity. A page is settled once connection managers have it;
+/// if the leader is lost before that, the next one reads it again. A slow session delays only the messages that are for
+/// it alone.
 async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
     let mut query = LogQuery {
         view: View::Waiting,
@@ -424,7 +427,7 @@ async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Takes away what is too much at once. Whether that was something.
+/// Cuts a page at [`PAGE_BYTES`]. Returns whether anything was removed.
 fn shorten(page: &mut Vec<LoggedMessage>) -> bool {
     let (all, mut bytes) = (page.len(), 0);
     let fitting = page.iter().take_while(|message| {
@@ -436,8 +439,8 @@ fn shorten(page: &mut Vec<LoggedMessage>) -> bool {
     page.len() < all
 }
 
-/// Lets the store have all that is under way, so that what is read from it is everything, in order (P3). What came for sessions that are
-/// gone waits too: else it would come behind younger messages that wait already.
+/// Completes pending writes, so that the flush reads everything in order (P3). Messages for sessions that have ended
+/// are stored offline too, or they would arrive after newer ones.
 async fn gather(context: &mut Context<'_>, session: SessionKey) -> Result<(), StoreError> {
     if !context.account.log.is_busy() {
         return Ok(());
@@ -449,7 +452,7 @@ async fn gather(context: &mut Context<'_>, session: SessionKey) -> Result<(), St
     Ok(())
 }
 
-/// A message that was accepted before, and came to nobody: to whoever takes it now. Nobody else hears of it again.
+/// Delivers a message again that no session received, or stores it offline. No hook sees it a second time.
 pub(super) async fn return_to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let (verdict, targets) = takers(context, &stanza);
     if stanza.flags.has(Flags::COPY) && verdict != Verdict::ToResource {

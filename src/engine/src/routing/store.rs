@@ -1,12 +1,12 @@
-//! Messages on their way into the log, and what follows when they are in it. The idea is told in [`crate::writes`].
+//! The third stage: deduplicates messages and submits them to the message store. [`crate::writes`] explains the
+//! pipeline.
 //!
-//! | a message | comes again while the first is under way | later |
+//! | duplicate of a message | while the first is being written | later |
 //! |---|---|---|
-//! | to the account | waits behind it, then is done; the sender is told if the first could not be stored | is done at once |
-//! | from the account | likewise, and is routed at once: the recipient decides for itself | is routed |
+//! | to the account | waits for the first, and is bounced if that fails | is done at once |
+//! | from the account | likewise, but is routed at once: the recipient deduplicates it | is routed |
 //!
-//! One that an earlier leader has stored goes once more to those sessions that have not got it: that leader may have died before it
-//! had delivered it.
+//! A duplicate of a message that an earlier leader stored is delivered to the sessions that lack it.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ use crate::recent::{Marks, Messages};
 use crate::store::Change;
 use crate::writes::{Entry, Logged, Step, Wait, Way};
 
-/// A message of the account's client, before it is routed. `false`: it is refused, and its sender knows.
+/// Stores a client's message before it is routed. `false`: it was refused and bounced.
 pub(super) async fn sent(context: &mut Context<'_>, stanza: &Arc<Envelope>, archived: bool) -> bool {
     if !archived {
         sent_without_entry(context, stanza).await;
@@ -55,7 +55,7 @@ async fn try_sent(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Result<(
     append(context, stanza, new, |entry| Step::Sent { stanza: stanza.clone(), entry })
 }
 
-/// A message that is not archived has only its copies, which must not overtake those of what was sent before.
+/// Copies of an unarchived message must not overtake those of earlier messages.
 async fn sent_without_entry(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     match &stanza.from {
         Some(from) if context.account.log.is_under_way(from, Way::Out) && context.sessions().len() > 1 => {
@@ -66,7 +66,7 @@ async fn sent_without_entry(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     }
 }
 
-/// No log will tell the next leader how its sender calls a message: its postmark does, where it has one.
+/// Puts the origin key into an unstored message's postmark, where the next leader finds it.
 pub(super) fn with_origin(mut stanza: Arc<Envelope>, marks: Marks) -> Arc<Envelope> {
     if let Some(Mark(origin)) = marks.origin.filter(|_| stanza.unlogged().is_some()) {
         Arc::make_mut(&mut stanza).postmark.origin = origin as u64;
@@ -74,8 +74,7 @@ pub(super) fn with_origin(mut stanza: Arc<Envelope>, marks: Marks) -> Arc<Envelo
     stanza
 }
 
-/// Whether the stanza must not be handled yet, because something older of its sender is not durable. Who asks for the archive is to find there
-/// what it has sent before.
+/// Whether a stanza must wait for its sender's earlier messages to be stored. An archive query must see them.
 pub(super) fn must_wait(context: &Context<'_>, stanza: &Envelope) -> bool {
     let log = &context.account.log;
     let asks_for_archive = || stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == ns::ARCHIVE);
@@ -90,12 +89,12 @@ pub(super) fn must_wait(context: &Context<'_>, stanza: &Envelope) -> bool {
     log.is_busy() && (stanza.from.as_ref().is_some_and(|from| from.is_full() && is_behind(from)) || answers_unstored())
 }
 
-/// Whether something older of its sender, that has no place in the log yet, may get one.
+/// Whether an earlier message of the same sender has no id yet, and may still get one.
 pub(super) fn is_behind_unplaced(context: &Context<'_>, stanza: &Envelope) -> bool {
     stanza.from.as_ref().is_some_and(|from| context.account.log.is_unplaced_under_way(from))
 }
 
-/// Lets a stanza that needs no entry wait for those before it.
+/// Queues a stanza that needs no entry behind the pending writes.
 pub(super) fn queue_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let marks = marks(context, &stanza);
     if is_duplicate(context, &stanza, marks, false) {
@@ -110,7 +109,7 @@ pub(super) fn queue_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     enqueue(context, from, Step::Behind { stanza: with_origin(stanza, marks) });
 }
 
-/// Sees to a stanza that has come before; `archived`: its entry is one that the archive shows.
+/// Handles a stanza if it is a duplicate. `archived`: its entry is in the archive.
 pub(super) fn is_duplicate(context: &mut Context<'_>, stanza: &Arc<Envelope>, marks: Marks, archived: bool) -> bool {
     let Some(first) = messages(context).find(marks) else { return false };
     tracing::debug!(account = %context.account.jid, "dropped a duplicate stanza");
@@ -127,16 +126,15 @@ pub(super) fn is_duplicate(context: &mut Context<'_>, stanza: &Arc<Envelope>, ma
     true
 }
 
-/// Whether this leader has dealt with a message of the log already. If not it is dealt with from now on.
+/// Whether this leader has already handled a stored message. If not, it counts as handled from now on.
 pub(super) async fn is_handled(context: &mut Context<'_>, stanza: &Envelope) -> bool {
-    // Where the store can't tell, sessions know what they have got.
+    // If the store cannot be read, the sessions deduplicate it.
     let is_known = context.account.load_log(context.ports).await.is_ok();
     let (marks, messages) = (marks(context, stanza), messages(context));
     is_known && messages.find(marks) == Some(LogId(stanza.logged)) && !messages.claim(marks)
 }
 
-/// An earlier leader has stored a message, and may not have delivered it: to the sessions that have not got it. An entry that the archive
-/// does not show waits in the log for them.
+/// Delivers an archived message that an earlier leader stored to the sessions that lack it.
 pub(super) fn redeliver(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
@@ -144,14 +142,14 @@ pub(super) fn redeliver(
     id: LogId,
     step: impl FnOnce(Arc<Envelope>, Entry) -> Step,
 ) {
-    let mut store_again = Envelope::clone(stanza);
-    store_again.flags.set(Flags::AGAIN);
+    let mut duplicate = Envelope::clone(stanza);
+    duplicate.flags.set(Flags::AGAIN);
     let from = stanza.from.clone().map(|from| (from, way));
-    let step = step(Arc::new(store_again), Entry { id, archived: true });
+    let step = step(Arc::new(duplicate), Entry { id, archived: true });
     submit(context, Vec::new(), from, id, Wait::No, step);
 }
 
-/// Has the world wait for what is under way.
+/// Queues a step behind the pending writes.
 pub(crate) fn enqueue(context: &mut Context<'_>, from: Option<(Jid, Way)>, step: Step) {
     submit(context, Vec::new(), from, LogId(0), Wait::No, step);
 }
@@ -168,7 +166,7 @@ pub(super) fn submit(
     context.ports.log(&context.account.jid, changes, Logged { number, step });
 }
 
-/// What a new entry is to be.
+/// The properties of a new entry.
 pub(super) struct New {
     pub(super) way: Way,
     pub(super) marks: Marks,
@@ -176,7 +174,7 @@ pub(super) struct New {
     pub(super) waits: bool,
 }
 
-/// Makes an entry of a message and hands it over. The log's state must be known.
+/// Gives a message its id and submits the entry. The store's state must be loaded.
 pub(super) fn append(
     context: &mut Context<'_>,
     stanza: &Envelope,
@@ -204,7 +202,7 @@ pub(super) fn append(
     Ok(())
 }
 
-/// The entry could not be made: the sender is told, unless a newer leader of the shard sees to the message.
+/// The write failed: bounces the message, unless a newer leader will get it again.
 pub(super) fn refused(context: &mut Context<'_>, stanza: &Envelope, entry: Entry, error: StoreError) {
     messages(context).forget(entry.id, marks(context, stanza));
     messages(context).forget(entry.id, Marks { ingress: shared_key(context, stanza), origin: None });
@@ -213,7 +211,7 @@ pub(super) fn refused(context: &mut Context<'_>, stanza: &Envelope, entry: Entry
     }
 }
 
-/// The stanza as the log keeps it.
+/// The stored form of a stanza.
 pub(super) fn serialize(stanza: &Envelope) -> Bytes {
     let mut alone = Vec::new();
     stanza.write_alone(&mut alone);
@@ -221,7 +219,7 @@ pub(super) fn serialize(stanza: &Envelope) -> Bytes {
     alone.into_boxed_slice().into()
 }
 
-/// What has come of the account's messages lately.
+/// The deduplication keys of the account's recent messages.
 pub(super) fn messages<'a>(context: &'a Context<'_>) -> Messages<'a> {
     context.ports.recent().messages(&context.account.jid)
 }

@@ -125,7 +125,7 @@ impl Lanes {
         }
     }
 
-    /// Some of the questions that were put off, if there is room for them.
+    /// Some of the deferred probes, if there is capacity for them.
     fn take_questions(&self) -> Vec<(Jid, Jid)> {
         if self.is_crowded() {
             return Vec::new();
@@ -332,8 +332,8 @@ enum Sent {
 }
 
 impl Task {
-    /// Sends what waits for these shards, as far as their leaders are known and there is room: what is first in each, then what is second. So
-    /// the frames of what a room says to many shards follow each other, and over a link they carry it once.
+    /// Sends what waits for these shards, taking one parcel from each in turn. A broadcast's frames then follow each
+    /// other, and share the stanza on a link.
     fn go_on(&mut self, mut shards: Vec<ShardId>) {
         shards.sort_unstable();
         shards.dedup();

@@ -1,8 +1,8 @@
-//! The connection managers as a router sees them: one link each, and what waits for room on it.
+//! The router's links to connection managers.
 //!
-//! Nothing that handles stanzas ever waits for a link. A frame that finds it full stays where it is accounted for: a stanza in
-//! its session's outbox (the session *lags*), an acceptance in the table of the link, a control frame in the link's own queue.
-//! The link's writer sends them as soon as there is room.
+//! Stanza processing never waits for a link. If a link is full, a stanza stays in its outbox (the session *lags*), an
+//! acceptance in the link's table, and a control frame in its queue. The link's writer sends them when there is
+//! capacity.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use vesta_xmpp::{Envelope, StreamError};
 use crate::metrics::{Copies, queues};
 use crate::shard::delivery::{AckGuard, MessageId};
 
-/// Control frames that may wait for room on one link. More end the link: its manager does not read.
+/// Control frames that may be queued for one link. More close it, because its manager does not read.
 const CONTROL_MAX: usize = 65_536;
 /// Stanzas that may wait for their receipt on one link: far more than it holds. More end the link: its manager gives none.
 const ON_THE_WAY_MAX: usize = 65_536;
@@ -112,7 +112,7 @@ impl ManagerHandle {
         }
     }
 
-    /// Sets the manager's protocol version, and the counter of room messages sent over the link.
+    /// Sets the manager's protocol version, and the counter of broadcast messages sent over the link.
     pub fn with(self, version: u32, copies: Copies) -> Self {
         Self { version, copies, ..self }
     }
@@ -231,8 +231,7 @@ impl ManagerHandle {
         self.wake.notify_one();
     }
 
-    /// Sends a stanza if there is room now, as [`ManagerHandle::deliver`] does. `false`: there is no room, or the link is gone; the stanza
-    /// must stay in its outbox.
+    /// Sends a stanza unless the link is full or gone. With `false`, the stanza must stay in its outbox.
     pub fn try_deliver(&self, frame: ToManager, guard: &AckGuard) -> bool {
         let waiting = self.waiting.lock();
         if !waiting.control.is_empty() {
@@ -319,7 +318,7 @@ impl ManagerHandle {
         }
     }
 
-    /// Waits for something to send and for room to send it. `None`: the link has to end, or has ended.
+    /// Waits for a frame and for capacity to send it. `None`: the link must end.
     pub async fn next(&self) -> Option<(mpsc::Permit<'_, ToManager>, Next)> {
         self.broken.run_until_cancelled(self.next_of_link()).await?
     }

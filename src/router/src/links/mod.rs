@@ -1,12 +1,9 @@
-//! The links that others make to this router, and those that it makes.
+//! Links from and to this router.
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`attach`] | the links that connection managers make |
-//! | [`managers`] | what waits for room on such a link, and which managers are there |
-//! | [`forward`] | stanzas to other routers |
-//! | [`lane`] | the order of those of one shard |
-//! | [`parcel`] | what waits there, and for how long |
+//! | [`attach`], [`managers`] | links from connection managers, and the frames queued for them |
+//! | [`forward`], [`lane`], [`parcel`] | stanzas to other routers, their order and their timeouts |
 //! | [`owner`] | stanzas from other routers |
 
 pub mod attach;

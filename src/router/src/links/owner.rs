@@ -20,7 +20,7 @@ use crate::shard::leader::{Refused, Work, overloaded};
 
 /// How many stanzas are taken at once.
 const BATCH: usize = 256;
-/// So many stanzas of one router that are not answered are a crowd. Its lanes have room for those of 64 others ([`PENDING_MAX`]).
+/// How many unanswered stanzas of one router are a crowd: a 64th of [`PENDING_MAX`].
 const CROWD: usize = PENDING_MAX / 64;
 
 /// The answers on their way back over one link: as many as the other router has stanzas under way.
@@ -169,7 +169,8 @@ fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwn
     }
 }
 
-/// Whoever tells how people in a room are leads it. Nobody else may have told of that yet, and what the last one still says is late from now on.
+/// A router that broadcasts an entity's presence leads that entity's shard. Broadcasts of earlier leaders are late from
+/// now on.
 fn learn_leader(router: &Router, node: NodeId, stanza: &Envelope, term: Term) {
     let StanzaType::Presence(_) = stanza.kind else { return };
     let Some(sender) = &stanza.from else { return };

@@ -1,4 +1,4 @@
-//! What waits for the leader of its shard, and for how long.
+//! Stanzas queued for a shard's leader, and their timeouts.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,29 +11,24 @@ use crate::clock;
 use crate::router::Router;
 use crate::shard::delivery::{AckGuard, Arrived, Broadcast, STANZAS_MAX};
 
-/// How long a stanza waits for its shard's leader before it comes back as an error. Its time stands still while a leader has it, and while
-/// the leader that it came from is in doubt: the next one would see to it once more, behind what was sent later (P3).
+/// How long a stanza waits for a leader before it is bounced. The timer pauses while a leader has it, and while its own
+/// leader is suspended, whose successor would send it again out of order (P3).
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How long what a room says waits. Those who miss a message find it in the archive, but nobody tells them later who has come or gone. Longer
-/// than it takes to open a shard anew that has lost its majority.
+/// The same for a broadcast. It is longer than quorum recovery takes, because missed presence is never repeated.
 const BROADCAST_PATIENCE: Duration = Duration::from_secs(120);
-/// How many messages of rooms wait so long for one shard. Its next leader gets them all at once, and so may each client: one that is sent too
-/// much loses its session.
+/// How many broadcast messages get that timeout per shard. They are delivered at once, and must not overflow an outbox.
 const BROADCASTS_MAX: usize = STANZAS_MAX / 2;
 
-/// A stanza that waits for, or is on its way to, the leader of its shard.
 #[derive(Debug)]
 pub struct Pending {
-    /// The stanza.
     pub parcel: Parcel,
-    /// Since when it waits for a leader; without meaning while one has it.
+    /// Since when it has been waiting. Meaningless while a leader has it.
     since: Instant,
-    /// For how long it had waited before.
+    /// How long it had waited before.
     waited: Duration,
 }
 
 impl Pending {
-    /// Something that has come just now.
     pub fn new(parcel: Parcel) -> Self {
         Self { parcel, since: clock::instant(), waited: Duration::ZERO }
     }
@@ -48,7 +43,7 @@ impl Pending {
         self.has_waited(if is_broadcast && !is_crowded { BROADCAST_PATIENCE } else { PATIENCE }, now)
     }
 
-    /// The parcel as it goes to its leader, with somebody else to wait for it.
+    /// A copy for the leader, with another guard.
     pub fn for_leader(&self, guard: AckGuard) -> Parcel {
         match &self.parcel {
             Parcel::One(Arrived { stanza, ingress, .. }) => {
@@ -61,17 +56,17 @@ impl Pending {
         }
     }
 
-    /// It is on its way to a leader.
+    /// It is sent to a leader.
     pub fn leaves(mut self) -> Self {
         self.waited += clock::instant().saturating_duration_since(self.since);
-        // Should it come back, nobody knows who of many has it.
+        // If it comes back, some recipients may have it.
         if let Parcel::Broadcast(broadcast) = &mut self.parcel {
             broadcast.mark_again();
         }
         self
     }
 
-    /// It waits again. Nobody knows how much of it was done.
+    /// It is queued again, and may have been processed in part.
     pub fn comes_back(&mut self) {
         if let Parcel::One(Arrived { stanza, .. }) = &mut self.parcel {
             Arc::make_mut(stanza).flags.set(Flags::REPEATED);
@@ -80,17 +75,14 @@ impl Pending {
     }
 }
 
-/// What travels.
 #[derive(Debug)]
 pub enum Parcel {
-    /// A stanza for one account.
     One(Arrived),
-    /// A stanza for many.
     Broadcast(Broadcast),
 }
 
 impl Parcel {
-    /// From whom to which account a message goes: in its order.
+    /// The sender and the recipient account, between which the order is kept.
     fn way(&self) -> Option<(Jid, BareJid)> {
         match self {
             Parcel::One(Arrived { stanza, .. }) => Some((stanza.from.clone()?, stanza.to.as_ref()?.to_bare())),
@@ -98,7 +90,6 @@ impl Parcel {
         }
     }
 
-    /// Whether a room passes on what somebody says, and not who comes or goes.
     fn is_broadcast_message(&self) -> bool {
         match self {
             Parcel::One(_) => false,
@@ -106,7 +97,6 @@ impl Parcel {
         }
     }
 
-    /// The ack guard of the frame that caused it.
     pub fn guard(&self) -> &AckGuard {
         match self {
             Parcel::One(arrived) => &arrived.guard,
@@ -114,7 +104,6 @@ impl Parcel {
         }
     }
 
-    /// Who waits for it to be done.
     pub fn into_guard(self) -> AckGuard {
         match self {
             Parcel::One(arrived) => arrived.guard,
@@ -122,12 +111,11 @@ impl Parcel {
         }
     }
 
-    /// Nothing more is to be done about it.
     pub fn done(self) {
         self.into_guard().done();
     }
 
-    /// It can't be done: a sender is told. Of many recipients some may have it; those who are left out see a gap, and not an error.
+    /// Bounces a stanza, or drops a broadcast, which some recipients may have already.
     pub fn fail(self, router: &Arc<Router>, error: &StanzaError) {
         match self {
             Parcel::One(arrived) => router.fail(arrived, error),
@@ -139,7 +127,7 @@ impl Parcel {
     }
 }
 
-/// What rooms say waits on, but whoever has spoken waits no longer: returns what those are to be told by.
+/// Takes the guards of overdue broadcasts, which stay queued while their senders are released.
 pub fn release(lane: &mut Lane<Pending>, now: Instant) -> Vec<AckGuard> {
     let late = lane.idle_mut().filter(|it| it.has_waited(PATIENCE, now));
     let guards = late.filter_map(|it| match &mut it.parcel {
@@ -149,9 +137,8 @@ pub fn release(lane: &mut Lane<Pending>, now: Instant) -> Vec<AckGuard> {
     guards.filter(AckGuard::is_awaited).collect()
 }
 
-/// Takes out what has waited for too long, oldest first, with all that the same senders have sent to the same accounts since: it must not
-/// come before what they may send again (P3). While a leader still has some of that, the rest waits for what becomes of it. `is_crowded`: so
-/// much waits in all that rooms get no more time than others.
+/// Removes what has timed out, with all later stanzas between the same addresses (P3), unless a leader still has some
+/// of those. `is_crowded`: broadcasts get no longer timeout.
 pub fn give_up(lane: &mut Lane<Pending>, now: Instant, is_crowded: bool) -> Vec<Pending> {
     let are_too_many = lane.idle().filter(|it| it.parcel.is_broadcast_message()).count() > BROADCASTS_MAX;
     let is_late =

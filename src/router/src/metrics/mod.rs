@@ -33,11 +33,11 @@ struct Loss {
     loss: &'static str,
 }
 
-/// Counts how often messages of rooms go over one link: frames that follow each other with the same one carry it once.
+/// Counts broadcast messages on one link. Consecutive frames with the same message carry it once.
 #[derive(Debug, Default)]
 pub struct Copies {
     count: Counter,
-    /// Where the last stanza for many lay, and its id in the room's log: the next one may come to lie in the same place.
+    /// The last broadcast's address in memory and its id, because the address may be reused.
     last: AtomicU64,
 }
 
@@ -188,7 +188,7 @@ impl RouterMetrics {
         }
     }
 
-    /// Records the number of recipients of a room message or a presence broadcast.
+    /// Records the number of recipients of a broadcast message or presence.
     pub fn fan_out(&self, kind: StanzaType, recipients: usize) {
         match kind {
             StanzaType::Message(_) => self.fan_out.message.observe_count(recipients),

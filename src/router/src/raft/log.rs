@@ -74,11 +74,11 @@ impl RaftLogReader<Types> for LogStore {
 
     /// At least one entry, and then as many as fit into [`MESSAGE_BYTES`]: what one AppendEntries carries.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        let mut room = MESSAGE_BYTES;
+        let mut budget = MESSAGE_BYTES;
         let log = self.log.lock();
         let fits = |entry: &&Entry| {
-            let within = room > 0;
-            room = room.saturating_sub(size_of_payload(entry));
+            let within = budget > 0;
+            budget = room.saturating_sub(size_of_payload(entry));
             within
         };
         Ok(log.entries.range(start..end).map(|(_, entry)| entry).take_while(fits).cloned().collect())

@@ -1,4 +1,4 @@
-//! The events of an account, and the token that tells when all that an inbound frame brought forth is done.
+//! Ack guards, which track a frame until all the work that it causes is done.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -14,29 +14,27 @@ use vesta_xmpp::{Envelope, MessageType, StanzaType};
 use crate::links::forward::Own;
 use crate::links::owner::Answers;
 
-/// A stanza on its way to the account of its `to`.
+/// A stanza on its way to its recipient's account.
 #[derive(Debug)]
 pub struct Arrived {
-    /// The stanza.
     pub stanza: Arc<Envelope>,
-    /// What it is recognised by when it comes twice; `None` for what a server made itself.
+    /// Its deduplication id. `None` for stanzas that the server generates.
     pub ingress: Option<IngressId>,
-    /// Who waits for it to be done.
     pub guard: AckGuard,
 }
 
-/// Follows an inbound frame through everything that it brings forth. Each clone ends by [`AckGuard::done`]; when the last one has,
-/// the frame is accepted: what had to be stored is stored, what had to be handed to another shard is there.
+/// Follows an inbound frame through all the work that it causes. The frame is accepted when every clone has called
+/// [`AckGuard::done`].
 ///
-/// A clone that is dropped otherwise (its queue is gone, the process ends) leaves the frame undone: a client's stays with its
-/// manager, a router's is refused, and each comes again to the next leader.
+/// If a clone is dropped instead, the frame is not accepted, and its manager or router retransmits it to the next
+/// leader.
 #[derive(Clone, Debug, Default)]
 pub struct AckGuard(Option<Arc<Frame>>);
 
 struct Frame {
     outcome: AtomicU8,
     origin: Origin,
-    /// What the session is told when it is done.
+    /// The response that the session gets when the frame is done.
     answer: OnceLock<Arc<Envelope>>,
     /// Covers all the work that a message causes from here on.
     span: Span,
@@ -44,11 +42,11 @@ struct Frame {
     error: OnceLock<Condition>,
 }
 
-/// Nothing was dropped yet.
+/// No clone has been dropped.
 const GOING_WELL: u8 = 0;
-/// A clone was dropped undone.
+/// A clone was dropped before it was done.
 const UNDONE: u8 = 1;
-/// It counts as done whatever becomes of it.
+/// The frame counts as done in any case.
 const GIVEN_UP: u8 = 2;
 
 /// The shard leader that a client's frame came in at.
@@ -61,30 +59,34 @@ pub trait FrameOwner: Send + Sync {
     fn frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>);
 }
 
-/// Where a frame came from, and so who is told when it is done.
+/// Where a frame came from, and therefore who is told when it is done.
 enum Origin {
-    /// A client's session. Weak: a frame on its way must not keep a leadership alive that has ended.
-    Session { leader: Weak<dyn FrameOwner>, ingress: IngressId },
-    /// Another router.
-    Router { answers: Arc<Answers>, number: u64, shard: ShardId },
-    /// This router, which has sent it to a leadership of its own.
+    /// Weak, so that a frame in flight does not keep an ended leadership alive.
+    Session {
+        leader: Weak<dyn FrameOwner>,
+        ingress: IngressId,
+    },
+    Router {
+        answers: Arc<Answers>,
+        number: u64,
+        shard: ShardId,
+    },
+    /// This router, for a shard that it leads.
     Lane(Own),
-    /// Frames that wait for the same.
+    /// Several frames that wait for the same work.
     Several(Vec<AckGuard>),
 }
 
 impl AckGuard {
-    /// The guard of a client's frame.
     pub fn of_session(leader: &Arc<impl FrameOwner + 'static>, ingress: IngressId, trace: Trace) -> Self {
         Self::of(Origin::Session { leader: Arc::downgrade(leader) as _, ingress }, trace)
     }
 
-    /// The token of a stanza that another router has sent as its frame `number`.
+    /// The guard of another router's frame `number`.
     pub fn of_router(answers: &Arc<Answers>, number: u64, shard: ShardId, trace: Trace) -> Self {
         Self::of(Origin::Router { answers: answers.clone(), number, shard }, trace)
     }
 
-    /// The token of a stanza that this router has sent to a leadership of its own.
     pub fn of_lane(own: Own, trace: Trace) -> Self {
         Self::of(Origin::Lane(own), trace)
     }
@@ -117,31 +119,30 @@ impl AckGuard {
         }
     }
 
-    /// The token of something that nobody waits for.
+    /// A guard that nothing waits for.
     pub fn none() -> Self {
         Self(None)
     }
 
-    /// Whether somebody waits for it to be done.
     pub fn is_awaited(&self) -> bool {
         self.0.is_some()
     }
 
-    /// Whether it is of another router that waits here for very much. Should that become more, it would have no room for messages.
+    /// Whether its router has so many frames waiting here that more would leave no capacity for messages.
     pub fn is_in_crowd(&self) -> bool {
         matches!(self.0.as_deref(), Some(Frame { origin: Origin::Router { answers, .. }, .. }) if answers.is_crowded())
     }
 
-    /// Another frame has brought the same: from now on this stands for both.
+    /// Makes this guard stand for a duplicate's frame too.
     pub fn join(&mut self, other: &AckGuard) {
         match self.0.as_mut().and_then(Arc::get_mut) {
-            // Not one inside the other: thousands would be dropped by as deep a recursion.
+            // Flat, because dropping thousands of nested guards would overflow the stack.
             Some(Frame { origin: Origin::Several(all), .. }) => all.push(other.clone()),
             _ => *self = Self::of(Origin::Several(vec![std::mem::take(self), other.clone()]), Trace::NONE),
         }
     }
 
-    /// The token for something that goes its own way from here.
+    /// A clone for a stanza that is routed on.
     pub fn for_another(&self) -> Self {
         self.let_go();
         self.clone()
@@ -155,7 +156,7 @@ impl AckGuard {
         }
     }
 
-    /// The same before this router has sent the stanza to a leadership of its own, which has not taken it: its lane lets it go.
+    /// Removes the stanza from this router's own lane, and returns the guard that it had before.
     pub fn out_of_lane(self) -> Self {
         let before = match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Lane(own)) => own.take_back(),
@@ -165,7 +166,7 @@ impl AckGuard {
         before
     }
 
-    /// Whether the stanza goes to the next leader by itself, in order, where it is not done: its lane has it still.
+    /// Whether a lane still holds the stanza and will retransmit it, in order.
     pub fn comes_again(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Router { .. } | Origin::Lane(_)) => true,
@@ -174,7 +175,7 @@ impl AckGuard {
         }
     }
 
-    /// Whether it is a client's frame that came in at a leadership which is over: its manager sends it to the next leader.
+    /// Whether it is a client's frame whose leadership has ended. Its manager retransmits it.
     pub fn is_left_to_others(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Session { leader, .. }) => leader.upgrade().is_none_or(|it| it.is_over()),
@@ -183,7 +184,7 @@ impl AckGuard {
         }
     }
 
-    /// Whether the leadership that the frame came in at has acted for so long without a break. One that is over minds nothing.
+    /// Whether the frame's leader has been active for `time` without a break, or has ended.
     pub fn origin_acts_for(&self, time: Duration, now: Instant) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Session { leader, .. }) => {
@@ -194,7 +195,7 @@ impl AckGuard {
         }
     }
 
-    /// The frame of a session of this router, where the router goes on leading that: nobody would send it again.
+    /// The frame's id if this router still leads its session, in which case nobody retransmits it.
     pub fn session_frame(&self) -> Option<IngressId> {
         match self.0.as_deref()?.origin {
             Origin::Session { ref leader, ingress } => leader.upgrade().filter(|it| !it.is_over()).map(|_| ingress),
@@ -203,7 +204,8 @@ impl AckGuard {
         }
     }
 
-    /// Keeps the answer for a frame's session until the frame is done. `false`: it is not the session's frame, or has an answer.
+    /// Defers the session's response until the frame is done. `false`: the frame is another session's, or has a
+    /// response.
     pub fn answer(&self, session: SessionKey, answer: &Arc<Envelope>) -> bool {
         let Some(Frame { origin: Origin::Session { ingress, .. }, answer: kept, .. }) = self.0.as_deref() else {
             return false;
@@ -212,12 +214,12 @@ impl AckGuard {
         is_own && kept.set(answer.clone()).is_ok()
     }
 
-    /// This part of what the frame brought forth is done.
+    /// This clone's work is done.
     pub fn done(mut self) {
         self.0.take();
     }
 
-    /// The frame can't be worked at, and could not if it came again: it counts as done.
+    /// The frame cannot be processed, even if retransmitted, and counts as done.
     pub fn give_up(mut self) {
         if let Some(frame) = self.0.take() {
             frame.outcome.store(GIVEN_UP, Ordering::Relaxed);
@@ -228,7 +230,7 @@ impl AckGuard {
 impl Drop for AckGuard {
     fn drop(&mut self) {
         if let Some(frame) = &self.0 {
-            // Fails where it was given up: that stays.
+            // `GIVEN_UP` stays.
             let _ = frame.outcome.compare_exchange(GOING_WELL, UNDONE, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
@@ -256,7 +258,7 @@ impl Drop for Frame {
         self.end_span(done);
         match &mut self.origin {
             Origin::Several(all) if done => all.iter_mut().for_each(|guard| std::mem::take(guard).done()),
-            // Dropped undone, each tells for itself.
+            // Each one reports when it is dropped.
             Origin::Several(_) => {}
             Origin::Router { answers, number, .. } if done => answers.done(*number),
             Origin::Router { answers, number, shard } => answers.refuse(*number, *shard),

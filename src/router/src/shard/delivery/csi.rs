@@ -1,43 +1,40 @@
-//! XEP-0352: what an inactive client can wait for. Of several presences of one sender only the last counts, of several chat states
-//! likewise: they are collapsed, and sent before the next thing that matters, or when the client becomes active. Copies of chat states
-//! (XEP-0280) are not sent at all.
+//! XEP-0352: buffers presence and chat states for an inactive client.
 //!
-//! They have no place in the outbox yet, so that what is collapsed leaves no gap in the client's count (XEP-0198).
+//! Only each sender's newest one is kept. The buffer is flushed before the next other stanza, or when the client
+//! becomes active. Buffered stanzas have no sequence number yet, so replacing one leaves no gap in the client's count
+//! (XEP-0198).
 
 use std::mem::discriminant;
 use std::sync::Arc;
 
 use vesta_xmpp::{Envelope, Flags};
 
-/// The most stanzas that wait (P7). One more sends them all.
+/// The buffer's limit (P7). One more stanza flushes it.
 pub const BUFFERED_MAX: usize = 256;
 
-/// See the module's documentation.
 #[derive(Debug, Default)]
 pub struct CsiBuffer {
     stanzas: Vec<Arc<Envelope>>,
-    /// Whether an earlier leader held something back that nobody knows of any more.
+    /// Whether an earlier leader's buffer may have been lost.
     pub missed: bool,
 }
 
 impl CsiBuffer {
-    /// How full the buffer is.
     pub fn level(&self) -> vesta_telemetry::Level {
         vesta_telemetry::Level::of(self.stanzas.len(), BUFFERED_MAX)
     }
 
-    /// Nothing yet. `missed`: an earlier leader may have held something back.
     pub fn new(missed: bool) -> Self {
         Self { stanzas: Vec::new(), missed }
     }
 
-    /// Takes a stanza that can wait, in the place of what it makes out of date. `false`: everything is to be sent, and it behind
-    /// that.
+    /// Buffers a stanza in place of the one that it supersedes. `false`: the buffer must be flushed, and the stanza
+    /// sent after it.
     pub fn keep(&mut self, stanza: &Arc<Envelope>) -> bool {
         if !stanza.is_fleeting() {
             return false;
         }
-        // What was written at another device, and when, is of no use later.
+        // Another device's chat state is useless later.
         if stanza.flags.has(Flags::COPY) {
             return true;
         }
@@ -51,7 +48,6 @@ impl CsiBuffer {
         true
     }
 
-    /// Takes everything out, in the order in which the last ones came.
     pub fn take(&mut self) -> Vec<Arc<Envelope>> {
         std::mem::take(&mut self.stanzas)
     }

@@ -7,21 +7,18 @@ use vesta_xmpp::{Envelope, Jid};
 
 use super::{AckGuard, again};
 
-/// A stanza without `to`, and its recipients: full JIDs of accounts of one shard.
+/// A stanza without `to`, for sessions of one shard.
 #[derive(Clone, Debug)]
 pub struct Broadcast {
-    /// The stanza.
     pub stanza: Arc<Envelope>,
-    /// To whom.
     pub recipients: Arc<[Jid]>,
-    /// Who waits for it to be done.
     pub guard: AckGuard,
-    /// The term of the room's leader that says it.
+    /// The term of the sending entity's leader.
     pub term: Term,
 }
 
 impl Broadcast {
-    /// It may be on its way once more: those who have it are passed over.
+    /// Marks it as a possible duplicate, so that sessions that have it are skipped.
     pub fn mark_again(&mut self) {
         self.stanza = again(self.stanza.clone());
     }

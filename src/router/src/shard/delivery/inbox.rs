@@ -1,44 +1,39 @@
-//! Which of a session's inbound frames have come, and which are done with.
+//! Tracks which of a session's inbound frames have arrived and which are done.
 //!
-//! Frames are taken in order and without gaps; they may be done with in any order (one waits for the database, another was
-//! handed to another shard). What is told to the connection manager is the longest prefix that is done: it keeps the rest, to
-//! send it again should this router be lost.
+//! Frames arrive in order and without gaps, but finish in any order. The manager is told the longest finished prefix,
+//! and keeps the rest to retransmit if this router is lost.
 
 use vesta_wire::Sequence;
 
-/// What to do with a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arrival {
-    /// It is the next one: process it, then call [`Inbox::finish`].
+    /// Process it, then call [`Inbox::finish`].
     Next,
-    /// Likewise, but an earlier leader may have done a part of it.
+    /// Likewise, but an earlier leader may have processed part of it.
     Repeated,
-    /// It has come before.
     Duplicate,
-    /// Frames before it are missing: it will be sent again after them.
+    /// Earlier frames are missing. It will be retransmitted after them.
     Gap,
 }
 
-/// See the module's documentation. An idle one owns no heap memory.
+/// An idle inbox owns no heap memory.
 #[derive(Debug, Default)]
 pub struct Inbox {
-    /// The last frame taken.
     received: u64,
-    /// The last frame of the prefix that is done.
+    /// The end of the finished prefix.
     accepted: u64,
     /// The last frame that an earlier leader may have been sent.
     inherited: u64,
-    /// Frames behind `accepted` that are done, sorted. Bounded by the manager's window of unaccepted frames.
+    /// Finished frames after `accepted`, sorted. Bounded by the manager's window.
     finished: Vec<u64>,
 }
 
 impl Inbox {
-    /// An inbox whose manager has had everything up to `accepted` accepted by an earlier leader, of all that it has `sent`.
+    /// An inbox taken over from an earlier leader, which was `sent` some frames and `accepted` a prefix.
     pub fn inherited(accepted: Sequence, sent: Sequence) -> Self {
         Self { received: accepted.0, accepted: accepted.0, inherited: sent.0, finished: Vec::new() }
     }
 
-    /// A frame has come.
     pub fn arrive(&mut self, sequence: Sequence) -> Arrival {
         if sequence.0 <= self.received {
             return Arrival::Duplicate;
@@ -50,12 +45,12 @@ impl Inbox {
         if sequence.0 <= self.inherited { Arrival::Repeated } else { Arrival::Next }
     }
 
-    /// A frame is done with. Returns the new end of the prefix, if it grew.
+    /// Marks a frame as done. Returns the new end of the prefix, if it grew.
     pub fn finish(&mut self, sequence: Sequence) -> Option<Sequence> {
         if sequence.0 <= self.accepted {
             return None;
         }
-        // Nearly always it is the next one, and none behind it is done yet.
+        // The usual case.
         if sequence.0 == self.accepted + 1 && self.finished.is_empty() {
             self.accepted = sequence.0;
             return Some(sequence);
@@ -75,12 +70,11 @@ impl Inbox {
         Some(Sequence(self.accepted))
     }
 
-    /// Whether everything that has come is done.
+    /// Whether every received frame is done.
     pub fn is_settled(&self) -> bool {
         self.accepted == self.received
     }
 
-    /// The last frame of the prefix that is done.
     pub fn accepted(&self) -> Sequence {
         Sequence(self.accepted)
     }

@@ -1,4 +1,4 @@
-//! One session: its inbox and outbox, and the link that its stream is behind.
+//! One session's inbox, outbox and link to its connection manager.
 
 use std::sync::Arc;
 
@@ -14,48 +14,45 @@ use super::outbox::{Outbox, Released};
 use super::{AckGuard, Left, Unconfirmed};
 use crate::links::managers::ManagerHandle;
 
-/// Whether the shard remembers what a session's lost manager had ([`super::super::checkpoint`]).
+/// Whether the shard holds a stream management checkpoint of the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CheckpointState {
-    /// No.
     None,
-    /// It does, from this leader.
+    /// This leader has saved one.
     Saved,
-    /// It does, and this leader knows it from there.
+    /// This leader has restored one.
     Heard,
 }
 
-/// See the module's documentation.
 #[derive(Debug)]
 pub(super) struct Mailbox {
     pub(super) epoch: Epoch,
-    /// `None` until the manager has announced the session: what was accepted before is not known.
+    /// `None` until the manager has announced the session.
     pub(super) inbox: Option<Inbox>,
     pub(super) outbox: Outbox,
-    /// `None` until the manager has announced the session, while its link is away, and when it takes nothing more.
+    /// `None` until the session is announced, while the link is down, and after its stream has ended.
     pub(super) link: Option<Arc<ManagerHandle>>,
-    /// Whether the link's writer is sending what the outbox holds: new stanzas queue behind.
+    /// Whether the link's writer is draining the outbox. New stanzas then queue behind.
     pub(super) lagging: bool,
-    /// Whether the session is about to end because its outbox is full: nothing is sent any more.
+    /// Whether the outbox overflowed, so that the session is about to end.
     pub(super) overflowing: bool,
-    /// Whether its client is away, or goes on over another stream: see [`Mailbox::go_away`]. Until its manager announces it.
+    /// Whether the session is detached or being resumed, until its manager announces it.
     pub(super) is_away: bool,
-    /// What had come to the manager of the account's log when it first announced the session here.
+    /// The stored messages that the manager had when it first announced the session here.
     pub(super) announced: Entries,
-    /// What it has of the rooms that it is in.
+    /// The high-water mark of each broadcast source.
     pub(super) heard: Option<Box<Heard>>,
-    /// What waits while the client is inactive (XEP-0352).
+    /// Set while the client is inactive (XEP-0352).
     pub(super) csi_buffer: Option<Box<CsiBuffer>>,
-    /// Who speaks for the session's manager, if that is lost.
     pub(super) checkpoint: CheckpointState,
-    /// The number of the wish by which it was last resumed here; 0: it was not.
+    /// The number of the last granted resumption request, or 0.
     pub(super) attempt: u64,
-    /// While the session is being resumed: told of each step towards its being [`Delivery::settled`].
+    /// Set during a resumption, and notified of each step towards [`Delivery::settled`].
     pub(super) fence: Option<Arc<Notify>>,
 }
 
 impl Mailbox {
-    /// A session that another leader has served before, not yet announced.
+    /// A session taken over from another leader, and not yet announced.
     pub(super) fn inherited(key: SessionKey) -> Self {
         Self {
             epoch: Epoch(key.epoch),
@@ -74,20 +71,20 @@ impl Mailbox {
         }
     }
 
-    /// Something has come a step further that somebody who resumes the session may wait for.
+    /// Wakes a resumption that waits for the session to settle.
     pub(super) fn moved(&self) {
         if let Some(fence) = &self.fence {
             fence.notify_waiters();
         }
     }
 
-    /// Its client is away: from now on nobody waits until a manager has what the shard could not keep for it.
+    /// The client is away. Releases the senders of stanzas that cannot be replicated.
     pub(super) fn go_away(&mut self) -> Released {
         self.is_away = true;
         self.outbox.release_unowed()
     }
 
-    /// What was handed to a manager that is there is with it too.
+    /// Leaves out the stanzas that a connected manager already has.
     pub(super) fn into_left(self, number: u64) -> Left {
         let (sent, mut stanzas) = match (self.link, self.checkpoint) {
             (None, CheckpointState::None) => (self.outbox.sent().count(), self.outbox.into_unconfirmed()),
@@ -98,7 +95,7 @@ impl Mailbox {
         Left { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent }
     }
 
-    /// Its manager takes nothing more for it. Whoever waits for what is on its way there waits for what becomes of it here, too.
+    /// Unlinks the session from its manager. Stanzas in flight are held in the outbox again, with their guards.
     pub(super) fn leave_manager(&mut self, id: SessionId) -> Option<Arc<ManagerHandle>> {
         self.lagging = false;
         let link = self.link.take()?;
@@ -106,18 +103,18 @@ impl Mailbox {
         Some(link)
     }
 
-    /// A message of a room is among what the session is sent.
+    /// Advances the high-water mark of a broadcast's source.
     pub(super) fn hear(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
         self.heard.get_or_insert_default().hear(stanza, entry);
     }
 
-    /// Whether one comes late from a leader of its room that is over: see [`Heard::is_late`].
+    /// Whether a broadcast comes late from an earlier leader of its source.
     pub(super) fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
         self.heard.as_ref().is_some_and(|heard| heard.is_late(stanza, entry))
     }
 
-    /// Whether the stanza has been sent before, mostly by another leader, and has arrived. Before the session is announced nobody knows. A copy
-    /// counts when its client has got it: should the session end before, nobody is handed the message for it.
+    /// Whether the stanza is known to have arrived already. A copy counts only once the client has it, because it is
+    /// not rerouted if the session ends.
     pub(super) fn has_got(&self, stanza: &Envelope, entry: Option<BroadcastEntry>) -> bool {
         self.inbox.is_some()
             && match entry {
@@ -125,7 +122,7 @@ impl Mailbox {
                 None => {
                     let has_come = match stanza.flags.has(Flags::AGAIN) {
                         true => self.announced.has(stanza.logged),
-                        // What waits in the log may be older than much that has come.
+                        // An offline message may be older than many that have arrived.
                         false => self.announced.names(stanza.logged),
                     };
                     let is_known = has_come || self.outbox.names(stanza.logged);
@@ -134,28 +131,27 @@ impl Mailbox {
             }
     }
 
-    /// What was held back goes before the next stanza.
     pub(super) fn flush_csi_buffer(&mut self, id: SessionId) {
         let Some(stanzas) = self.csi_buffer.as_mut().map(|csi_buffer| csi_buffer.take()) else { return };
         self.take_all(&stanzas);
         self.lag(id);
     }
 
-    /// Where that is too much, the next stanza finds it so. Should the session end first, nobody else needs them.
+    /// An overflow is noticed with the next stanza. No other session needs these.
     pub(super) fn take_all(&mut self, stanzas: &[Arc<Envelope>]) {
         for stanza in stanzas {
             let _is_room = self.take(stanza, 1);
         }
     }
 
-    /// The client is active: nothing is held back any more. Returns whether an earlier leader may have held something back.
+    /// The client is active again. Returns whether an earlier leader's buffer may have been lost.
     pub(super) fn take_held_back(&mut self) -> bool {
         let Some(mut csi_buffer) = self.csi_buffer.take() else { return false };
         self.take_all(&csi_buffer.take());
         csi_buffer.missed
     }
 
-    /// Has the link's writer send what the outbox holds, unless it is at it.
+    /// Has the link's writer drain the outbox.
     pub(super) fn lag(&mut self, id: SessionId) {
         if let Some(link) = self.link.as_ref().filter(|_| !self.lagging && self.outbox.has_unsent()) {
             self.lagging = true;
@@ -163,7 +159,7 @@ impl Mailbox {
         }
     }
 
-    /// What its client has of rooms, if it has everything up to `delivered`.
+    /// The client's high-water marks, if it has everything up to `delivered`.
     pub(super) fn heard_up_to(&self, delivered: Sequence) -> Heard {
         let mut heard = self.heard.as_deref().cloned().unwrap_or_default();
         for open in self.outbox.behind(delivered).filter_map(|stanza| BroadcastEntry::of(stanza)) {
@@ -173,7 +169,7 @@ impl Mailbox {
         heard
     }
 
-    /// Its manager speaks for itself again: what the shard remembered may be out of date.
+    /// The manager is back, so a checkpoint may be out of date.
     pub(super) fn dismiss_witness(&mut self) {
         if std::mem::replace(&mut self.checkpoint, CheckpointState::None) == CheckpointState::Heard {
             self.inbox = None;
@@ -185,8 +181,8 @@ impl Mailbox {
         self.link.as_ref().is_some_and(|it| Arc::ptr_eq(it, link))
     }
 
-    /// Puts a stanza into the outbox that so many other sessions are handed. `false`: it is too full for the session to go on. The stanza that
-    /// finds it so is kept with the others, to be routed again; far beyond the limit the next ones are lost with the session.
+    /// Adds a stanza that `others` sessions also get. `false`: the outbox overflowed and the session must end. Further
+    /// stanzas are kept for rerouting, up to a hard limit.
     pub(super) fn take(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
         if !self.overflowing && self.outbox.push(stanza.clone(), others).is_ok() {
             return true;

@@ -1,21 +1,20 @@
-//! What a message is known by when it comes again, whoever leads by then (P2).
+//! How a retransmitted message is recognised, under any leader (P2).
 
 use vesta_wire::heard::BroadcastEntry;
 use vesta_xmpp::{Envelope, Postmark};
 
-/// See the module's documentation.
 #[derive(Clone, Copy, Debug)]
 pub enum MessageId {
-    /// Its entry in the log of the account that it goes to.
+    /// Its entry in the recipient's message store.
     Logged(u64),
-    /// It goes to an account, and has no entry.
+    /// The key of a message that is not stored.
     Unlogged(Postmark),
-    /// Its entry in the log of the room that says it.
+    /// Its entry in the sending entity's message store.
     Broadcast(BroadcastEntry),
 }
 
 impl MessageId {
-    /// Of a message to an account; `None`: it is said in a room, or known by nothing.
+    /// `None` for a broadcast, and for a message without an id.
     pub fn to_account(stanza: &Envelope) -> Option<Self> {
         match stanza.logged_by_account() {
             0 => stanza.unlogged().map(Self::Unlogged),
@@ -23,12 +22,11 @@ impl MessageId {
         }
     }
 
-    /// Whether a stanza is this message.
     pub fn is(self, stanza: &Envelope) -> bool {
         match self {
             Self::Logged(entry) => stanza.logged_by_account() == entry,
             Self::Unlogged(postmark) => stanza.unlogged().is_some_and(|it| it.matches(postmark)),
-            // The number first: the room's name takes a digest.
+            // The number first, because the source takes a digest.
             Self::Broadcast(entry) => stanza.logged == entry.logged && BroadcastEntry::of(stanza) == Some(entry),
         }
     }

@@ -1,4 +1,12 @@
-//! What a shard's leader holds of each session in memory: inbox, outbox, and the link that the session's stream is behind.
+//! What a shard's leader holds of each session in memory, and how stanzas reach connection managers.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `ack_guard` | tracks a frame until its work is done |
+//! | `inbox`, `outbox`, `csi` | one session's queues; `mailbox` combines them |
+//! | `message_id`, `fan_out` | a message's deduplication id; a stanza for many sessions |
+//! | `sending`, `receipts` | frames to managers, and their confirmation |
+//! | `resumption` | the mailbox's part in a resumption |
 
 mod ack_guard;
 mod csi;
@@ -40,42 +48,39 @@ pub use message_id::MessageId;
 pub use outbox::{STANZAS_MAX, Unconfirmed, again, outlives_session};
 pub use resumption::Settled;
 
-/// The sessions of one shard, for as long as this node leads it.
+/// The mailboxes of one leadership.
 #[derive(Debug)]
 pub struct Delivery {
     shard: ShardId,
     term: Term,
-    /// What was sent though an earlier leader may have sent it. Two may see to one such stanza: that leader, when it is back after having been
-    /// cut off, and the stanza's sender.
+    /// Deduplicates stanzas that both an earlier leader and their sender retransmit.
     recent: Arc<Recent>,
-    /// By number; `None` once the leadership is over.
+    /// By session number. `None` once the leadership has ended.
     sessions: Mutex<Option<HashMap<u64, Mailbox>>>,
 }
 
-/// What a session comes to when it is announced.
+/// The answer to a manager's announcement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Announcement {
-    /// Its inbound frames up to here are done.
+    /// The end of the finished inbound frames.
     pub accepted: Sequence,
-    /// What was sent to its client and not acknowledged is not known here.
+    /// Whether unacked stanzas are missing here, so that the manager must restore them.
     pub lacks: bool,
 }
 
 /// What is left of a session that has ended.
 #[derive(Debug, Default)]
 pub struct Remains {
-    /// The link that its stream was behind.
     pub link: Option<Arc<ManagerHandle>>,
-    /// What its client has not taken, oldest first.
+    /// The stanzas that its client has not received, oldest first.
     pub undelivered: Vec<Unconfirmed>,
-    /// Its inbound frames up to here were done, where that is known.
+    /// The end of its finished inbound frames, if known.
     pub accepted: Option<Sequence>,
 }
 
-/// What a leadership that is over has for a session, and no manager that is linked.
+/// A session's stanzas that only an ended leadership holds.
 #[derive(Debug)]
 pub struct Left {
-    /// The session.
     pub key: SessionKey,
     /// Oldest first.
     pub stanzas: Vec<Unconfirmed>,
@@ -83,28 +88,27 @@ pub struct Left {
     pub sent: usize,
 }
 
-/// How far a session has come at its manager, in both directions.
+/// A session's sequence numbers at its manager.
 #[derive(Clone, Debug, Default)]
 pub struct Progress {
-    /// The last stanza for the client that the manager has.
+    /// The last outbound stanza that the manager has.
     pub received: Sequence,
-    /// The last of them that the client has.
+    /// The last one that the client has.
     pub delivered: Sequence,
-    /// The last frame of the client that was accepted, as far as the manager knows.
+    /// The last inbound frame that was accepted.
     pub accepted: Sequence,
-    /// The last one that a leader may have been sent.
+    /// The last one that was sent to a leader.
     pub sent: Sequence,
-    /// The entries of the account's log that the manager has.
+    /// The stored messages that the manager has.
     pub entries: Entries,
-    /// The same of the rooms that the session is in.
+    /// Its high-water mark of each broadcast source.
     pub heard: Heard,
 }
 
-/// Sessions whose outbox is full: they have to end.
+/// Sessions that must end because their outbox is full.
 pub type Overflowing = SmallVec<[SessionKey; 1]>;
 
 impl Delivery {
-    /// Nothing yet.
     pub fn new(shard: ShardId, term: Term, recent: Arc<Recent>) -> Self {
         Self { shard, term, recent, sessions: Mutex::new(Some(HashMap::default())) }
     }
@@ -121,8 +125,7 @@ impl Delivery {
         (all().map(|mailbox| mailbox.outbox.level()).collect(), buffers.collect())
     }
 
-    /// A session that was bound over `link`: its stream has sent nothing and received nothing, whatever was sent to an earlier
-    /// link that the manager did not live to hear of it on.
+    /// A session was bound over `link`, and has sent and received nothing.
     pub fn bound(&self, key: SessionKey, link: Arc<ManagerHandle>) {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().map(|sessions| sessions.entry(key.number)) else { return };
@@ -133,7 +136,7 @@ impl Delivery {
         end_all(released);
     }
 
-    /// A manager says what it has of a session. `None`: the leadership is over.
+    /// A manager announces a session's progress. `None`: the leadership has ended.
     pub fn announced(&self, key: SessionKey, link: Arc<ManagerHandle>, progress: Progress) -> Option<Announcement> {
         let mut sessions = self.sessions.lock();
         let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
@@ -148,7 +151,7 @@ impl Delivery {
         Some(announcement)
     }
 
-    /// A manager gives back what another leader had sent to a session: see [`Outbox::restore`](super::outbox::Outbox::restore).
+    /// A manager returns the unacked stanzas that an earlier leader sent.
     pub fn restore(&self, number: u64, epoch: Epoch, last: Sequence, stanzas: Vec<Arc<Envelope>>) {
         self.with(number, epoch, |mailbox| {
             mailbox.outbox.restore(last, stanzas);
@@ -156,8 +159,8 @@ impl Delivery {
         });
     }
 
-    /// A session's client has become active or inactive. Returns whether it has missed presence, which was held back by an earlier
-    /// leader, and is to be told anew.
+    /// The client has become active or inactive. Returns whether it may have missed presence that an earlier leader
+    /// buffered.
     pub fn set_state(&self, number: u64, epoch: Epoch, state: ClientState, since_before: bool) -> bool {
         let mut missed = false;
         self.with(number, epoch, |mailbox| match state {
@@ -179,20 +182,20 @@ impl Delivery {
         link: Option<Arc<ManagerHandle>>,
         progress: Progress,
     ) -> Released {
-        // Only the first time: what has come since is known here, and need not have come in the order of the log.
+        // Only the first time: later messages are known here, and need not have arrived in id order.
         if mailbox.inbox.is_none() {
             mailbox.announced = progress.entries.clone();
         }
         let mut released = mailbox.outbox.announced(&progress.entries, &progress.heard);
         progress.heard.0.into_iter().for_each(|entry| mailbox.heard.get_or_insert_default().note(entry));
-        // On the same link, its writer finds what is to be sent from now on where it looks next.
+        // The link's writer is already draining this outbox.
         let is_queued = mailbox.lagging && link.as_ref().is_some_and(|link| mailbox.is_behind(link));
         released.extend(mailbox.outbox.resynchronise(progress.received, progress.delivered));
         mailbox.lagging = link.is_some() && mailbox.outbox.has_unsent() && !mailbox.overflowing;
         if let Some(link) = link.as_ref().filter(|_| mailbox.lagging && !is_queued) {
             link.lag(self.id(key.number));
         }
-        // A link that went before this was known is told of to nobody: see `link_lost`.
+        // `link_lost` is not called again for a link that is already gone.
         mailbox.link = link.filter(|link| !link.is_gone());
         mailbox.is_away &= mailbox.link.is_none();
         released
@@ -204,7 +207,7 @@ impl Delivery {
         sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number)).is_some_and(|mailbox| mailbox.link.is_some())
     }
 
-    /// Whether a message to its account is known to have been handed to a session.
+    /// Whether a message is known to have been sent to a session.
     pub fn has_had(&self, key: SessionKey, stanza: &Envelope) -> bool {
         let has_had = |mailbox: &mut Mailbox| match stanza.unlogged() {
             Some(postmark) => mailbox.outbox.has_had(postmark),
@@ -213,13 +216,12 @@ impl Delivery {
         self.with(key.number, Epoch(key.epoch), has_had).unwrap_or(false)
     }
 
-    /// Whether what a session is handed now would go to its manager at once.
+    /// Whether a stanza would go to the session's manager at once.
     pub fn is_prompt(&self, key: SessionKey) -> bool {
         self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.link.is_some() && !mailbox.lagging).unwrap_or(false)
     }
 
-    /// A link has gone: its sessions wait for their manager to come back. `on_their_way`: the stanzas of which nobody knows whether they
-    /// have come; what is waited for on their account goes on being so. `false`: the leadership is over.
+    /// A link is lost. The stanzas `on_their_way` are held again with their guards. `false`: the leadership has ended.
     pub fn link_lost(&self, link: &Arc<ManagerHandle>, on_their_way: &[OnItsWay]) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };
@@ -239,31 +241,31 @@ impl Delivery {
         true
     }
 
-    /// A manager has not taken a stanza: it knows of a later leader, lacks what came before, or the session has ended there. It is sent again with
-    /// the session's next announcement, or goes elsewhere, and is waited for until then. `false`: the leadership that has sent it is over.
+    /// A manager refused a stanza. It is held until the session is announced again or ends. `false`: the leadership
+    /// that sent it has ended.
     pub fn refused(&self, refused: &OnItsWay) -> bool {
         self.has_sent(refused) && self.sessions.lock().as_mut().map(|sessions| hold_again(sessions, refused)).is_some()
     }
 
-    /// Whether a stanza was sent by this leadership. What an earlier one of this router has sent is held by nobody here.
+    /// Whether this leadership sent a stanza, rather than an earlier one on this router.
     pub fn has_sent(&self, sent: &OnItsWay) -> bool {
         (sent.shard, sent.term) == (self.shard, self.term)
     }
 
-    /// Whether a session has room for more of what has waited for its client. After the leadership none has.
+    /// Whether a session has capacity for more offline messages.
     pub fn has_capacity(&self, key: SessionKey) -> bool {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
-        // Without a link only this leader would have it.
+        // Without a link, only this leader would have them.
         mailbox.is_some_and(|mailbox| mailbox.link.is_some() && mailbox.outbox.has_capacity())
     }
 
-    /// A session's stream is over, and its manager takes nothing more for it: what comes from now on stays here.
+    /// A session's stream has ended, so further stanzas stay here.
     pub fn left(&self, key: SessionKey) {
         self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.leave_manager(self.id(key.number)));
     }
 
-    /// A session's client is away: nothing is waited for any longer but what is addressed to its account and can be recognised.
+    /// A session is detached. Only the senders of recognisable messages keep waiting.
     pub fn detached(&self, key: SessionKey) {
         let mut sessions = self.sessions.lock();
         let mailbox = sessions.as_mut().and_then(|sessions| sessions.get_mut(&key.number));
@@ -272,7 +274,7 @@ impl Delivery {
         end_all(released);
     }
 
-    /// Messages to an account that nobody but these sessions was handed, each once. From now on they count as if another one was.
+    /// The messages that only these sessions were sent, each once. From now on they count as sent to one more.
     pub fn share(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return Vec::new() };
@@ -291,7 +293,7 @@ impl Delivery {
         shared
     }
 
-    /// A session has ended. What its client has not taken is left to those `others` of its account that hold the same.
+    /// Removes an ended session. Messages that the account's `others` also hold are left to them.
     pub fn ended(&self, key: SessionKey, others: &[SessionKey]) -> Remains {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return Remains::default() };
@@ -302,20 +304,19 @@ impl Delivery {
         Remains { accepted: mailbox.inbox.map(|inbox| inbox.accepted()), link, undelivered }
     }
 
-    /// All that follows from a session's end is done. A room that had looked for its people just before may have had one more word for it:
-    /// nobody waits for that to come.
+    /// Drops the stanzas that raced with a session's end.
     pub fn forget(&self, key: SessionKey) {
         self.ended(key, &[]).undelivered.into_iter().for_each(|it| it.guard.done());
     }
 
-    /// The leadership is over: nothing is delivered or accepted from now on. Returns what no manager has, by session.
+    /// Ends the leadership, and returns the stanzas that no manager has.
     pub fn close(&self) -> Vec<Left> {
         let sessions = self.sessions.lock().take().unwrap_or_default();
         let left = sessions.into_iter().map(|(number, mailbox)| mailbox.into_left(number));
         left.filter(|left| !left.stanzas.is_empty()).collect()
     }
 
-    /// An inbound frame has come. `None`: the session is not held here in this epoch, was not announced yet, or is being resumed.
+    /// Registers an inbound frame. `None`: the session is unknown in this epoch, not yet announced, or being resumed.
     pub fn arrive(&self, number: u64, epoch: Epoch, sequence: Sequence) -> Option<Arrival> {
         let mut sessions = self.sessions.lock();
         let mailbox =
@@ -323,7 +324,7 @@ impl Delivery {
         Some(mailbox.inbox.as_mut()?.arrive(sequence))
     }
 
-    /// An inbound frame is done with: the manager is told when the prefix has grown.
+    /// Marks an inbound frame as done, and tells the manager if the finished prefix has grown.
     pub fn finish(&self, number: u64, epoch: Epoch, sequence: Sequence) {
         self.with(number, epoch, |mailbox| {
             let Some(accepted) = mailbox.inbox.as_mut().and_then(|inbox| inbox.finish(sequence)) else { return };
@@ -347,7 +348,7 @@ impl Delivery {
     }
 }
 
-/// A stanza that was sent need not have come: whoever waits for that does so until its sessions' managers tell.
+/// Holds a sent stanza again, with its guard, because it may not have arrived.
 fn hold_again(sessions: &mut HashMap<u64, Mailbox>, sent: &OnItsWay) {
     // A resumption replicates which stored messages are still to be delivered, and sends them again. The new manager may have
     // confirmed them already, so no receipt would release their senders.
@@ -360,7 +361,7 @@ fn hold_again(sessions: &mut HashMap<u64, Mailbox>, sent: &OnItsWay) {
     }
 }
 
-/// Adds what another session holds, each once: what that one alone has goes before the next one that it has in common with others (P3).
+/// Merges another session's messages into `shared`, each once, keeping both orders (P3).
 fn merge(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
     let places: Same<usize> = shared.iter().enumerate().map(|(place, it)| (Arc::as_ptr(it), place)).collect();
     let (mut others, mut taken, mut alone) = (std::mem::take(shared).into_iter(), 0, Vec::new());
@@ -371,7 +372,7 @@ fn merge(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
                 shared.append(&mut alone);
                 taken = *place;
             }
-            // It came later there, since it was held back while the client was inactive.
+            // The CSI buffer delayed it there.
             Some(_) => {}
             None => alone.push(stanza),
         }
@@ -380,7 +381,7 @@ fn merge(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
     shared.append(&mut alone);
 }
 
-/// What a session that ends has not taken is left to those of these `heirs` that hold the same.
+/// Leaves an ended session's messages to the `heirs` that also hold them.
 fn leave(undelivered: &mut [Unconfirmed], heirs: &[SessionKey], sessions: &mut HashMap<u64, Mailbox>) {
     let messages = undelivered.iter_mut().filter(|it| outlives_session(&it.stanza));
     let mut left: Same<_> = messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.others)).collect();

@@ -1,4 +1,4 @@
-//! Whether what sessions were handed has come to their managers. Until then this leader alone has it.
+//! Confirms that stanzas have reached their sessions' managers.
 
 use std::sync::Arc;
 
@@ -9,9 +9,8 @@ use super::Delivery;
 use crate::links::managers::ManagerHandle;
 
 impl Delivery {
-    /// Whether each of some messages is with the manager of one at least of those sessions that were `handed` it. A slow manager is waited
-    /// for only where no other has the message. Where neither clients nor managers of those sessions are there, which may be so for long,
-    /// one of the `takers` has to be.
+    /// Whether each message has reached the manager of at least one session that it was `handed` to. If all those
+    /// sessions are abandoned, one of the `takers` must be connected instead.
     pub async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool {
         let mut open: Vec<_> = handed.iter().map(|sessions| self.present_of(sessions, takers)).collect();
         let mut asked = open.concat();
@@ -33,21 +32,21 @@ impl Delivery {
         if present.is_empty() { takers.to_vec() } else { present }
     }
 
-    /// Whether neither a session's client nor its manager is there.
+    /// Whether a session is detached and has no manager.
     fn is_away(&self, key: SessionKey) -> bool {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref().and_then(|sessions| sessions.get(&key.number));
         mailbox.is_none_or(|mailbox| mailbox.link.is_none() && mailbox.is_away)
     }
 
-    /// Waits until a session's manager has all that the session was handed. `false`: some of it is here alone.
+    /// Waits until a session's manager has all its stanzas. `false`: some are only here.
     pub async fn has_taken(&self, key: SessionKey) -> (SessionKey, bool) {
         let Some(link) = self.link_of(key) else { return (key, false) };
-        // What came for a session that had ended there was refused, but a manager says first that it has.
+        // A manager reports a session's end before it refuses the session's stanzas.
         (key, link.all_taken().await && self.link_of(key).is_some())
     }
 
-    /// A session's link, if all was sent over it that the session was handed.
+    /// A session's link, if the outbox has been sent completely.
     fn link_of(&self, key: SessionKey) -> Option<Arc<ManagerHandle>> {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref()?.get(&key.number)?;

@@ -1,7 +1,7 @@
-//! A session goes on over another stream.
+//! The mailbox's part in a resumption.
 //!
-//! One that is being resumed is *fenced*: what its old stream still sends is not heard, so that the count that the new one is told, and
-//! goes on from, is final.
+//! A session is *fenced* while it is resumed: its old stream is ignored, so that the count that the new stream is told
+//! is final.
 
 use std::sync::Arc;
 
@@ -17,20 +17,20 @@ use super::mailbox::{CheckpointState, Mailbox};
 use super::{Delivery, MessageId, Progress, end_all};
 use crate::links::managers::ManagerHandle;
 
-/// A session of which nothing is under way: it can go on over another stream.
+/// The counts of a session that has no frame in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settled {
-    /// The last frame that came from its client.
+    /// The last frame from its client.
     pub accepted: Sequence,
-    /// The last frame that was sent to it.
+    /// The last frame sent to it.
     pub sent: Sequence,
-    /// The last of them that it is known to have got.
+    /// The last one that it confirmed.
     pub confirmed: Sequence,
 }
 
 impl Delivery {
-    /// From now on nothing that the session's stream sends is heard. Returns what tells of each step towards its being settled;
-    /// `None`: the leadership is over, or the session goes on over another stream by now, and that is heard.
+    /// Fences a session. Returns a notifier for each step towards [`Delivery::settled`]. `None`: the leadership has
+    /// ended, or the session has a newer epoch.
     pub fn fence(&self, key: SessionKey) -> Option<Arc<Notify>> {
         let mut sessions = self.sessions.lock();
         let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
@@ -44,12 +44,11 @@ impl Delivery {
         Some(step)
     }
 
-    /// Whether another stream is about to go on with a session.
     pub fn is_fenced(&self, key: SessionKey) -> bool {
         self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.fence.is_some()).unwrap_or(false)
     }
 
-    /// The entries of the account's log that are held for a session, and that somebody waits for until a manager has them.
+    /// The ids of a session's stored messages whose guards are awaited.
     pub fn awaited(&self, key: SessionKey) -> Vec<LogId> {
         let sessions = self.sessions.lock();
         sessions
@@ -59,7 +58,7 @@ impl Delivery {
             .unwrap_or_default()
     }
 
-    /// Nobody waits any longer until a manager has these stanzas.
+    /// Releases the guards of a session's stanzas that are safe.
     pub fn release(&self, key: SessionKey, is_safe: impl Fn(&Envelope) -> bool) {
         let mut sessions = self.sessions.lock();
         let mailbox = sessions.as_mut().and_then(|sessions| sessions.get_mut(&key.number));
@@ -68,14 +67,14 @@ impl Delivery {
         end_all(released);
     }
 
-    /// The entries of the account's log that a session has not got, if it has got everything up to `delivered`.
+    /// The ids of a session's stored messages after `delivered`.
     pub fn open(&self, key: SessionKey, delivered: Sequence) -> Vec<LogId> {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
         mailbox.map(|mailbox| mailbox.outbox.open(delivered).collect()).unwrap_or_default()
     }
 
-    /// Likewise the messages to the account, be they in its log or not, oldest first.
+    /// Its recognisable messages after `delivered`, stored or not, oldest first.
     pub fn open_messages(&self, key: SessionKey, delivered: Sequence) -> Vec<Arc<Envelope>> {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
@@ -83,7 +82,7 @@ impl Delivery {
         open.filter(|stanza| MessageId::to_account(stanza).is_some()).cloned().collect()
     }
 
-    /// How far the session has come, if all that its client had sent is done. `None`: not yet, or nobody has announced it here.
+    /// The session's counts. `None`: frames are in progress, or it was not announced here.
     pub fn settled(&self, key: SessionKey) -> Option<Settled> {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref()?.get(&key.number)?;
@@ -92,35 +91,35 @@ impl Delivery {
         Some(Settled { accepted: inbox.accepted(), sent, confirmed })
     }
 
-    /// The entries of the account's log that a session has got, if it has got everything up to `delivered`.
+    /// The messages that a session has, if it has everything up to `delivered`.
     pub fn got(&self, key: SessionKey, delivered: Sequence) -> Entries {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
         mailbox.map(|mailbox| mailbox.outbox.got(delivered)).unwrap_or_default()
     }
 
-    /// The same of the rooms that it is in.
+    /// The same for its broadcast high-water marks.
     pub fn heard(&self, key: SessionKey, delivered: Sequence) -> Heard {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
         mailbox.map(|mailbox| mailbox.heard_up_to(delivered)).unwrap_or_default()
     }
 
-    /// Whether it is known here what came from the session's client, and all is here that it has not got.
+    /// Whether the session's inbound count and all its unacked stanzas are known here.
     pub fn is_whole(&self, key: SessionKey) -> bool {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
         mailbox.is_some_and(|mailbox| mailbox.inbox.is_some() && !mailbox.outbox.lacks())
     }
 
-    /// Whether a wish to resume the session has been granted that came later than this one.
+    /// Whether a later resumption request has been granted.
     pub fn is_granted_after(&self, key: SessionKey, attempt: u64) -> bool {
         let sessions = self.sessions.lock();
         sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number)).is_some_and(|mailbox| mailbox.attempt > attempt)
     }
 
-    /// A session goes on behind `link` in the epoch of `key`, and its client has everything up to `delivered`: the rest is sent again.
-    /// Its client is active again; returns whether presence was missed, as [`Delivery::set_state`]. `attempt`: see [`Delivery::is_granted_after`].
+    /// Attaches a resumed session to `link`, and retransmits what follows `delivered`. Returns whether it may have
+    /// missed presence.
     pub fn resumed(&self, key: SessionKey, link: Arc<ManagerHandle>, attempt: u64, delivered: Sequence) -> bool {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return false };
@@ -139,8 +138,8 @@ impl Delivery {
         missed
     }
 
-    /// How far a session has come whose manager is not linked, and what its client has not acknowledged. `None`: it is linked, something is
-    /// under way, or it is not known here.
+    /// The progress and unacked stanzas of a session without a manager. `None`: it has one, frames are in progress, or
+    /// it is unknown.
     pub fn last_of(&self, key: SessionKey) -> Option<(Progress, Vec<Arc<Envelope>>)> {
         let sessions = self.sessions.lock();
         let mailbox =
@@ -158,7 +157,7 @@ impl Delivery {
         Some((progress, mailbox.outbox.sent().cloned().collect()))
     }
 
-    /// The shard remembers [`Delivery::last_of`] from now on. `false`: the manager is there again, and it is out of date.
+    /// Notes that the session's checkpoint is saved. `false`: the manager is back, so it is out of date.
     pub fn note_checkpoint(&self, key: SessionKey) -> bool {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return true };
@@ -168,7 +167,7 @@ impl Delivery {
         mailbox.link.is_none()
     }
 
-    /// What another leader has remembered so. `false`: more is known here.
+    /// Restores a checkpoint. `false`: this leader knows more.
     pub fn restore_checkpoint(&self, key: SessionKey, progress: Progress) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };

@@ -1,4 +1,4 @@
-//! A stanza to some of the sessions, as one frame for each connection manager; and what waits for room on a link.
+//! Sends a stanza to sessions as one frame per connection manager, and drains outboxes when a link has capacity again.
 
 use std::sync::Arc;
 
@@ -15,27 +15,24 @@ use super::mailbox::Mailbox;
 use super::{AckGuard, Delivery, MessageId, Overflowing};
 use crate::links::managers::ManagerHandle;
 
-/// A stanza that is being sent.
 #[derive(Clone, Copy)]
 struct Outgoing<'a> {
     stanza: &'a Arc<Envelope>,
-    /// Its number, where a room says it.
+    /// Set for a broadcast message.
     entry: Option<BroadcastEntry>,
-    /// To how many sessions it goes.
+    /// The number of sessions that it goes to.
     targets: usize,
-    /// Who waits until a manager has it.
     guard: &'a AckGuard,
 }
 
-/// The sessions behind each link.
+/// The target sessions of each link.
 type Frames = SmallVec<[(Arc<ManagerHandle>, Vec<Target>); 2]>;
 
 impl Delivery {
-    /// Puts a stanza into the outboxes of sessions and sends it: one frame for each connection manager. Returns the sessions that
-    /// have to end, once each; `None`: the leadership is over, nobody gets the stanza.
-    /// `guard`: of what brought the stanza forth. It is not done before a manager has the stanza, so that the next leader sees to it otherwise.
+    /// Puts a stanza into the sessions' outboxes and sends it. `guard` is held until a manager has it. Returns the
+    /// sessions that overflowed; `None` if the leadership has ended.
     pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<Overflowing> {
-        // A manager that has just died must not let presence fill the lanes of other routers (P7).
+        // A dead manager must not let presence fill other routers' lanes (P7).
         let guard = if stanza.is_fleeting() && guard.is_in_crowd() { &AckGuard::none() } else { guard };
         let outgoing = Outgoing { stanza, entry: BroadcastEntry::of(stanza), targets: targets.len(), guard };
         let (mut overflowing, mut frames) = (Overflowing::new(), Frames::new());
@@ -43,7 +40,7 @@ impl Delivery {
         let mut sessions = self.sessions.lock();
         let sessions = sessions.as_mut()?;
         for key in targets {
-            // Whatever its epoch: the session is the same when another stream takes it over meanwhile.
+            // In any epoch, because the session may be resumed meanwhile.
             let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::inherited(*key));
             if self.is_passed_over(key.number, mailbox, outgoing) {
                 if guard.is_awaited() {
@@ -68,12 +65,12 @@ impl Delivery {
                 }
             }
         }
-        // Under the lock, so that two threads can't turn the numbers of a session around. Sending never waits.
+        // Under the lock, to keep each session's numbers in order. Sending never blocks.
         self.send(frames, sessions, outgoing);
         Some(overflowing)
     }
 
-    /// Whether a session is not sent a stanza, because that has come to it, or comes late from a leader of its room that is over.
+    /// Whether a session skips a stanza, as a duplicate or as a late broadcast from an earlier leader.
     fn is_passed_over(&self, number: u64, mailbox: &mut Mailbox, outgoing: Outgoing<'_>) -> bool {
         let Outgoing { stanza, entry, .. } = outgoing;
         if let Some(postmark) = stanza.unlogged() {
@@ -90,9 +87,8 @@ impl Delivery {
             return true;
         }
         let is_again = stanza.flags.has(Flags::AGAIN);
-        // What has waited in the log may come once more from whoever sent it, from a session that was handed it before, or from the log: who
-        // handed it on may have been over before that was written there. What a room says may come from its next leader, while nobody
-        // knows yet what the session has heard.
+        // An offline message can come again from its sender, from an ended session or from the store. A broadcast can
+        // come again from its source's next leader, before the session's high-water marks are known.
         let is_early = entry.is_some() && mailbox.inbox.is_none();
         let has_waited = stanza.flags.has(Flags::DELAY) && stanza.logged > 0;
         if !is_again && !is_early && !has_waited {
@@ -111,8 +107,8 @@ impl Delivery {
         true
     }
 
-    /// A session is passed over. While the first copy has not come to its manager, this one is not done either: who has sent that may be lost by
-    /// now, and what follows would overtake it at the next leader. `asked`: the links on which it has been looked for.
+    /// Makes a skipped duplicate wait for the first copy to reach the manager. Otherwise later stanzas could overtake
+    /// it at the next leader. `asked`: the links already searched.
     fn await_first(&self, mailbox: &mut Mailbox, outgoing: Outgoing<'_>, asked: &mut Vec<Arc<ManagerHandle>>) {
         let Some(message) = outgoing.entry.map(MessageId::Broadcast).or_else(|| MessageId::to_account(outgoing.stanza))
         else {
@@ -143,7 +139,7 @@ impl Delivery {
         }
     }
 
-    /// A message has come again that was sent to a session: where somebody waits until a manager has it, this token does too.
+    /// Makes `guard` wait with the first copy of a message, if that is still awaited.
     pub fn await_message(&self, number: u64, message: MessageId, guard: &AckGuard) {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|sessions| sessions.get_mut(&number)) else { return };
@@ -153,7 +149,7 @@ impl Delivery {
         }
     }
 
-    /// The same where nobody knows which stanzas it were: the token waits for the last one that is waited for.
+    /// Makes `guard` wait with the session's last awaited stanza.
     pub fn await_last(&self, number: u64, guard: &AckGuard) {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|sessions| sessions.get_mut(&number)) else { return };
@@ -163,7 +159,7 @@ impl Delivery {
         }
     }
 
-    /// Sends the next stanza of a lagging session, for its link's writer. Returns who has waited for that; `None`: it lags no longer.
+    /// Sends a lagging session's next stanza and returns its guard. `None`: the session has caught up.
     pub fn send_next(
         &self,
         number: u64,
@@ -179,7 +175,7 @@ impl Delivery {
         };
         let target = Target { session: number, epoch: mailbox.epoch, sequence };
         let guard = mailbox.outbox.take_guard();
-        // Under the lock, so that who waits for it as well finds it here or on its way. The writer ends before its link is said to be gone.
+        // Under the lock, so that a duplicate finds the guard either here or on the link.
         let _is_sent = link.deliver(permit, self.frame(vec![target], stanza), &guard);
         Some(guard)
     }
@@ -189,7 +185,7 @@ impl Delivery {
     }
 }
 
-/// A session's outbox has taken the stanza: the place at which that goes over the session's link. `None`: it waits, and who waits for it.
+/// The link and sequence number for the outbox's new stanza. `None`: it stays in the outbox with its guard.
 fn place<'a>(
     number: u64,
     mailbox: &'a mut Mailbox,

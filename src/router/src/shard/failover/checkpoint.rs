@@ -1,12 +1,10 @@
-//! What a lost connection manager would say of its sessions.
+//! Stream management checkpoints.
 //!
-//! How much a client has sent and got is known to its manager and to the shard's leader: each tells the other after a loss. Where the manager
-//! is gone, and its clients come back one after the other, the leader would be the only one for as long as they may take. So it has the shard
-//! remember the frames in which the manager would announce them. The next leader hears those when a client wants to resume its session,
-//! unless the manager is there again and speaks for itself.
+//! A session's counts are known to its manager and to the shard's leader, and each tells the other after a loss. When
+//! the manager is lost, the leader replicates the frames in which the manager would announce its sessions. The next
+//! leader replays them when a client resumes, unless the manager is back.
 //!
-//! The same is remembered with each resumption, for a moment: should the leader die before its answer has come, the old manager has lost the
-//! session and the new one has not got it.
+//! Each resumption also replicates a checkpoint, in case the leader is lost before the new manager gets the answer.
 
 use std::sync::Arc;
 
@@ -19,13 +17,13 @@ use super::{Event, Failover};
 use crate::shard::delivery::Progress;
 use crate::shard::state::{Checkpoint, Command, Record};
 
-/// How many sessions one proposal speaks of. All together they may weigh less than a message between nodes.
+/// Sessions per proposal, which must fit into one message between nodes.
 const AT_ONCE: usize = 64;
-/// What a client has not acknowledged may weigh so much. Where it is more, the session ends with its leader.
+/// The limit for a session's unacked stanzas. With more, the session does not survive a leader change.
 const BYTES_MAX: usize = 64 * 1024;
 
 impl Failover {
-    /// Has the shard remember what managers that are not linked would say of these sessions. Those of which something is under way are left out.
+    /// Replicates checkpoints of the sessions that have no manager and no frame in progress.
     pub async fn save_checkpoints(self: &Arc<Self>, sessions: &[SessionKey]) {
         let checkpoints: Vec<_> = sessions.iter().filter_map(|key| self.checkpoint_of(*key)).collect();
         for checkpoints in checkpoints.chunks(AT_ONCE) {
@@ -43,7 +41,7 @@ impl Failover {
         }
     }
 
-    /// The same for all sessions of managers that are not linked: another router is about to lead.
+    /// Saves checkpoints for all unlinked managers, before a leadership transfer.
     pub async fn save_all_checkpoints(self: &Arc<Self>) {
         let absent: Vec<_> = self.state.read(|state| {
             let managers = state.managers().map(|(name, _)| name);
@@ -53,7 +51,7 @@ impl Failover {
                 _ => state.all().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
             }
         });
-        // A session's own presence is under way until it has come back. The next leader has it asked for anew.
+        // A session's own presence stays in progress until it is echoed. The next leader refreshes it.
         absent.iter().for_each(|key| self.delivery.release(*key, |stanza| stanza.is_fleeting()));
         self.save_checkpoints(&absent).await;
     }
@@ -83,15 +81,15 @@ impl Failover {
             .to_bytes()
     }
 
-    /// Where a session stands that is being resumed, to be remembered with that.
+    /// The checkpoint that is replicated with a resumption.
     pub fn resumption_checkpoint(&self, record: &Record, accepted: Sequence, delivered: Sequence) -> Bytes {
         let key = record.session.key;
         let (entries, heard) = (self.delivery.got(key, delivered), self.delivery.heard(key, delivered));
         self.announcement(record, Progress { received: delivered, delivered, accepted, sent: accepted, entries, heard })
     }
 
-    /// Hears that, where the stream asks again that it was resumed by: it has had no answer, so that nothing has happened since. `false`: it
-    /// is another one, or more is known here.
+    /// Restores it if the same stream asks again, because it got no answer. `false`: it is another stream, or this
+    /// leader knows more.
     pub fn restore_resumption_checkpoint(&self, key: SessionKey, manager: &ManagerName, stream: StreamId) -> bool {
         let from = self.state.read(|state| {
             let record = state.record(key).filter(|it| it.manager == *manager && it.stream == stream)?;
@@ -100,7 +98,7 @@ impl Failover {
         self.replay(key, from)
     }
 
-    /// Hears what is remembered of a session whose manager is not linked. `false`: nothing is, or it was heard.
+    /// Restores the checkpoint of a session without a manager. `false`: there is none, or it was restored already.
     pub fn restore_checkpoint(&self, key: SessionKey) -> bool {
         let Some(Record { manager, resumption: Some(resumption), .. }) =
             self.state.read(|state| state.record(key).cloned())

@@ -1,9 +1,8 @@
-//! Since when a new leader has to know what has come (P2), whatever the clocks say.
+//! The deduplication window that a new leader reloads (P2), independent of clock skew.
 //!
-//! It reads that from the logs, whose ids tell when an entry was stored: by the clock of the leader that stored it, which may be hours away
-//! from its own. So the shard remembers two moments by the clocks of those that led it then, [`TURN_EVERY`] apart or more. No entry that was
-//! stored since the older one has an id from before [`WindowStart::since`]: a leader whose clock jumps back gives ids as if it stood still, until the
-//! shard knows.
+//! Stored messages' ids come from their leader's clock, which may be hours off. So the shard replicates two timestamps
+//! of its leaders, at least [`TURN_EVERY`] apart. No message stored since the older one has an id before
+//! [`WindowStart::since`]. A leader whose clock jumps back holds its ids still until the shard knows.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,19 +16,18 @@ use super::Failover;
 use crate::clock;
 use crate::shard::state::{Command, WindowStart};
 
-/// A leader's part of it.
+/// A leader's view of the window.
 #[derive(Debug)]
 pub struct Window {
     /// The deduplication keys of recent stanzas.
     pub recent: Arc<Recent>,
-    /// When it has turned, or begun to lead.
+    /// When the window last advanced.
     turned: Mutex<Instant>,
-    /// It gives no earlier ids.
+    /// The lower bound for new ids.
     no_earlier: AtomicU64,
 }
 
 impl Window {
-    /// Begins where others have left off.
     pub fn new(window_start: WindowStart, recent: Arc<Recent>) -> Self {
         Self { recent, turned: Mutex::new(clock::instant()), no_earlier: AtomicU64::new(window_start.newest.0) }
     }
@@ -50,7 +48,7 @@ impl Window {
 }
 
 impl Failover {
-    /// Forgets what came long ago, and tells the shard the time where it has to know. To be called every second or so.
+    /// Drops old keys and replicates the time when that is due. Called about once a second.
     pub fn advance_window(self: &Arc<Self>, now: Instant) {
         let is_due = self.window.is_due(now);
         if is_due {
@@ -67,7 +65,7 @@ impl Failover {
         }
         let this = self.clone();
         self.spawn(async move {
-            // Where the shard can't agree, it remembers from an earlier moment on.
+            // If this fails, the window only starts earlier.
             if this.state.propose(Command::Turn { at }).await.is_ok() {
                 this.window.no_earlier.store(at.0, Ordering::Relaxed);
             }

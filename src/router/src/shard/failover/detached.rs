@@ -1,4 +1,4 @@
-//! x
+//! Sessions that have lost their connection or their manager, and their expiry.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,25 +15,23 @@ use super::{Event, Failover};
 use crate::clock;
 use crate::shard::state::{Command, Outcome, Record, Resumption};
 
-/// How many sessions of one shard are ended at a time: the proposals of more would queue up before everything else.
+/// Sessions ended per sweep, so that their proposals do not delay everything else.
 const AT_ONCE: usize = 2_000;
 
 /// How long a manager whose link is up has to announce a session to a new leader.
 const ANNOUNCE_WITHIN: Duration = Duration::from_secs(30);
 
-/// What becomes of a session that nobody looks after.
+/// What happens to an abandoned session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It ends.
     Ends,
-    /// It waits for its client to resume it.
     Detaches,
 }
 
 /// This leader's view of the detached sessions. Both sets are bounded by the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct Detached {
-    /// When each stops waiting for its client, by session number.
+    /// When each expires, by session number.
     deadlines: Mutex<HashMap<u64, Instant>>,
     /// Those that no manager holds.
     abandoned: Mutex<BTreeSet<SessionKey>>,
@@ -54,7 +52,7 @@ impl Failover {
         self.detached.deadlines.lock().iter().filter(|(_, until)| **until <= now).map(|(number, _)| *number).collect()
     }
 
-    /// A session is no longer detached: its client is back, or it has ended.
+    /// A session is no longer detached, because it was resumed or has ended.
     pub(super) fn attached_again(&self, account: &BareJid, key: SessionKey) {
         self.detached.deadlines.lock().remove(&key.number);
         self.with_leader(|leader| leader.session_returned(account));
@@ -75,8 +73,7 @@ impl Failover {
         })
     }
 
-    /// Detached sessions whose manager does not come back, or has nothing of them: what comes for them is here alone, and nobody is to wait for
-    /// them. Of very many, the first ones for which somebody does.
+    /// Replicates the stanzas of detached sessions without a manager, so that their senders can be released.
     pub(super) fn secure_abandoned(self: &Arc<Self>, now: Instant, is_thorough: bool) {
         let known = std::mem::take(&mut *self.detached.abandoned.lock());
         let abandoned: Vec<SessionKey> = self.state.read(|state| {
@@ -94,7 +91,7 @@ impl Failover {
         });
         if !abandoned.is_empty() {
             self.detached.abandoned.lock().extend(&abandoned);
-            // Where it was an earlier leader that detached them, this one has yet to hear of it.
+            // An earlier leader may have detached them.
             abandoned.iter().for_each(|key| self.delivery.detached(*key));
             let this = self.clone();
             self.spawn(async move {
@@ -104,8 +101,8 @@ impl Failover {
         }
     }
 
-    /// What becomes of a session if nobody looks after it; `None`: somebody does. To be asked among the events of its account: while
-    /// one binds it, its manager may not have heard of it yet.
+    /// `None` unless the session is abandoned or expired. Ask within the account's event: a session that is being bound
+    /// looks abandoned.
     pub fn fate(&self, key: SessionKey) -> Option<Fate> {
         let now = clock::instant();
         self.state.read(|state| {
@@ -123,12 +120,11 @@ impl Failover {
         self.is_abandoned(record, is_lost, now).then_some(fate)
     }
 
-    /// Whether no manager speaks for a session.
     fn is_abandoned(&self, record: &Record, is_lost: bool, now: Instant) -> bool {
         is_lost || self.is_silent(record.session.key, &record.manager, now)
     }
 
-    /// Whether the manager that a session was last at is lost, or has nothing of it.
+    /// Whether the session's manager is lost or does not know it.
     pub fn is_without_manager(&self, key: SessionKey) -> bool {
         let manager = self.state.read(|state| state.record(key).map(|record| record.manager.clone()));
         let now = clock::instant();
@@ -140,7 +136,7 @@ impl Failover {
         router.managers.is_lost(manager, self.active_since(), now, router.config.manager_grace)
     }
 
-    /// Whether the session's manager has had its time to announce it here, and has not.
+    /// Whether the session's manager has failed to announce it in time.
     fn is_silent(&self, key: SessionKey, manager: &ManagerName, now: Instant) -> bool {
         self.has_waited_for_announcements(now)
             && self.router.managers.attached_for(manager, now) > Some(ANNOUNCE_WITHIN)
@@ -151,10 +147,9 @@ impl Failover {
         now.saturating_duration_since(self.active_since()) > ANNOUNCE_WITHIN
     }
 
-    /// The connection of a session is lost: it waits for its client.
     pub async fn detach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
         match self.state.propose(Command::Detach { key, at: clock::now() }).await {
-            // It has ended, or goes on over another stream.
+            // It has ended or was resumed.
             Ok(Outcome::Unknown) => {}
             Ok(_) => {
                 self.delivery.detached(key);
@@ -173,8 +168,8 @@ impl Failover {
         }
     }
 
-    /// A session was taken for lost with its manager, and that one speaks of it again: it waits for nobody. Should its client have gone
-    /// meanwhile, the manager says so behind this.
+    /// A manager that was presumed lost has announced a session again. If the client has gone, the manager reports that
+    /// next.
     pub async fn attach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
         let lost = self.state.read(|state| state.record(key).and_then(Record::lost).cloned());
         let Some(lost) = lost else { return };

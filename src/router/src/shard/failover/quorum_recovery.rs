@@ -1,15 +1,11 @@
-//! What is left of a shard that has lost the majority of its voters for good.
+//! Recovers a shard that has lost the majority of its voters permanently.
 //!
-//! It begins anew as another Raft group, in a newer generation, on a voter that is left if there is one. That voter's replica knows
-//! who is bound and who is in which room, but for what it was not sent any more; the new group begins with that. Connection managers
-//! announce their sessions to it as to any new leader: those that both know go on. One that no manager announces ends (`sweep`).
+//! The shard starts a new Raft group in a newer generation, on a surviving voter if there is one. The group starts with
+//! that replica's sessions and entities. Managers announce their sessions as to any new leader, and a session that none
+//! announces ends. If the router restarts before the new group has the state, it starts again from its disk.
 //!
-//! Should that router itself be started again before the new group has it all, or the shard be opened anew once more, its disk still has what the
-//! replica knew: it begins with that once more. Where the new group has had all of it, that is out of date.
-//!
-//! A session that the replica has not heard of is closed, and its client logs in again; where no voter is left, all are. Managers know how far a
-//! session has come, but not whether it was available, wanted copies, or was in rooms: only its client can say that anew. The contacts are
-//! told that it has gone ([`last_seen`]).
+//! A session that the replica lacks is closed, and its client logs in again. Managers know a session's counts, but not
+//! its presence or slots. Its contacts are told that it is offline ([`Failover::lost_session`]).
 
 use std::sync::Arc;
 
@@ -25,18 +21,17 @@ use crate::clock;
 use crate::raft::{Group, RaftHost};
 use crate::shard::state::{Command, Record, ShardMachine, ShardState, WindowStart, in_pieces};
 
-/// How many sessions one proposal speaks of: with their presence and what is remembered of them they may weigh less than a message between
-/// nodes.
+/// Sessions per proposal, which must fit into one message between nodes.
 const AT_ONCE: usize = 64;
 
-/// What a replica knows that has been stopped. Also what it was not told is committed: whoever proposed that may have been told. `None`: its
-/// group had not begun yet.
+/// A stopped replica's state, including entries not known to be committed: their proposers may have been answered.
+/// `None`: its group had not started.
 pub fn left_in(replica: &Group<ShardMachine>) -> Option<ShardState> {
     let state = replica.read(|machine| machine.0.clone());
     Some(with(state, replica.undecided(), replica.id())).filter(has_begun)
 }
 
-/// The same, as its disk has it. `None` also where that can't be read.
+/// The same from disk. Also `None` if that cannot be read.
 pub fn left_on_disk(host: &RaftHost, group: GroupId) -> Option<ShardState> {
     let unreadable = |error: &dyn std::fmt::Display| {
         tracing::error!(group = group.0, %error, "cannot read the surviving replica of a lost shard; recovering it without sessions");
@@ -62,13 +57,13 @@ fn with(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -> ShardSta
     state
 }
 
-/// Whether a group has all that it is to begin with, or was led without: a bequest ends with the numbers, and every leader soon tells the time.
+/// Whether a group has its initial state. Recovery sets the session counter last, and every leader soon sets the
+/// window.
 fn has_begun(state: &ShardState) -> bool {
     state.last_session() > 0 || state.window_start() != WindowStart::default()
 }
 
-/// Has a new group begin with that, if it has not begun yet. To be done before anybody leads the shard. `false`: the group could not agree on all
-/// of it, and is to be told again.
+/// Gives a new group the recovered state, before anyone leads the shard. `false`: a proposal failed, so call it again.
 pub async fn inherit(shard: ShardId, group: &Group<ShardMachine>, left: &ShardState) -> bool {
     if group.read(|machine| has_begun(&machine.0)) {
         return true;
@@ -84,7 +79,7 @@ pub async fn inherit(shard: ShardId, group: &Group<ShardMachine>, left: &ShardSt
     true
 }
 
-/// The commands that make an empty state this one. Whoever has the last one has them all.
+/// The commands that turn an empty state into this one. The last one marks completion.
 fn recovery_commands(left: &ShardState) -> Vec<Command> {
     let inherit = |records, departed| Command::Inherit {
         last_session: 0,
@@ -106,8 +101,8 @@ fn recovery_commands(left: &ShardState) -> Vec<Command> {
 }
 
 impl Failover {
-    /// A session that a manager announces and that was lost with an earlier generation of the shard, as its contacts may see it still: whether it
-    /// was available nobody knows any more. `None`: it was not lost so. Where the whole cluster was founded anew, the contacts log in again too.
+    /// A stand-in for an announced session that was lost with an earlier generation, so that its contacts can be told.
+    /// `None` after a new bootstrap, when the contacts log in again too.
     pub fn lost_session(&self, key: SessionKey, jid: &FullJid) -> Option<Arc<Session>> {
         let is_left = |state: &ShardState| state.of_number(key.number).is_some() || state.departed(key).is_some();
         let is_opened_anew = self.state.fence.generation > self.state.life;

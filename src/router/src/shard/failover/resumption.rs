@@ -1,16 +1,15 @@
-//! XEP-0198 §5 at a shard's leader: a session goes on over another stream, at whatever connection manager.
+//! XEP-0198 §5: a session continues on a new stream, at any connection manager.
 //!
 //! ```text
-//! proof ─► fence: the old stream is heard no more ─► all that it had sent is done ─► Raft: the next epoch ─► answer, then what is missing
+//! verify ─► fence the old stream ─► finish its frames ─► Raft: next epoch ─► answer, then retransmit
 //! ```
 //!
-//! The wait in the middle makes both counts final: the client is told exactly what came, and sends the rest again. It happens
-//! beside the account's other events, since what is waited for may be among them.
+//! Finishing the old frames makes both counts final. That wait runs outside the account's queue, because the frames are
+//! in it.
 //!
-//! Whoever wishes so last has the session: a stream that has resumed it before is closed with `conflict`, and an earlier wish that was held up
-//! comes to nothing: its client has given that stream up, and has resumed over another one. Where both the
-//! old manager and the leader were lost at once, nobody knows what came from the client any more ([`super::checkpoint`]); the session
-//! ends, and its client binds anew.
+//! The newest request wins: an earlier stream is closed with `conflict`, and a delayed earlier request is refused. If
+//! the old manager and the leader are lost together without a [checkpoint](super::checkpoint), the session ends and its
+//! client binds again.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -34,30 +33,27 @@ use crate::links::managers::ManagerHandle;
 use crate::shard::delivery::Settled;
 use crate::shard::state::{Command, Outcome, Record, Resumption};
 
-/// How long it may take until all is done that the old stream had sent: as long as a database may be away. Then the client may try
-/// again.
+/// How long the old stream's frames may take, which covers a short database outage. The client may then retry.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
-/// How often it is looked meanwhile whether the old manager is lost.
+/// How often to check meanwhile whether the old manager is lost.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// The counts of so many sessions that have ended are kept for their clients (P7), in each shard.
+/// How many ended sessions' counts each shard keeps (P7).
 const COUNTS_MAX: usize = 1_024;
 
-/// A client's wish to resume.
+/// A client's request to resume.
 #[derive(Clone, Debug)]
 pub struct Resume {
-    /// Its number among all wishes that this leader has heard.
+    /// Its number among this leader's requests.
     pub attempt: u64,
-    /// To be answered there.
     pub manager: Arc<ManagerHandle>,
-    /// The request.
     pub request: RequestId,
     /// The session's number.
     pub number: u64,
-    /// What the client proves itself with.
+    /// The digest of the resumption secret.
     pub digest: Digest,
-    /// How many stanzas it says it got.
+    /// The client's count of received stanzas.
     pub handled: u32,
-    /// Its new stream.
+    /// The new stream.
     pub stream: StreamId,
 }
 
@@ -113,12 +109,11 @@ impl Resume {
     }
 }
 
-/// The counts of sessions that ended while they could be resumed: a client that comes too late learns what was handled (§5).
+/// The counts of ended resumable sessions, for clients that come too late (§5).
 #[derive(Debug, Default)]
 struct LastCounts(VecDeque<(Digest, u32)>);
 
 impl LastCounts {
-    /// A session has ended with so many of its client's stanzas handled.
     fn insert(&mut self, digest: Digest, handled: u32) {
         if self.0.len() >= COUNTS_MAX {
             self.0.pop_front();
@@ -131,7 +126,7 @@ impl LastCounts {
     }
 }
 
-/// From this place on a session's client counts, and may resume the session.
+/// The command that makes a session resumable. Its client's frames are counted from `place`.
 pub fn made_resumable(key: SessionKey, place: Sequence, resumable: &vesta_wire::attach::Resumable) -> Command {
     let resumption = Resumption {
         digest: resumable.digest,
@@ -174,19 +169,19 @@ impl Failover {
         self.attached_again(&record.session.jid.to_bare(), record.session.key);
     }
 
-    /// Begins to resume a session. The answer goes to the manager.
+    /// Starts a resumption. The answer goes to the manager.
     pub fn resume_when_settled(self: &Arc<Self>, account: BareJid, resume: Resume) {
         let this = self.clone();
         self.spawn(async move { this.prepare_resumption(account, resume).await });
     }
 
-    /// Waits until the session is settled, then has the account's event take it over.
+    /// Waits until the session is settled, then queues the takeover.
     async fn prepare_resumption(self: &Arc<Self>, account: BareJid, resume: Resume) {
         let Some((key, _)) = self.find_resumable(&account, &resume) else {
             return resume.refuse_missing(self, &account);
         };
         if self.restore_resumption_checkpoint(key, &resume.manager.name, resume.stream) {
-            // Of what its client had not got, only messages were kept.
+            // Only messages were replicated, so presence must be refreshed.
             self.refresh(key);
         }
         let settled = timeout(SETTLE_TIMEOUT, self.settle(key)).await;
@@ -201,28 +196,28 @@ impl Failover {
         }
     }
 
-    /// The session meant, if the client proves that it is its own.
+    /// The requested session, if the account and the secret match.
     fn find_resumable(&self, account: &BareJid, resume: &Resume) -> Option<(SessionKey, Resumption)> {
         self.state.read(|state| {
             let record = state.of_number(resume.number)?;
             let resumption = record.resumption.as_deref()?;
-            // A digest of 256 bit of a secret: the time that the comparison takes tells nothing of use (T15).
+            // The comparison's timing reveals nothing useful about a 256-bit digest (T15).
             let is_own = record.session.jid.bare_str() == account.as_str() && resumption.digest == resume.digest;
             is_own.then(|| (record.session.key, resumption.clone()))
         })
     }
 
-    /// Fences the session and waits until all that came from its client is done. `false`: nobody knows what came.
+    /// Fences the session and waits for its frames to finish. `false`: its inbound count is lost.
     async fn settle(self: &Arc<Self>, key: SessionKey) -> bool {
         loop {
-            // The leadership is over, or the session has ended or goes on over another stream by now: that is for the event to see.
+            // The leadership or the session has ended, or the session was resumed. The event finds out which.
             let Some(step) = self.state.session(key).and_then(|_| self.delivery.fence(key)) else { return true };
             let mut next = std::pin::pin!(step.notified());
             next.as_mut().enable();
             if self.delivery.settled(key).is_some() {
                 return true;
             }
-            // Its client is here and is about to get what waits for it. Else two that are being resumed could wait for each other.
+            // Releases senders now, or two sessions that are being resumed could wait for each other.
             self.secure_unacked(&[key]).await;
             if !self.delivery.is_whole(key) {
                 if self.restore_checkpoint(key) {
@@ -232,12 +227,12 @@ impl Failover {
                     return false;
                 }
             }
-            // Looked again after a while in any case: a lost manager tells nothing.
+            // With a timeout, because a lost manager sends no notification.
             let _ = timeout(LOOK_EVERY, next).await;
         }
     }
 
-    /// The event: the session goes on over the stream that asks.
+    /// The new stream takes the session over.
     pub async fn resume(self: &Arc<Self>, account: &BareJid, key: SessionKey, resume: Resume) {
         if !self.router.managers.is_newest(&resume.manager) {
             return; // The manager has asked again over another link, and may go on over that already.
@@ -248,7 +243,7 @@ impl Failover {
         if self.delivery.is_granted_after(key, resume.attempt) {
             return resume.refuse(self, account, Reason::Superseded);
         }
-        // Another stream has resumed it meanwhile: that one is fenced now. Or something was still under way.
+        // Another stream has resumed it meanwhile, or a frame was still in progress.
         let Some(settled) = self.delivery.settled(key).filter(|_| newest == key) else {
             return self.resume_when_settled(account.clone(), resume);
         };
@@ -258,14 +253,14 @@ impl Failover {
             return resume.refuse_missing(self, account);
         };
         if let Err(too_many) = counters.acknowledge(resume.handled, settled.sent.0) {
-            // Its client has left the old stream all the same.
+            // The client has left the old stream in any case.
             self.detach(account, key).await;
             self.delivery.left(key);
             self.close_old_stream(before);
             return resume.refuse(self, account, Reason::TooMany(too_many));
         }
         let delivered = Sequence(counters.acknowledged());
-        // Only this leader has what is sent again from here on, until the new manager has it.
+        // Until the new manager has the retransmitted stanzas, only this leader would.
         if !self.replicate_unacked(&[key], delivered).await {
             return self.router.redirect(self.state.shard, &resume.manager, resume.request);
         }
@@ -281,7 +276,7 @@ impl Failover {
                 }
             }
             Ok(_) => resume.refuse_missing(self, account),
-            // It may be resumed yet. The manager asks again, here or elsewhere, and its stream gets the epoch that it has.
+            // The command may still commit. The manager asks again, and then gets the same epoch.
             Err(_) => self.router.redirect(self.state.shard, &resume.manager, resume.request),
         }
     }
@@ -301,7 +296,7 @@ impl Failover {
         self.unacked.note(key);
         self.router.metrics.resumed();
         self.report_activity(key, Activity::Resumed);
-        // Before the stanzas that are sent again.
+        // Before the retransmitted stanzas.
         resume.answer(Ok(ResumedSession {
             bound: self.bound_session(key, jid),
             seconds: resumption.seconds,
@@ -322,7 +317,6 @@ impl Failover {
         BoundSession { session, epoch: Epoch(key.epoch), jid, term: self.state.term() }
     }
 
-    /// The stream that the session had before, if it is still there, has nothing to say any more.
     fn close_old_stream(&self, before: Record) {
         if let Some(link) = self.router.managers.link(&before.manager) {
             let conflict =
@@ -331,7 +325,7 @@ impl Failover {
         }
     }
 
-    /// A session's client has missed presence: it is told anew.
+    /// Sends a session its contacts' presence again.
     pub fn refresh(self: &Arc<Self>, key: SessionKey) {
         if let Some(account) = self.state.account_of(key) {
             self.enqueue(&account, Event::Refresh(key));

@@ -17,8 +17,8 @@ use crate::shard::state::{Command, Departed};
 pub(super) struct Departures(Mutex<HashMap<SessionKey, bool>>);
 
 impl ShardLeader {
-    /// A session has departed: closes its stream with `error`, or with `conflict` where another has taken its resource, and has its
-    /// contacts told. Does nothing where that is under way.
+    /// Closes a departed session's stream with `error`, or with `conflict` if it was replaced, and has its contacts
+    /// told. Idempotent.
     pub fn depart(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
         let departed = self.state.read(|state| state.departed(key).cloned());
         let Some(Departed { record, replaced }) = departed else { return };
@@ -38,10 +38,10 @@ impl ShardLeader {
         self.submit_or_refuse(&account, Work::Ended { session: record.session, undelivered });
     }
 
-    /// What is left of a session of `account` that has departed, since this was last asked for.
+    /// Takes what a departed session's mailbox holds.
     pub fn remains(&self, account: &BareJid, key: SessionKey) -> Remains {
         let others: Vec<_> = self.state.read(|state| {
-            // What others that have ended hold still is theirs to leave, also where nobody has noticed their end yet.
+            // Other departed sessions are still responsible for their messages.
             let departed = state.departed_from(account).map(|departed| &departed.record);
             state.records(account).chain(departed).map(|other| other.session.key).collect()
         });
@@ -53,8 +53,7 @@ impl ShardLeader {
         self.departures.0.lock().insert(key, true);
     }
 
-    /// Sees to departed sessions that nobody sees to: an earlier leader's, or those whose end was applied late. Has those
-    /// forgotten whose contacts have been told.
+    /// Handles departures left by an earlier leader or applied late, and removes the finished ones from the state.
     pub fn settle_departed(self: &Arc<Self>) {
         let departed: Vec<_> =
             self.state.read(|state| state.all_departed().map(|departed| departed.record.session.key).collect());

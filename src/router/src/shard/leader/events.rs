@@ -21,22 +21,17 @@ use crate::shard::delivery::{AckGuard, FrameOwner};
 use crate::shard::failover;
 use crate::shard::failover::Event;
 
-/// Why an event came back.
+/// Why an event was returned.
 pub enum Refused {
-    /// The leadership is over.
     Over(Box<Work>),
-    /// The account's queue is full.
     Full(Box<Work>),
 }
 
-/// How long to wait before something that the shard could not agree on is tried again.
+/// The pause before a failed proposal is retried.
 pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 impl ShardLeader {
-    /// Adds an event to an account's queue, and runs it here and now if nobody is at it. `account`: its JID, or one of its full JIDs.
-    ///
-    /// # Errors
-    /// The event comes back: the leadership is over, or the account's queue is full.
+    /// Adds an event to an account's queue, and runs it inline if the account is idle. `account` may be a full JID.
     pub fn submit(self: &Arc<Self>, account: &Jid, work: Work) -> Result<(), Refused> {
         match self.queues.push(account, work) {
             Pushed::Waits => {}
@@ -47,7 +42,7 @@ impl ShardLeader {
         Ok(())
     }
 
-    /// As [`ShardLeader::submit`]; what comes back is handed on, or its sender is told.
+    /// Like [`ShardLeader::submit`], but forwards or refuses an event that is returned.
     pub fn submit_or_refuse(self: &Arc<Self>, account: &Jid, work: Work) {
         match self.submit(account, work) {
             Ok(()) => {}
@@ -56,7 +51,6 @@ impl ShardLeader {
         }
     }
 
-    /// The events that wait in the accounts' queues.
     pub fn queue_level(&self) -> vesta_telemetry::Level {
         self.queues.level()
     }
@@ -67,7 +61,7 @@ impl ShardLeader {
         }
     }
 
-    /// Has an event processed again after a while: the shard could not agree. The account's other events go on meanwhile.
+    /// Submits an event again after a failed proposal. The account's other events continue meanwhile.
     pub fn retry(self: &Arc<Self>, account: &BareJid, work: Work) {
         self.submit_after(RETRY_AFTER, account, work);
     }
@@ -76,20 +70,19 @@ impl ShardLeader {
     pub fn submit_after(self: &Arc<Self>, delay: Duration, account: &BareJid, work: Work) {
         let (leader, account) = (self.clone(), account.clone());
         self.spawn(async move {
-            // Over or not: then it is handed on.
+            // If the leadership has ended, the event is forwarded.
             let _ = leader.state.over.run_until_cancelled(tokio::time::sleep(delay)).await;
             leader.submit_or_refuse(&account, work);
         });
     }
 
-    /// Hands a stanza to sessions; a session whose client is too far behind ends. `false`: the leadership is over, nobody got it.
-    /// `guard`: of what brought the stanza forth.
+    /// Delivers a stanza, and closes the sessions that overflow. `false`: the leadership has ended.
     pub fn deliver(self: &Arc<Self>, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> bool {
         let Some(overflowing) = self.delivery.deliver(targets, stanza, guard) else { return false };
         for key in overflowing {
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
             self.router.metrics.overflowed();
-            // One that has ended meanwhile has none.
+            // The session may have ended meanwhile.
             if let Some(account) = self.state.account_of(key) {
                 self.submit_or_refuse(&account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
             }
@@ -98,7 +91,7 @@ impl ShardLeader {
     }
 }
 
-/// Runs the events of one account until none waits, beginning with `first`.
+/// Runs an account's events until its queue is empty.
 async fn run(leader: Arc<ShardLeader>, account: Box<Account>, mut first: Option<Turn>) {
     let jid = account.jid.clone();
     let mut account = Some(account);
@@ -116,7 +109,7 @@ async fn run(leader: Arc<ShardLeader>, account: Box<Account>, mut first: Option<
                         }
                     }
                     None => {
-                        // What a panic has left of the caches is not to be relied on.
+                        // The panic may have left the caches inconsistent.
                         account = account.take().map(|caches| Box::new(caches.after_panic()));
                         if let Some((stanza, guard)) = stanza {
                             leader.router.bounce(&stanza, &Condition::InternalServerError.into());
@@ -142,12 +135,13 @@ impl FrameOwner for ShardLeader {
         }
     }
 
-    /// A session's frame is done. Its manager must not hear of that before it has the answer: nobody would ask the next leader.
+    /// The answer goes first: once the frame is accepted, nobody retransmits it.
     fn frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>) {
         let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
         if let Some(mut answer) = answer {
             let must_wait = !self.delivery.is_prompt(key) && self.state.session(key).is_some();
-            // The shard keeps what has a postmark while no manager has it. A message that is counted and whose error is lost would be lost itself (P1).
+            // A postmark lets the shard replicate the answer. Losing an acknowledged message's error would lose the
+            // message (P1).
             let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
             if let Some(postmark) = self.router.postmark(ingress).filter(|_| is_kept) {
                 Arc::make_mut(&mut answer).postmark = postmark;

@@ -1,12 +1,11 @@
-//! One stanza to many sessions: what a room says.
+//! Fan-out: one stanza to many sessions.
 //!
-//! It goes to each shard once, with the names of all its recipients there, and from the shard's leader to each connection manager once. A
-//! session whose account has nothing else to do gets it straight away; where events of the account are waiting or being worked at it goes
-//! behind them, as every stanza does.
+//! A broadcast goes once to each shard, and from there once to each connection manager. A session gets it directly if
+//! its account is idle and its filters allow that. Otherwise it becomes an event of the account.
 //!
-//! What a room says waits for shards that nobody leads, and meanwhile the room itself may get another leader. Messages that come late are known
-//! by their numbers; of presence that does nobody knows whether it still holds, so that the room is asked. What is said to somebody who
-//! enters is shown all the same, before the answer: their client waits for it.
+//! A broadcast may wait for a leaderless shard while its source gets a new leader. Late messages are recognised by
+//! their ids. Late presence may be out of date, so the source is probed instead. A join sequence is delivered anyway,
+//! because the client waits for it.
 
 use std::sync::Arc;
 
@@ -21,28 +20,24 @@ use super::{ShardLeader, Work};
 use crate::shard::delivery::{AckGuard, Arrived, Broadcast, again};
 use crate::shard::state::ShardState;
 
-/// The leadership is over or in doubt: the stanza is for whoever leads next. Some may have it already.
+/// The leadership has ended or is suspended. The next leader gets the broadcast, which some sessions may have already.
 #[derive(Debug)]
 pub struct NotNow;
 
 impl ShardLeader {
-    /// Hands a stanza to its recipients.
-    ///
-    /// # Errors
-    /// See [`NotNow`].
     pub fn broadcast(self: &Arc<Self>, broadcast: &Broadcast) -> Result<(), NotNow> {
         if self.queues.phase() != Phase::Open {
             return Err(NotNow);
         }
         let Broadcast { stanza, recipients, guard, term } = broadcast;
         let Some(sender) = self.out_of_date(stanza, *term) else { return self.show(stanza, recipients, guard) };
-        // Where nobody would ask, presence is shown as it comes: mostly it is true still.
+        // Without capacity for probes the presence is delivered, because it is usually still true.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         let asks = is_presence && self.router.lanes.takes_questions(recipients.len());
         if stanza.flags.has(Flags::WELCOME) {
             self.show(&again(stanza.clone()), recipients, guard)?;
         } else if asks {
-            // Not done before what was said earlier: somebody's entering would come again without their leaving.
+            // Waits for earlier stanzas, or a join could be retransmitted without the leave that followed it.
             let sessions = self.sessions_of(recipients).into_iter().flatten();
             sessions.for_each(|key| self.delivery.await_last(key.number, guard));
         } else {
@@ -81,8 +76,8 @@ impl ShardLeader {
         self.state.read(|state| recipients.iter().map(|jid| key(state, jid)).collect())
     }
 
-    /// Whose presence or welcome it is, where it comes late from a leader of the room that is over. The next one may have told something newer
-    /// (P3), and need not have told this.
+    /// The sender of a presence or join sequence that comes from an earlier leader of its source, and may be out of
+    /// date (P3).
     fn out_of_date<'a>(&self, stanza: &'a Envelope, term: Term) -> Option<&'a Jid> {
         let may_be = matches!(stanza.kind, StanzaType::Presence(_)) || stanza.flags.has(Flags::WELCOME);
         let sender = stanza.from.as_ref().filter(|_| may_be)?;

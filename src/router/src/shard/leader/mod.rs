@@ -1,7 +1,15 @@
-//! One leadership of one shard: from the moment when this node has applied everything of its own term until another term begins.
+//! One leadership of one shard, from when this node has applied its own term's first entry until another term begins.
 //!
-//! Between the two it may be *held*: no majority has answered for a while. Nobody else can have led in this term, so that all
-//! that is in memory still holds when a majority answers again; until then events wait.
+//! While it has no quorum it is *suspended* and events wait. Nobody else can lead in this term, so its memory is still
+//! valid if the quorum returns.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `work`, `queues`, `events` | an account's events, their queue, and the loop that runs them |
+//! | `process`, `ports` | what each event does, and the engine's view of the cluster |
+//! | `writes`, `offline` | completed database writes; flushes of offline messages |
+//! | `fan_out`, `departures` | broadcasts; ended sessions |
+//! | `forwarding` | what goes to the next leader |
 
 mod departures;
 mod events;
@@ -42,12 +50,11 @@ pub use queues::WAITING_MAX;
 pub use queues::{contain, run_inline};
 pub use work::{Work, overloaded};
 
-/// How long a leadership that is in doubt keeps stanzas that another router may be able to take.
+/// How long a suspended leadership keeps stanzas that another router may be able to take.
 const STRANDED_AFTER: Duration = Duration::from_secs(2);
-/// How long the end of a leadership waits for what is under way.
+/// How long an ending leadership waits for its tasks.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One leadership of one shard.
 pub struct ShardLeader {
     pub router: Arc<Router>,
     pub shard: ShardId,
@@ -99,7 +106,7 @@ impl ShardLeader {
         leader
     }
 
-    /// Spawns a task that ends with the process at the latest.
+    /// Spawns a task that is cancelled when the router stops.
     pub fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
         let cancel = self.lifecycle.cancel.clone();
         self.lifecycle.tasks.spawn(async move {
@@ -107,7 +114,7 @@ impl ShardLeader {
         });
     }
 
-    /// No majority answers: from now on events wait. If that lasts, stanzas to accounts wait elsewhere.
+    /// The quorum is lost, so events wait. If that lasts, inbound stanzas go back to their lanes.
     pub fn suspend(self: &Arc<Self>) {
         self.queues.enter(Phase::Suspended);
         let leader = self.clone();
@@ -118,26 +125,24 @@ impl ShardLeader {
         });
     }
 
-    /// It is about to end of its own accord.
+    /// Notes that the leadership is being transferred.
     pub fn set_hands_over(&self) {
         self.lifecycle.hands_over.store(true, Ordering::Relaxed);
     }
 
-    /// Whether another router may have led for some time, unknown to this one.
+    /// Whether another router may have taken over without this one knowing.
     pub fn is_in_doubt(&self) -> bool {
         self.queues.phase().is_in_doubt() && !self.lifecycle.hands_over.load(Ordering::Relaxed)
     }
 
-    /// A majority answers again: events are worked at, those that waited first. Managers that were away meanwhile get their time
-    /// to come back.
+    /// The quorum is back, so events run again. Managers get a new grace period.
     pub fn resume(self: &Arc<Self>) {
         *self.lifecycle.since.lock() = clock::instant();
         self.enter(Phase::Open);
     }
 
-    /// Ends. What waits goes where it can go: stanzas for accounts to the next leader, clients' frames back to their managers. What
-    /// is under way is waited for, but not for ever: it can do no harm, since it proposes nothing any more and its writes are
-    /// fenced.
+    /// Ends the leadership and forwards what waits. Tasks that outlast the timeout are harmless: they cannot propose,
+    /// and their writes are fenced.
     pub async fn end(self: &Arc<Self>) {
         let was_in_doubt = self.is_in_doubt();
         self.state.over.cancel();
@@ -156,7 +161,7 @@ impl ShardLeader {
         self.lifecycle.handed_on.cancel();
     }
 
-    /// Waits until the leadership has ended and what waited is handed on.
+    /// Waits until the leadership has ended and its events have been forwarded.
     pub async fn handed_on(&self) {
         let _ = tokio::time::timeout(END_TIMEOUT, self.lifecycle.handed_on.cancelled()).await;
     }

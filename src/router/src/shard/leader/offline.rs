@@ -1,8 +1,7 @@
-//! Messages that were being handed on when the leader was lost ([`vesta_engine::Engine::flush_offline`]).
+//! Continues flushes of offline messages after a leader change, a database outage or a resumption.
 //!
-//! Whoever takes messages is handed what waits: where something waits for them all the same, an earlier leader has not come to the end of it.
-//! So a new one asks the store about all of them at once, and goes on. What has come to them is passed over: their managers remember as many
-//! messages as are handed on before the log says that they wait no longer.
+//! A new leader asks the store which available accounts still have offline messages. Sessions skip duplicates, because
+//! managers remember at least one page of them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +17,7 @@ use super::{ShardLeader, Work};
 
 const _: () = assert!(FLUSH_PAGE_MAX as usize <= WAITED_MAX);
 
-/// For how many accounts the store is asked at a time: should it fail at the next ones, these have been seen to.
+/// Accounts per query.
 const AT_ONCE: usize = 1_024;
 
 /// The accounts whose flush has to wait. Both sets are bounded by the replicated state.
@@ -34,7 +33,7 @@ impl ShardLeader {
         self.offline.until_client_is_back.lock().contains(account)
     }
 
-    /// A new leader begins.
+    /// Looks for unfinished flushes when a leadership begins.
     pub fn flush_all_offline(self: &Arc<Self>) {
         let mut takers: Vec<BareJid> = self.state.read(|state| {
             let takers = state.all().filter(|record| record.session.takes_messages());
@@ -45,14 +44,14 @@ impl ShardLeader {
         }
         let leader = self.clone();
         self.spawn(async move {
-            // Not before the shard is led: there may be very many.
+            // In the task, because there may be very many.
             takers.sort_unstable();
             takers.dedup();
             let _ = leader.state.over.run_until_cancelled(leader.find_offline_messages(&takers)).await;
         });
     }
 
-    /// The store has failed while an account's messages were handed on. If it is away, that goes on when it answers; the account does not wait.
+    /// A flush failed. If the database is unavailable, it continues when that is back.
     pub fn offline_flush_failed(self: &Arc<Self>, account: &BareJid, error: &StoreError) {
         let (is_first, is_news) = match error {
             StoreError::Unavailable(_) => {
@@ -61,11 +60,11 @@ impl ShardLeader {
             }
             _ => (false, true),
         };
-        // Each message that comes to the account has it tried again.
+        // Each new message to the account retries the flush.
         if is_news {
             tracing::warn!(%account, %error, "offline message delivery failed; will retry");
         }
-        // One task sees to all of them.
+        // One task serves all accounts.
         if is_first {
             let leader = self.clone();
             self.spawn(async move {
@@ -80,8 +79,8 @@ impl ShardLeader {
         }
     }
 
-    /// Whether the clients of all sessions of an account that take messages are away. Then what waits is handed on when [`somebody_came`], and
-    /// costs nothing until then.
+    /// Whether all sessions that take messages are detached. If so, the flush waits for
+    /// [`ShardLeader::resume_offline_flush`].
     pub fn defer_flush_while_detached(&self, account: &BareJid) -> bool {
         let are_away = || {
             self.state.read(|state| {
@@ -93,18 +92,18 @@ impl ShardLeader {
             return false;
         }
         self.offline.until_client_is_back.lock().insert(account.clone());
-        // Somebody may have come just before that. Who has come since has taken it out.
+        // A session may have been resumed just before the insert.
         are_away() || !self.offline.until_client_is_back.lock().remove(account)
     }
 
-    /// A client of an account is back, or a session has ended or takes messages that did not.
+    /// Continues a deferred flush, because a session was resumed, has ended or has changed its presence.
     pub fn resume_offline_flush(self: &Arc<Self>, account: &BareJid) {
         if self.offline.until_client_is_back.lock().remove(account) {
             self.submit_or_refuse(account, Work::FlushOffline);
         }
     }
 
-    /// Where the store can't tell, it is asked again a little later.
+    /// Retries until the store answers.
     async fn find_offline_messages(self: &Arc<Self>, takers: &[BareJid]) {
         let (shard, mut is_away) = (self.shard, false);
         for takers in takers.chunks(AT_ONCE) {

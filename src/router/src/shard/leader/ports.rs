@@ -1,4 +1,4 @@
-//! The engine's ports, on a shard's leader: the world of one event.
+//! The engine's ports on a shard's leader, for one event.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -24,9 +24,9 @@ use crate::clock;
 use crate::shard::delivery::{AckGuard, Arrived, MessageId};
 use crate::shard::state::{Command, FLAG_SLOT, Outcome, Record, in_pieces};
 
-/// How often it is looked whether a session has room for more of what waits.
+/// How often a deferred flush checks for capacity.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// How long a connection manager may take for what waited, before the account's other events go on. Then it is asked again a little later.
+/// How long a flush waits for a manager's receipt before the account's other events continue.
 const TAKEN_WITHIN: Duration = Duration::from_millis(250);
 
 /// The feature level at which every router can read opaque archive ids (`vesta_wire::attach::VERSION`).
@@ -34,27 +34,24 @@ const OPAQUE_IDS_LEVEL: u32 = 6;
 /// The feature level at which every router can read session slots. Below it they stay unset.
 const SLOTS_LEVEL: u32 = 6;
 
-/// See the module's documentation.
 pub struct ShardPorts<'a> {
-    /// The shard's leader.
     leader: &'a Arc<ShardLeader>,
-    /// Who waits for what the event brings forth.
     guard: AckGuard,
-    /// The client's frame that the event is, if it is one: what it brings forth is numbered after it.
+    /// Set if the event is a client's frame. The stanzas that it routes are numbered as its parts.
     frame: Option<IngressId>,
     parts: AtomicU32,
-    /// Where the event's stanza came into the cluster.
+    /// Where the event's stanza entered the cluster.
     ingress: Option<IngressId>,
-    /// Whether the event's stanza is in the log or on its way there: then the engine knows it from now on.
+    /// Whether the stanza was submitted to the message store, so that the engine deduplicates it.
     is_in_log: AtomicBool,
-    /// Whether the leadership has ended before all was done: the event is for the next leader.
+    /// Whether the leadership ended during the event, which is then the next leader's.
     is_futile: AtomicBool,
-    /// Whether the next leader is there: what follows from the event here is not said to anybody any more.
+    /// Whether the store has seen a newer leader. The event then sends nothing more.
     has_successor: AtomicBool,
 }
 
 impl<'a> ShardPorts<'a> {
-    /// For an event that nobody waits for.
+    /// For an event that nothing waits for.
     pub fn new(leader: &'a Arc<ShardLeader>) -> Self {
         Self::with(leader, AckGuard::none(), None, None)
     }
@@ -87,12 +84,11 @@ impl<'a> ShardPorts<'a> {
         }
     }
 
-    /// Whether the engine knows the event's stanza from now on, by its entry in the log.
     pub fn is_in_log(&self) -> bool {
         self.is_in_log.load(Ordering::Relaxed)
     }
 
-    /// The event's message has come before: whoever waits for the event waits until the managers of the account's sessions have that.
+    /// Makes a duplicate's guard wait until the managers have the first copy.
     fn await_message(&self, account: &BareJid, message: MessageId) {
         for session in self.sessions(account) {
             self.leader.delivery.await_message(session.key.number, message, &self.guard);
@@ -104,14 +100,13 @@ impl<'a> ShardPorts<'a> {
         self.parts.load(Ordering::Relaxed) as usize
     }
 
-    /// The event is over. Whether it was to some effect: if not, the leadership had ended, and the event is the next leader's.
+    /// Ends the event. `false`: the leadership had ended, and the event is the next leader's.
     pub fn finish(self) -> bool {
         self.guard.done();
         !self.is_futile.into_inner()
     }
 
-    /// Has the shard agree on a command that may be applied twice, however long that takes. If the leadership ends first the event is the next
-    /// leader's, and nobody is told of an error.
+    /// Proposes an idempotent command until it commits or the leadership ends.
     async fn insist(&self, command: Command) -> Result<Outcome, Undecided> {
         loop {
             if let Ok(outcome) = self.leader.state.propose(command.clone()).await {
@@ -125,13 +120,12 @@ impl<'a> ShardPorts<'a> {
         }
     }
 
-    /// The sessions of an account that take messages.
     fn takers(&self, account: &BareJid) -> Vec<SessionKey> {
         let sessions = self.sessions(account);
         sessions.iter().filter(|session| session.takes_messages()).map(|session| session.key).collect()
     }
 
-    /// The same stanza gets the same number when its frame is worked at again, by another leader.
+    /// A retransmitted frame gives its stanzas the same numbers under another leader.
     fn next_part(&self) -> Option<IngressId> {
         let part = self.parts.fetch_add(1, Ordering::Relaxed);
         self.frame.map(|ingress| IngressId { part, ..ingress })
@@ -153,7 +147,7 @@ impl ClockPorts for ShardPorts<'_> {
     }
 
     async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) {
-        // An error means that the work panicked or the runtime ends; the caller finds no result either way.
+        // The caller finds no result.
         if let Err(error) = tokio::task::spawn_blocking(work).await {
             tracing::error!(%error, "a blocking task panicked or was cancelled; report this bug");
         }
@@ -216,7 +210,7 @@ impl SessionPorts for ShardPorts<'_> {
 
     async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), Undecided> {
         for changes in in_pieces(changes) {
-            // What the leader has cached has to be what the replicas hold.
+            // Retried, because the leader's cache must match the replicas.
             self.insist(Command::ChangeRecords { entity: entity.clone(), changes }).await?;
         }
         Ok(())
@@ -263,13 +257,13 @@ impl RoutingPorts for ShardPorts<'_> {
 
     fn ingress(&self) -> Option<Mark> {
         let IngressId { session, sequence, part, .. } = self.ingress?;
-        // Not the epoch: a session that is resumed goes on with its numbers.
+        // Without the epoch, because a resumed session continues its numbers.
         Some(Mark::ingress(self.leader.state.life, session.shard.0, session.number, sequence.0, part))
     }
 
     fn await_entry(&self, account: &BareJid, entry: LogId) {
         if entry != LogId(0) && self.guard.is_awaited() {
-            // Should it come yet again, that is waited for too.
+            // So that a further duplicate waits too.
             self.is_in_log.store(true, Ordering::Relaxed);
             self.await_message(account, MessageId::Logged(entry.0));
         }
@@ -308,7 +302,7 @@ impl OfflinePorts for ShardPorts<'_> {
     async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool {
         let taken = tokio::time::timeout(TAKEN_WITHIN, self.leader.delivery.have_taken(takers, handed));
         let taken = self.leader.state.over.run_until_cancelled(taken).await;
-        // Managers that know of another leader by now have refused it.
+        // Managers that know a newer leader have refused the stanzas.
         matches!(taken, Some(Ok(true))) && self.leader.state.group.leads_now()
     }
 
@@ -321,11 +315,11 @@ impl OfflinePorts for ShardPorts<'_> {
                 }
                 let ports = ShardPorts::new(&leader);
                 let takers = ports.takers(&account);
-                // Who has come since may be faster.
+                // A new session may be faster.
                 if takers.is_empty() || takers != takers_before {
                     break;
                 }
-                // Before it has come the store would be asked for the same again, and again.
+                // Until then, the flush would read the same page again.
                 if ports.has_capacity(&takers) && ports.have_taken(&takers, &handed).await {
                     break;
                 }
@@ -343,7 +337,7 @@ impl StorePorts for ShardPorts<'_> {
 
     fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged) {
         self.is_in_log.store(true, Ordering::Relaxed);
-        // What was handed to nobody waits on.
+        // An undelivered offline message must not be settled.
         let changes = if self.is_futile.load(Ordering::Relaxed) { Vec::new() } else { changes };
         self.leader.log(account, changes, logged, self.ingress, &self.guard);
     }

@@ -21,25 +21,24 @@ use crate::shard::delivery::{AckGuard, Arrived, Unconfirmed, again};
 use crate::shard::failover::{Event, Fate, made_resumable};
 use crate::shard::state::{Command, Outcome};
 
-/// Processes one event. Events of the account come one after the other.
 pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
     match work {
         Work::Outbound { ingress, stanza, guard } => outbound(leader, account, ingress, stanza, guard).await,
         Work::Inbound(arrived) => inbound(leader, account, arrived).await,
         Work::Logged(durable) => writes::logged(leader, account, *durable).await,
-        // On the heap: the future of an event is as large as that of the largest, and is moved for every message.
+        // Boxed, because an event's future is as large as the largest, and is moved for every message.
         other => Box::pin(process_other(leader, account, other)).await,
     }
 }
 
-/// Those of which there are few.
+/// The rarer events.
 async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
     let engine = &leader.router.engine;
     match work {
         Work::Outbound { .. } | Work::Inbound(_) | Work::Logged(_) => {}
         Work::Rejected { session, answer, guard } => {
             let is_answered = |answer: &Arc<Envelope>| leader.deliver(&[session], answer, &guard);
-            // Otherwise the leadership is over: the frame comes again to the next leader.
+            // Otherwise the leadership has ended, and the frame is retransmitted.
             if answer.as_ref().is_none_or(is_answered) {
                 guard.done();
             }
@@ -53,7 +52,7 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
             span.end("bind", bound.as_ref().err().map(|error| error.condition.name()), &[shard]);
             manager.send(match bound.transpose() {
                 Some(result) => ToManager::Bound { request, result },
-                // It may be bound yet. The manager asks again, here or elsewhere, and its stream gets the session that it has.
+                // The command may still commit. The manager asks again, and then gets the same session.
                 None => ToManager::NotLeader { request, leader: leader.router.leader(leader.shard) },
             });
         }
@@ -94,7 +93,7 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
         }
         Work::Ended { session, mut undelivered } => {
             let is_told = tell_end(leader, account, &session).await;
-            // Who had looked for the account's sessions before it departed may have sent it more since.
+            // Stanzas may have raced with the departure.
             undelivered.extend(leader.remains(&account.jid, session.key).undelivered);
             return_undelivered(leader, account, &session, undelivered).await;
             if is_told {
@@ -103,7 +102,7 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
         }
         Work::Administer { command, reply } => {
             let outcome = engine.administer(account, command, &ShardPorts::new(leader)).await;
-            // The administrator may have gone away: the command is carried out all the same.
+            // The administrator may have disconnected.
             let _ = reply.send(outcome);
         }
         Work::Register { manager, request, stanza } => {
@@ -140,7 +139,6 @@ async fn failover(leader: &Arc<ShardLeader>, account: &mut Account, event: Event
     }
 }
 
-/// A stanza from a session's client.
 async fn outbound(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
@@ -149,7 +147,7 @@ async fn outbound(
     guard: AckGuard,
 ) {
     let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
-    // A session that has ended meanwhile has nothing to say any more.
+    // The session has ended meanwhile.
     let Some(session) = leader.state.session(key) else { return guard.done() };
     let ports = ShardPorts::of_frame(leader, &guard, ingress);
     let (kind, is_broadcast) = (stanza.kind, stanza.to.is_none() && matches!(stanza.kind, StanzaType::Presence(_)));
@@ -162,7 +160,6 @@ async fn outbound(
     }
 }
 
-/// A stanza for the account.
 async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arrived) {
     let Arrived { stanza, ingress, guard } = arrived;
     if stanza.flags.has(Flags::OVERTAKEN) {
@@ -173,7 +170,7 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
     let ports = ShardPorts::of_stanza(leader, &guard, ingress);
     if known_by.is_some_and(|(name, sequence)| is_seen_to(leader, &account.jid, &stanza, name, sequence)) {
         leader.router.metrics.recognised();
-        // Who waits for the first copy may be lost by now.
+        // The first copy's guard may be lost by now.
         match stanza.unlogged() {
             Some(postmark) => ports.await_unlogged(&account.jid, postmark),
             None => {
@@ -188,41 +185,41 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
     if !ports.finish() {
         return leader.forward_to_next_leader(Work::Inbound(Arrived { stanza, ingress, guard }));
     }
-    // The engine knows those that are in the log or wait behind such, and so does the next leader.
+    // The engine deduplicates the stanzas that it has stored or queued.
     if let Some((name, sequence)) = known_by.filter(|_| !is_in_log) {
         leader.failover.window.recent.note(name, sequence);
     }
     guard.done();
 }
 
-/// Whether a stanza has come before, or a newer one in its place.
+/// Whether a stanza is a duplicate, or has been superseded.
 fn is_seen_to(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, name: Name, sequence: u64) -> bool {
     let Some(newest) = leader.failover.window.recent.newest(name) else { return false };
-    // A room tells it all again: what it has said to the first copy may still be on its way, and nobody else waits for that any more.
+    // An entity answers a repeated join again, because nothing waits for its first answer any more.
     newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
 }
 
-/// Whether somebody enters or leaves, or is otherwise there. No log knows such a stanza, also where what follows from it waits behind entries.
+/// Whether a stanza is presence to an entity. It is never stored, even if its effects wait behind stored messages.
 fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
     let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_fleeting();
     is_presence && leader.router.routes.kind(account.domain()) == Some(DomainKind::Service)
 }
 
-/// What a stanza is known by when it comes again. Not by the epoch: a session that is resumed goes on with its numbers.
+/// A stanza's deduplication key. It omits the epoch, because a resumed session continues its numbers.
 fn name(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: IngressId) -> Name {
     let IngressId { session, sequence, part, .. } = ingress;
     match stanza.kind {
-        // One name for all of a sender, so that an older one does not take the place of a newer one, also if it has never come here.
+        // One key per sender, so that an older presence cannot replace a newer one.
         StanzaType::Presence(_) if stanza.is_fleeting() => {
             leader.failover.window.recent.name((&stanza.from, &stanza.to, session))
         }
-        // A frame that is repeated may bring forth other parts than the first time.
+        // A retransmitted frame may produce different parts.
         kind => leader.failover.window.recent.name((account, session, sequence, part, kind)),
     }
 }
 
-/// Binds a resource: the one asked for, or a random one (RFC 6120 §7.6, §7.7). The newest stream wins a conflict. `None`: the
-/// shard can't agree just now.
+/// Binds the requested resource or a random one (RFC 6120 §7.6, §7.7). The newest stream wins a conflict. `None`: the
+/// proposal failed.
 async fn bind(
     leader: &Arc<ShardLeader>,
     account: &Account,
@@ -244,7 +241,7 @@ async fn bind(
             }
             leader.router.metrics.bound();
             let session = SessionId { shard: leader.shard, number: key.number };
-            // Not `jid` where the stream had been bound before: then it keeps what it got.
+            // A stream that was bound already keeps its JID.
             let jid = leader.state.session(key).map_or(jid, |session| session.jid.clone());
             Ok(Some(BoundSession { session, epoch: Epoch(key.epoch), jid, term: leader.state.term() }))
         }
@@ -253,7 +250,7 @@ async fn bind(
     }
 }
 
-/// A stream has ended at its manager: so does its session.
+/// Ends the session of a stream that has ended.
 async fn stream_ended(
     leader: &Arc<ShardLeader>,
     account: &BareJid,
@@ -264,7 +261,7 @@ async fn stream_ended(
     match leader.state.propose(Command::End { key }).await {
         Ok(Outcome::Ended) => {
             tracing::debug!(%account, session = key.number, ?reason, "session ended");
-            // Where nobody said so there may be a stream after all.
+            // If no manager reported the end, the stream may still exist.
             let lost = StreamError::new(StreamCondition::Reset).with_text("The session was lost.");
             leader.depart(key, said_by.is_none().then_some(lost));
         }
@@ -291,10 +288,10 @@ async fn close(leader: &Arc<ShardLeader>, account: &BareJid, key: SessionKey, er
     }
 }
 
-/// A session has departed: its contacts are told. `false`: the leadership is over, and the next leader tells them.
+/// Tells a departed session's contacts. `false`: the leadership has ended, and the next leader does it.
 async fn tell_end(leader: &Arc<ShardLeader>, account: &mut Account, session: &Arc<Session>) -> bool {
     let ports = ShardPorts::new(leader);
-    // Only a leader that takes over finds both: the contacts have been told of the newer session by then.
+    // After a leader change, a newer session with the same JID may have sent its presence already.
     let is_superseded = leader.state.read(|state| {
         state.records(&account.jid).any(|it| it.session.jid == session.jid && it.session.available.is_some())
     });
@@ -304,7 +301,7 @@ async fn tell_end(leader: &Arc<ShardLeader>, account: &mut Account, session: &Ar
     ports.finish()
 }
 
-/// What a session has not taken goes elsewhere.
+/// Reroutes the stanzas that a session did not receive.
 async fn return_undelivered(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
@@ -313,7 +310,7 @@ async fn return_undelivered(
 ) {
     for Unconfirmed { stanza, guard, others } in undelivered {
         let ports = ShardPorts::of_stanza(leader, &guard, None);
-        // A leader that was cut off may have had it too, and hands it on.
+        // A cut-off leader may forward the same stanza.
         let returned = Undelivered { stanza: again(stanza.clone()), is_only: others == 0 };
         leader.router.engine.undelivered(account, returned, &ports).await;
         match ports.finish() {

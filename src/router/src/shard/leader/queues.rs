@@ -1,12 +1,11 @@
-//! The events of accounts: one after the other within an account, accounts beside each other.
+//! Per-account event queues. One account's events run in order, and accounts run concurrently.
 //!
-//! Whoever submits an event to an idle account runs it at once, on its own thread and stack: a message between two online
-//! users goes from one link to the other without a task or a wake-up. Only when a handler has to wait (for the database, for
-//! Raft) is what is left of the account's queue moved to a task.
+//! An event for an idle account runs inline on the submitter's thread, so a message between online users needs no task
+//! or wake-up. The queue moves to a task only when a handler waits for the database or Raft.
 //!
-//! While the shard's leadership is in doubt the queues are *held*: events wait. Mostly a majority answers again in a moment. If none does
-//! the queues are *stranded*: stanzas to the account go back to their lanes, to wait for whoever leads next, and not for ever. When the
-//! leadership is over, everything is handed on. It is always whoever runs the account's events that does it, so that the order stays (P3).
+//! Without a quorum the queues are *suspended*, and events wait. If that lasts they are *stranded*, and inbound stanzas
+//! go back to their lanes. When the leadership is *over*, everything is forwarded. The account's runner does that too,
+//! to keep the order (P3).
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -23,22 +22,19 @@ use vesta_xmpp::{BareJid, Jid};
 
 use super::Work;
 
-/// The most events that wait for one account (P7). More are refused, where they may be ([`Work::may_be_refused`]); their senders
-/// are told.
+/// The limit per account (P7), for events that [may be refused](Work::may_be_refused).
 pub const WAITING_MAX: usize = 4_096;
 
-/// How many accounts without sessions keep their caches, if they know their log. Else each message to somebody who is offline would have the
-/// store asked for what came before it.
+/// How many accounts without sessions keep their caches, so that not every offline message needs a query.
 const LINGERING_MAX: usize = 64;
 
-/// How deep inline runs may nest: an event that brings forth one for another account runs that inside itself.
+/// How deep inline runs may nest, when one account's event causes another's.
 const NESTED_MAX: u32 = 4;
 
 thread_local! {
     static NESTED: std::cell::Cell<u32> = const { std::cell::Cell::new(0) };
 }
 
-/// The queues of one shard's accounts.
 #[derive(Debug, Default)]
 pub struct Queues {
     inner: Mutex<Inner>,
@@ -47,60 +43,57 @@ pub struct Queues {
 #[derive(Debug, Default)]
 struct Inner {
     phase: Phase,
-    /// Accounts that are connected, linger, or have something to do. Those with sessions keep their caches.
+    /// The accounts that are connected, linger, or have events.
     slots: HashMap<BareJid, Slot>,
-    /// Those that linger, the first to go first. Some may have gone, or come back.
+    /// Oldest first. May name accounts that no longer linger.
     lingering: VecDeque<BareJid>,
 }
 
 /// What happens to events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
-    /// They are worked at.
+    /// They run.
     #[default]
     Open,
     /// They wait.
     Suspended,
-    /// They wait; stanzas to the account are handed on.
+    /// They wait, but inbound stanzas are forwarded.
     Stranded,
-    /// They are handed on: nothing is worked at any more.
+    /// They are forwarded.
     Over,
 }
 
 #[derive(Debug, Default)]
 struct Slot {
-    /// The account's caches; away while an event runs.
+    /// The account's caches. `None` while an event runs.
     account: Option<Box<Account>>,
-    /// Whether somebody runs this account's events.
     running: bool,
     waiting: VecDeque<Work>,
-    /// Whether it is here only so that its caches need not be filled again.
+    /// Whether it is here only for its caches.
     lingers: bool,
 }
 
-/// What [`Queues::push`] found.
+/// The result of [`Queues::push`].
 pub enum Pushed {
-    /// The account was idle: work at the event, then at what [`Queues::next`] gives until there is none.
+    /// The account was idle. The caller runs the event, then those from [`Queues::next`].
     Run(Box<Account>, Work),
-    /// Somebody else will run the event, or it is held.
+    /// The event is queued.
     Waits,
-    /// [`WAITING_MAX`] are waiting: the event comes back.
+    /// The queue is full.
     Full(Box<Work>),
-    /// It is to be handed on: the event comes back.
+    /// The event must be forwarded.
     Over(Box<Work>),
 }
 
-/// What is to be done with an account's next event.
+/// What to do with an account's next event.
 #[derive(Debug)]
 pub enum Turn {
-    /// Work at it.
     Process(Work),
-    /// Hand it on.
     Forward(Work),
 }
 
 impl Queues {
-    /// Adds an event to an account's queue. `jid`: the account's, or one of its full JIDs.
+    /// Adds an event to an account's queue. `jid` may be a full JID.
     pub fn push(&self, jid: &Jid, work: Work) -> Pushed {
         let mut inner = self.inner.lock();
         let Inner { phase, slots, .. } = &mut *inner;
@@ -112,7 +105,7 @@ impl Queues {
             None => slots.entry(jid.to_bare()).or_default(),
         };
         if !slot.running && !phase.is_in_doubt() {
-            // Nothing waits: who runs an account's events runs them all, and what was held is begun with by `enter`.
+            // The queue is empty: a runner drains it, and `enter` restarts suspended ones.
             return Pushed::Run(slot.start(jid), work);
         }
         if slot.waiting.len() >= WAITING_MAX && work.may_be_refused() {
@@ -129,8 +122,8 @@ impl Queues {
         Pushed::Waits
     }
 
-    /// Takes the next event of an account that the caller runs. `None`: there is none to run now, and the account goes back;
-    /// its caches are kept if `keep` says so, or while entries of its log are under way.
+    /// The next event for the account's runner. With `None` the runner is done, and the caches stay if they are in use
+    /// or `keep` says so.
     pub fn next(&self, jid: &BareJid, account: &mut Option<Box<Account>>, keep: impl FnOnce() -> bool) -> Option<Turn> {
         let mut inner = self.inner.lock();
         let phase = inner.phase;
@@ -145,12 +138,12 @@ impl Queues {
         slot.running = false;
         slot.account = account.take();
         if slot.waiting.is_empty() {
-            // A deque that has grown is given back: most accounts never queue again.
+            // Frees the deque, because most accounts never queue again.
             slot.waiting = VecDeque::new();
             if phase == Phase::Over {
                 inner.slots.remove(jid);
             } else if !slot.is_in_use() {
-                // Else it stays in any case, and the last of what is under way comes by here.
+                // Otherwise its last pending event passes here again.
                 match keep() {
                     true => slot.lingers = false,
                     false => inner.let_linger(jid),
@@ -160,14 +153,13 @@ impl Queues {
         None
     }
 
-    /// From now on events are worked at, wait, or are handed on. Returns the accounts whose waiting events the caller must run.
-    #[expect(clippy::vec_box, reason = "the caches move between slots and runners in their boxes")]
+    /// Changes the phase. Returns the accounts whose events the caller must run.
     pub fn enter(&self, phase: Phase) -> Vec<Box<Account>> {
         let mut inner = self.inner.lock();
         if inner.phase == Phase::Over {
             return Vec::new();
         }
-        // It was held for long: that is not so any more.
+        // The quorum came back in time.
         if phase == Phase::Stranded && inner.phase != Phase::Suspended {
             return Vec::new();
         }
@@ -179,26 +171,24 @@ impl Queues {
         idle.map(|(jid, slot)| slot.start(jid)).collect()
     }
 
-    /// Whether nothing of an account waits or is being worked at: what comes now overtakes nothing.
+    /// Whether a stanza may skip an account's queue: the account is idle, and `admits` agrees.
     pub fn may_bypass(&self, account: &str, admits: impl FnOnce(Option<&Account>) -> bool) -> bool {
         let inner = self.inner.lock();
         let slot = inner.slots.get(account);
         slot.is_none_or(Slot::is_idle) && admits(slot.and_then(|slot| slot.account.as_deref()))
     }
 
-    /// The events that wait.
     pub fn level(&self) -> Level {
         self.inner.lock().slots.values().map(|slot| Level::of(slot.waiting.len(), WAITING_MAX)).collect()
     }
 
-    /// What happens to events now.
     pub fn phase(&self) -> Phase {
         self.inner.lock().phase
     }
 }
 
 impl Inner {
-    /// An account has nothing to do, and no sessions: it goes, or lingers in place of another one.
+    /// Removes an idle account without sessions, or lets it linger in place of the oldest one.
     fn let_linger(&mut self, jid: &BareJid) {
         let Some(slot) = self.slots.get_mut(jid) else { return };
         if !slot.account.as_ref().is_some_and(|account| account.knows_log()) {
@@ -237,7 +227,6 @@ impl Phase {
 }
 
 impl Slot {
-    /// Whether nothing waits, is being worked at, or is under way.
     fn is_idle(&self) -> bool {
         !self.running && self.waiting.is_empty() && !self.account.as_ref().is_some_and(|it| it.has_pending_writes())
     }
@@ -257,10 +246,10 @@ impl Slot {
     }
 }
 
-/// Runs `future` here and now as far as it goes without waiting. `Some(future)`: it waits; it has to be spawned.
+/// Polls `future` once. If it is not finished, it is returned for the caller to spawn.
 pub fn run_inline<F: Future<Output = ()> + Unpin>(mut future: F) -> Option<F> {
     let Some(_nested) = Nested::enter() else { return Some(future) };
-    // Nobody is to be woken: whoever gets the future back polls it again before it can wait for anything.
+    // No waker is needed, because the spawned task polls it again.
     let outcome = pin!(&mut future).poll(&mut Context::from_waker(Waker::noop()));
     match outcome {
         Poll::Ready(()) => None,
@@ -268,7 +257,7 @@ pub fn run_inline<F: Future<Output = ()> + Unpin>(mut future: F) -> Option<F> {
     }
 }
 
-/// A level of nesting, left even by a panic.
+/// One level of nesting, which a panic also leaves.
 struct Nested(u32);
 
 impl Nested {
@@ -285,9 +274,8 @@ impl Drop for Nested {
     }
 }
 
-/// Keeps a panic within one event: `None`. A bug in a handler must not take a link's task, and with it everybody else, along.
-///
-/// No `async fn`: that would hold the event's future twice, as its argument and as what it waits for.
+/// Contains a panic within one event, so that it does not end a link's task. Not an `async fn`, which would hold the
+/// future twice.
 pub fn contain<T>(what: &'static str, event: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
     AssertUnwindSafe(event).catch_unwind().map(move |outcome| match outcome {
         Ok(value) => Some(value),

@@ -1,11 +1,9 @@
-//! From the store back into the queues: what an account's log was to take is durable, or can't be.
+//! Brings completed writes from the store's threads back into the accounts' queues, in order.
 //!
-//! The store says so on a thread of its own, for many accounts at a time. One task of the leadership takes all that is said and puts it
-//! into the queues, in order. Should the leadership end before, a stanza to the account goes to the next leader, who finds it in the log
-//! if it got there; a client's frame stays undone and comes again.
+//! If the leadership ends first, an inbound stanza is forwarded to the next leader, which finds it in the store if it
+//! was written. A client's frame is retransmitted.
 //!
-//! The channel needs no bound of its own: what is on its way through it was in the store's queue, which has one, and the engine lets
-//! no more than some thousand entries of an account be under way (`vesta_engine::writes::WRITES_MAX`).
+//! The channel needs no bound of its own: the store's queue and `vesta_engine::writes::WRITES_MAX` limit its contents.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -21,28 +19,24 @@ use vesta_xmpp::BareJid;
 use super::{ShardLeader, ShardPorts, Work};
 use crate::shard::delivery::{AckGuard, Arrived};
 
-/// What the store has said of changes that it was handed.
+/// A completed write.
 #[derive(Debug)]
 pub struct Durable {
-    /// What follows.
     pub logged: Logged,
-    /// Whether they are durable.
     pub outcome: Result<(), StoreError>,
-    /// Where the stanza came into the cluster.
     pub ingress: Option<IngressId>,
-    /// Who waits for it.
     pub guard: AckGuard,
 }
 
 impl Durable {
-    /// The stanza to the account, as it came; `None` where there is none.
+    /// The inbound stanza that caused the write, if any.
     pub fn into_arrived(self) -> Option<Arrived> {
         let stanza = self.logged.inbound()?.clone();
         Some(Arrived { stanza, ingress: self.ingress, guard: self.guard })
     }
 }
 
-/// The way from the store's threads. Its task runs from the first entry on.
+/// The channel's task starts with the first write.
 #[derive(Debug, Default)]
 pub(super) struct Writes {
     completions: OnceLock<mpsc::UnboundedSender<(BareJid, Box<Durable>)>>,
@@ -60,7 +54,7 @@ impl ShardLeader {
         Ok(())
     }
 
-    /// Hands changes to the store; see [`vesta_engine::Ports::log`].
+    /// Submits changes to the store.
     pub fn log(
         self: &Arc<Self>,
         account: &BareJid,
@@ -74,7 +68,7 @@ impl ShardLeader {
             self.spawn(run(self.clone(), receiver));
             sender
         });
-        // Weak: the store must not keep a leadership alive that has ended.
+        // Weak, so that the store does not keep an ended leadership alive.
         let (sender, leader, runtime) = (sender.clone(), Arc::downgrade(self), Handle::current());
         let (owner, guard) = (account.clone(), guard.clone());
         // Without changes, the store only keeps the order of earlier writes.
@@ -98,7 +92,7 @@ impl ShardLeader {
     }
 }
 
-/// Puts what the store says into the queues, until the leadership is over.
+/// Queues completed writes until the leadership ends.
 async fn run(leader: Arc<ShardLeader>, mut receiver: mpsc::UnboundedReceiver<(BareJid, Box<Durable>)>) {
     while let Some(Some((account, durable))) = leader.state.over.run_until_cancelled(receiver.recv()).await {
         leader.submit_or_refuse(&account, Work::Logged(durable));
@@ -109,7 +103,6 @@ async fn run(leader: Arc<ShardLeader>, mut receiver: mpsc::UnboundedReceiver<(Ba
     }
 }
 
-/// Processes what the store has said.
 pub async fn logged(leader: &Arc<ShardLeader>, account: &mut Account, durable: Durable) {
     let Durable { logged, outcome, ingress, guard } = durable;
     let stanza = logged.inbound().cloned();
@@ -119,7 +112,7 @@ pub async fn logged(leader: &Arc<ShardLeader>, account: &mut Account, durable: D
     if ports.finish() && !is_fenced {
         return guard.done();
     }
-    // A newer leader sees to it. One that was only sent within this process would not come again by itself.
+    // It is for a newer leader. Nothing would retransmit a stanza that was routed within this process.
     if let Some(stanza) = stanza.filter(|_| !guard.comes_again()) {
         leader.retry(&account.jid, Work::Inbound(Arrived { stanza, ingress, guard }));
     }

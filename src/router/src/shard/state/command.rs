@@ -1,4 +1,4 @@
-//! What may happen to a shard's state, and what it comes to.
+//! The commands that change a shard's state, and their outcomes.
 
 use bytes::Bytes;
 use vesta_engine::log::LogId;
@@ -9,161 +9,123 @@ use vesta_xmpp::{BareJid, FullJid};
 
 use super::{Departed, Record, Resumption, WindowStart};
 
-/// A change of the state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Binds a resource. The newest wins: a session that holds it ends.
+    /// Binds a resource, and ends the session that holds it.
     Bind {
-        /// The full JID.
         jid: FullJid,
-        /// The manager that asks.
         manager: ManagerName,
-        /// The stream there. The same stream binding again gets the session that it has.
+        /// A stream that binds again gets the same session.
         stream: StreamId,
-        /// When.
         at: Timestamp,
-        /// Sessions of earlier generations of the shard may have numbers up to this one, and logs remember what came from them.
+        /// The new number is above this one, which earlier generations may have used.
         after: u64,
     },
-    /// A session can be resumed from now on.
     MakeResumable {
-        /// Which.
         key: SessionKey,
-        /// How.
         resumption: Resumption,
     },
-    /// The connection of a session that can be resumed is lost.
+    /// A resumable session has lost its connection.
     Detach {
-        /// Which.
         key: SessionKey,
-        /// When.
         at: Timestamp,
     },
-    /// Something that is for these sessions is with the leader alone, or is not any more.
+    /// Adds and removes pending redeliveries of stored messages.
     TrackRedeliveries {
-        /// Which, and what.
         redeliveries: Vec<Redelivery>,
     },
-    /// The same of messages that are in no log.
+    /// Replaces sessions' replicated unacked messages.
     Unacked {
-        /// Which, and what.
         sessions: Vec<Unacked>,
     },
-    /// The managers of these sessions have all that the shard has kept in their place.
+    /// These sessions' managers have received their replicated messages.
     DropUnacked {
-        /// Which.
         keys: Vec<SessionKey>,
     },
-    /// The managers of these sessions are lost.
+    /// Saves stream management checkpoints.
     Checkpoints {
-        /// What they would say.
         checkpoints: Vec<Checkpoint>,
     },
-    /// Another stream takes a session over, in its next epoch. Whoever proposes this has seen the proof.
+    /// A new stream takes a session over, in its next epoch. The proposer has verified the secret.
     Resume {
-        /// Which, as it was.
         key: SessionKey,
-        /// The manager that asks.
         manager: ManagerName,
-        /// The stream there. The same stream resuming again gets the epoch that it has.
+        /// A stream that resumes again gets the same epoch.
         stream: StreamId,
-        /// See [`Resumption::pending_entries`].
         pending_entries: Vec<LogId>,
         /// See [`Resumption::resumed_from`].
         from: Bytes,
     },
-    /// Ends a session: it has departed.
+    /// Ends a session, which is then departed.
     End {
-        /// Which.
         key: SessionKey,
     },
-    /// All that follows from these sessions' ends is done.
+    /// Removes departed sessions whose contacts have been told.
     Forget {
-        /// Which.
         keys: Vec<SessionKey>,
     },
-    /// Changes what is known of a session.
     Change {
-        /// Which.
         key: SessionKey,
-        /// What.
         change: SessionChange,
     },
-    /// Changes records of an entity, all at once.
+    /// Changes an entity's records atomically.
     ChangeRecords {
-        /// Whose.
         entity: BareJid,
-        /// What.
         changes: Vec<RecordChange>,
     },
-    /// What an earlier generation of the shard has left, or some of it ([`crate::shard::salvage`]).
+    /// Restores part of an earlier generation's state during quorum recovery.
     Inherit {
-        /// The last session number that was given there.
         last_session: u64,
-        /// What was known of the time.
         window_start: WindowStart,
-        /// Its sessions.
         records: Vec<Record>,
-        /// Those that had ended.
         departed: Vec<Departed>,
     },
-    /// It is this time by the leader's clock ([`crate::shard::window_start`]).
+    /// Advances the deduplication window to the leader's time.
     Turn {
-        /// The time.
         at: Timestamp,
     },
 }
 
-/// What a [`Command`] came to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Bound.
     Bound {
-        /// The new session.
         session: SessionKey,
-        /// The session that had the resource before: it has departed.
+        /// The session that had the resource, and has departed.
         replaced: Option<SessionKey>,
     },
-    /// The session goes on, in this epoch.
     Resumed {
-        /// As it is now.
         session: SessionKey,
     },
     /// The account has [`SESSIONS_PER_ACCOUNT_MAX`](super::SESSIONS_PER_ACCOUNT_MAX) sessions.
     TooMany,
-    /// The session has departed, now or before.
     Ended,
-    /// Changed, or forgotten.
     Changed,
-    /// The command named a session that is not there, or an older epoch of it.
+    /// The session does not exist in this epoch.
     Unknown,
 }
 
-/// Which entries of its account's log a session is owed from now on, and which no longer.
+/// A change to a session's pending entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Redelivery {
-    /// The session.
     pub key: SessionKey,
-    /// What only the leader has for it.
+    /// To add.
     pub more: Vec<LogId>,
-    /// What it has got.
+    /// To remove.
     pub got: Vec<LogId>,
 }
 
-/// All that the shard keeps for one session from now on.
+/// A session's unacked messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unacked {
-    /// Which.
     pub key: SessionKey,
     /// Oldest first, as [`stanza_to_bytes`] writes them.
     pub messages: Vec<Bytes>,
 }
 
-/// What is remembered of one session.
+/// A session's stream management checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
-    /// Which.
     pub key: SessionKey,
-    /// An announcement, and what goes with it, as [`ToRouter::to_bytes`] writes them.
+    /// Its announcement and unacked stanzas, as [`ToRouter::to_bytes`] writes them.
     pub frames: Vec<Bytes>,
 }

@@ -1,5 +1,4 @@
-//! The replicated state of a shard's entities ([`vesta_engine::service`]): records by name, opaque to the shard. The occupants of rooms
-//! are such.
+//! The replicated records of a shard's entities ([`vesta_engine::service`]). Their values are opaque to the shard.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +6,10 @@ use bytes::Bytes;
 use vesta_engine::service::RecordChange;
 use vesta_xmpp::BareJid;
 
-/// How much of an entity's changes the shard agrees on at a time, in bytes: an entry of its log has to fit into a message between routers.
+/// The size of one proposal, which must fit into a message between routers.
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// Changes in the pieces that the shard agrees on one after the other. Those that are less than a piece stay together.
+/// Splits changes into proposals.
 pub fn in_pieces(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
     let (mut pieces, mut piece, mut bytes) = (Vec::new(), Vec::new(), 0);
     for change in changes {
@@ -32,7 +31,7 @@ pub fn in_pieces(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
 pub struct Entities(BTreeMap<BareJid, BTreeMap<String, Bytes>>);
 
 impl Entities {
-    /// Applies changes. The same ones again change nothing.
+    /// Idempotent.
     pub fn apply(&mut self, entity: BareJid, changes: Vec<RecordChange>) {
         let records = self.0.entry(entity.clone()).or_default();
         for RecordChange { name, value } in changes {
@@ -52,18 +51,17 @@ impl Entities {
         of_domain.fold((0, 0), |(entities, all), (_, records)| (entities + 1, all + records.len()))
     }
 
-    /// Whether an entity has a record.
     pub fn contains(&self, entity: &BareJid) -> bool {
         self.0.contains_key(entity)
     }
 
-    /// An entity's records, in the order of their names.
+    /// In the order of their names.
     pub fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
         let records = self.0.get(entity).into_iter().flatten();
         records.map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 
-    /// All entities, each with what makes it when it is applied to nothing: for snapshots.
+    /// Each entity with the changes that recreate it, for snapshots.
     pub fn all(&self) -> impl Iterator<Item = (&BareJid, Vec<RecordChange>)> {
         let change = |(name, value): (&String, &Bytes)| RecordChange { name: name.clone(), value: Some(value.clone()) };
         self.0.iter().map(move |(entity, records)| (entity, records.iter().map(change).collect()))

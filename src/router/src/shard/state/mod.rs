@@ -1,14 +1,10 @@
-//! The replicated state of a shard: which sessions are bound, by which connection manager, in which presence.
+//! The replicated state of a shard: its sessions, their managers and their presence, and its entities' records.
 //!
-//! A deterministic machine: every replica applies the same [`Command`]s in the same order. Each command may come twice, since
-//! a proposal that timed out may have been committed.
+//! Every replica applies the same [`Command`]s in the same order. A command may be applied twice, because a proposal
+//! that timed out may have been committed.
 //!
-//! A session that can be resumed (XEP-0198) stays when its connection is lost: *detached*, its resource bound, its presence as it
-//! was, until a client resumes it over another stream or its leader ends it.
-//!
-//! A session that has ended stays here as [`Departed`] until its leader has told the contacts and said [`Command::Forget`]: so a
-//! leader that dies in between leaves nobody online who is not (P5), and neither does an end that was applied after its proposer
-//! had stopped waiting.
+//! A resumable session that loses its connection stays bound and available, as *detached*. An ended session stays as
+//! [`Departed`] until its contacts have been told, so that a leader change leaves nobody online by mistake (P5).
 
 mod codec;
 mod command;
@@ -36,53 +32,47 @@ pub use entities::{Entities, in_pieces};
 pub use replicated::{Replicated, ShardMachine};
 pub use window::WindowStart;
 
-/// The most sessions an account may have: one more is refused with `resource-constraint` (RFC 6120 §7.6.2.1).
+/// A further session is refused with `resource-constraint` (RFC 6120 §7.6.2.1).
 pub const SESSIONS_PER_ACCOUNT_MAX: usize = 64;
 
-/// A session and where its stream is.
+/// A session and the location of its stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// What the engine knows of it.
     pub session: Arc<Session>,
-    /// The connection manager that holds its stream.
     pub manager: ManagerName,
-    /// The stream there.
     pub stream: StreamId,
-    /// How it can be resumed, if its client has asked for that.
+    /// Set if its client has enabled resumption.
     pub resumption: Option<Box<Resumption>>,
 }
 
-/// What a session's next stream has to prove, and where its stanzas are counted from (XEP-0198 §3).
+/// A resumable session's secret, and where its stanzas are counted from (XEP-0198 §3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resumption {
-    /// What proves that it is the session's client.
     pub digest: Digest,
-    /// For how long the session stays detached, in seconds.
+    /// How long the session may stay detached.
     pub seconds: u32,
     /// The last frame from the client that is not counted.
     pub received_before: u64,
     /// The last frame to the client that is not counted.
     pub sent_before: u64,
-    /// When its connection was lost, for people to read; `None` while it has one. Leaders measure the time that is left by their own
-    /// monotonic clocks, so that a clock that jumps ends no session: a new leader begins anew.
+    /// Set while it is detached. Only for display: each leader times the expiry with its own monotonic clock.
     pub detached_at: Option<Timestamp>,
-    /// The entries of its account's log that a leader alone may have for the session, oldest first: see [`super::owing`].
+    /// The stored messages that only a leader may hold for the session, oldest first.
     pub pending_entries: Vec<LogId>,
-    /// Likewise messages that are in no log: see [`super::unacked`].
+    /// The same for messages that are not stored.
     pub unacked: Vec<Bytes>,
-    /// What its connection manager would say of it, were it not lost ([`super::checkpoint`]); nothing while it can speak for itself.
+    /// The stream management checkpoint. Empty while the manager is linked.
     pub checkpoint: Vec<Bytes>,
-    /// Likewise where it stood when it was resumed a moment ago: its manager may not have heard of that.
+    /// The checkpoint of a recent resumption, whose answer may not have reached the manager.
     pub resumed_from: Bytes,
 }
 
 impl Record {
-    /// How it waits for its client, if it does.
     pub fn detached(&self) -> Option<&Resumption> {
         self.resumption.as_deref().filter(|it| it.detached_at.is_some())
     }
 
-    /// The same, or its manager is taken for lost.
+    /// Set if the session is detached or its manager is presumed lost.
     pub fn lost(&self) -> Option<&Resumption> {
         self.resumption.as_deref().filter(|it| it.detached_at.is_some() || !it.checkpoint.is_empty())
     }
@@ -91,22 +81,17 @@ impl Record {
 /// A session that has ended, and whose contacts may not know yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Departed {
-    /// The session as it was.
     pub record: Record,
     /// Whether another stream has taken its resource.
     pub replaced: bool,
 }
 
-/// See the module's documentation.
 #[derive(Clone, Debug, Default)]
 pub struct ShardState {
-    /// The last session number given.
     last_session: u64,
     /// By number.
     sessions: BTreeMap<u64, Record>,
-    /// Those that have ended, by number.
     departed: BTreeMap<u64, Departed>,
-    /// Whose they were.
     departed_from: BTreeSet<(BareJid, u64)>,
     /// Numbers by account, in the order of binding.
     accounts: HashMap<BareJid, SmallVec<[u64; 2]>>,
@@ -117,7 +102,6 @@ pub struct ShardState {
 }
 
 impl ShardState {
-    /// Applies a command.
     pub fn apply(&mut self, command: Command) -> Outcome {
         match command {
             Command::Bind { jid, manager, stream, at, after } => {
@@ -125,7 +109,7 @@ impl ShardState {
                 self.bind(jid, manager, stream, at)
             }
             Command::MakeResumable { key, mut resumption } => self.change(key, |record| {
-                // What it is owed may have been remembered since whoever proposes this has looked.
+                // Pending redeliveries may have been added since this was proposed.
                 if let Some(before) = record.resumption.take() {
                     (resumption.pending_entries, resumption.unacked) = (before.pending_entries, before.unacked);
                 }
@@ -197,7 +181,7 @@ impl ShardState {
         }
     }
 
-    /// Changes how a session can be resumed. One that can't be stays as it is.
+    /// Does nothing to a session that is not resumable.
     fn change_resumption(&mut self, key: SessionKey, change: impl FnOnce(&mut Resumption)) -> Outcome {
         self.change(key, |record| {
             if let Some(resumption) = record.resumption.as_mut() {
@@ -256,7 +240,6 @@ impl ShardState {
         Outcome::Resumed { session: resumed }
     }
 
-    /// A manager holds one session less.
     fn release(&mut self, manager: &ManagerName) {
         if let Some(count) = self.managers.get_mut(manager) {
             *count -= 1;
@@ -322,89 +305,77 @@ impl ShardState {
         Some(record)
     }
 
-    /// The session with this key, of this epoch exactly.
+    /// The session in exactly this epoch.
     pub fn record(&self, key: SessionKey) -> Option<&Record> {
         self.sessions.get(&key.number).filter(|record| record.session.key == key)
     }
 
-    /// The session with this number, of whatever epoch.
+    /// The session in any epoch.
     pub fn of_number(&self, number: u64) -> Option<&Record> {
         self.sessions.get(&number)
     }
 
-    /// The departed session with this key.
     pub fn departed(&self, key: SessionKey) -> Option<&Departed> {
         self.departed.get(&key.number).filter(|departed| departed.record.session.key == key)
     }
 
-    /// The departed sessions of an account.
     pub fn departed_from(&self, account: &BareJid) -> impl Iterator<Item = &Departed> {
         let numbers = self.departed_from.range((account.clone(), 0)..=(account.clone(), u64::MAX));
         numbers.filter_map(|(_, number)| self.departed.get(number))
     }
 
-    /// All departed sessions.
     pub fn all_departed(&self) -> impl Iterator<Item = &Departed> {
         self.departed.values()
     }
 
-    /// Whether an account has a session.
     pub fn is_connected(&self, account: &BareJid) -> bool {
         self.accounts.contains_key(account)
     }
 
-    /// How many sessions an account has.
     pub fn session_count(&self, account: &BareJid) -> usize {
         self.accounts.get(account).map_or(0, SmallVec::len)
     }
 
-    /// What rooms and other entities have.
     pub fn entities(&self) -> &Entities {
         &self.entities
     }
 
-    /// The sessions of an account, in the order of binding.
+    /// An account's sessions, in the order of binding.
     pub fn records(&self, account: &BareJid) -> impl Iterator<Item = &Record> {
         self.accounts.get(account).into_iter().flatten().filter_map(|number| self.sessions.get(number))
     }
 
-    /// The session with this full JID.
     pub fn with_jid(&self, jid: &Jid) -> Option<&Record> {
         let numbers = self.accounts.get(jid.bare_str())?;
         numbers.iter().filter_map(|number| self.sessions.get(number)).find(|it| it.session.jid.as_str() == jid.as_str())
     }
 
-    /// All sessions, in the order of binding.
+    /// In the order of binding.
     pub fn all(&self) -> impl Iterator<Item = &Record> {
         self.sessions.values()
     }
 
-    /// How many sessions there are.
     pub fn len(&self) -> usize {
         self.sessions.len()
     }
 
-    /// Whether there is no session.
     pub fn is_empty(&self) -> bool {
         self.sessions.is_empty()
     }
 
-    /// The managers that hold sessions, and how many each.
+    /// The managers, and how many sessions each holds.
     pub fn managers(&self) -> impl Iterator<Item = (&ManagerName, u64)> {
         self.managers.iter().map(|(name, count)| (name, *count))
     }
 
-    /// Since when it is to be known what has come.
     pub fn window_start(&self) -> WindowStart {
         self.window_start
     }
 
-    /// For snapshots: the last number that was given.
     pub(crate) fn last_session(&self) -> u64 {
         self.last_session
     }
 
-    /// From a snapshot.
     pub(super) fn from_parts(
         (last_session, window_start): (u64, WindowStart),
         records: impl IntoIterator<Item = Record>,
@@ -420,7 +391,6 @@ impl ShardState {
     }
 }
 
-/// The account of a departed session, and its number.
 fn whose(departed: &Departed) -> (BareJid, u64) {
     let session = &departed.record.session;
     (session.jid.to_bare(), session.key.number)

@@ -14,10 +14,9 @@ use super::{Command, Outcome, ShardState};
 use crate::meta::shards::term_of;
 use crate::raft::{Group, Machine, RestoreError};
 
-/// Far more than a shard binds in its time.
+/// Far more than a shard ever binds.
 const SESSIONS_PER_GENERATION: u64 = 1 << 32;
 
-/// The shard's state as a Raft group applies it.
 #[derive(Debug, Default)]
 pub struct ShardMachine(pub ShardState);
 
@@ -57,12 +56,12 @@ impl Replicated {
         self.group.read(|machine| look(&machine.0))
     }
 
-    /// Its number among all leaderships of the shard.
+    /// The leadership's number across all generations.
     pub fn term(&self) -> Term {
         term_of(self.fence.generation, self.fence.term)
     }
 
-    /// The last number that a session of an earlier generation of the shard may have. Of those nothing is known but what came from them.
+    /// The highest session number that an earlier generation may have used.
     pub fn sessions_before(&self) -> u64 {
         self.fence.generation.saturating_sub(1) * SESSIONS_PER_GENERATION
     }
@@ -72,7 +71,7 @@ impl Replicated {
     /// # Errors
     /// [`Undecided`]: it may still be applied.
     pub async fn propose(&self, command: Command) -> Result<Outcome, Undecided> {
-        // This node may lead again, in a newer term: then its newer leadership proposes.
+        // If this node leads again, the newer leadership proposes.
         if self.over.is_cancelled() {
             return Err(Undecided);
         }
@@ -86,22 +85,19 @@ impl Replicated {
         })
     }
 
-    /// Whether a session waits for its client.
     pub fn is_detached(&self, key: SessionKey) -> bool {
         self.read(|state| state.record(key).is_some_and(|record| record.detached().is_some()))
     }
 
-    /// The same, or it is one of a manager that is taken for lost.
+    /// Whether a session is detached or its manager is presumed lost.
     pub fn is_taken_for_lost(&self, key: SessionKey) -> bool {
         self.read(|state| state.record(key).is_some_and(|record| record.lost().is_some()))
     }
 
-    /// The account of a session.
     pub fn account_of(&self, key: SessionKey) -> Option<BareJid> {
         self.read(|state| state.record(key).map(|record| record.session.jid.to_bare()))
     }
 
-    /// The session with this key.
     pub fn session(&self, key: SessionKey) -> Option<Arc<Session>> {
         self.read(|state| state.record(key).map(|record| record.session.clone()))
     }

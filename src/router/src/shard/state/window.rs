@@ -2,17 +2,15 @@
 
 use vesta_engine::Timestamp;
 
-/// The two moments, as the shard remembers them; 0 before there was one.
+/// The last two times at which the window advanced; 0 before the first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WindowStart {
-    /// The one before.
     pub older: Timestamp,
-    /// The last one.
     pub newest: Timestamp,
 }
 
 impl WindowStart {
-    /// A moment has come. One that seems to be earlier than the last one corrects that.
+    /// Advances the window. A time before the newest one corrects that.
     pub fn turn(&mut self, at: Timestamp) {
         match self.newest {
             Timestamp(0) => *self = Self { older: at, newest: at },
@@ -22,7 +20,7 @@ impl WindowStart {
         }
     }
 
-    /// What was stored lately has no id from before this moment. `None`: nobody knows.
+    /// No recently stored message has an id before this. `None` if unknown.
     pub fn since(&self) -> Option<Timestamp> {
         (self.newest > Timestamp(0)).then_some(self.older.min(self.newest))
     }

@@ -1,10 +1,8 @@
-//! What a session is owed whose client is away: stanzas that its shard's leader alone has, since no connection manager takes them.
+//! Pending redelivery of stored messages that no connection manager takes.
 //!
-//! Whoever sent them waits until a manager has them, and has them sent again should the leader be lost (see [`super::outbox`]). That can't go
-//! on for as long as a session may wait for its client. So the shard remembers which entries of the account's log are owed; then nobody
-//! waits for them any more, and the next leader finds them in the log. What is in no log the shard keeps itself: [`unacked`].
-//!
-//! Entry by entry, since a new leader does not know the rest: an entry may be in the log whose sender waits still, and will send it again.
+//! Senders wait until a manager has their message, but cannot wait as long as a session may be detached. So the shard
+//! replicates the messages' ids and releases the senders, and the next leader reads the messages from the store. The
+//! ids are listed one by one, because other entries may have senders that still wait and will retransmit.
 
 use std::sync::Arc;
 
@@ -15,10 +13,10 @@ use vesta_wire::Sequence;
 use super::super::{Event, Failover};
 use crate::shard::state::{Command, Redelivery};
 
-/// How many entries a proposal speaks of, up to what one session may be owed above that: more would keep back everything else.
+/// Roughly how many ids one proposal holds, so that it does not delay other commands.
 const ENTRIES_AT_ONCE: usize = 10_000;
 
-/// As many debts as one proposal takes.
+/// As many as one proposal takes.
 fn first_of(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
     let mut entries = 0;
     let has_capacity = |redelivery: &Redelivery| {
@@ -33,8 +31,8 @@ fn first_of(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
 }
 
 impl Failover {
-    /// Has the shard remember what is held for these sessions and waited for, and nobody wait any longer. Where the shard can't agree, they go
-    /// on waiting; so do the last ones of very many, until they are asked for again.
+    /// Replicates these sessions' unacked messages or their ids, then releases their senders. What fails or does not
+    /// fit is left for the next call.
     pub async fn secure_unacked(&self, sessions: &[SessionKey]) {
         self.replicate_unacked(sessions, Sequence(0)).await;
         let redelivery =
@@ -50,19 +48,18 @@ impl Failover {
         }
     }
 
-    /// What a session is owed that goes on over another stream, whose client has everything up to `delivered`: only this leader has what is sent
-    /// again from here on, until the new manager has it.
+    /// The stored messages after `delivered`, which only this leader holds until the new manager has them.
     pub fn entries_to_redeliver(&self, key: SessionKey, delivered: Sequence) -> Vec<LogId> {
         let got = self.delivery.got(key, delivered);
         let mut pending_entries = self.delivery.open(key, delivered);
-        // What an earlier leader owed may not be read yet.
+        // An earlier leader's pending entries may not be loaded yet.
         pending_entries.extend(self.pending_entries(key).into_iter().filter(|entry| !got.has(entry.0)));
         pending_entries.sort_unstable();
         pending_entries.dedup();
         pending_entries
     }
 
-    /// Forgets what sessions were owed and have got.
+    /// Removes the pending entries that have been delivered.
     pub fn forget_delivered(self: &Arc<Self>) {
         let attached = self
             .sessions_with_entries()
@@ -76,12 +73,12 @@ impl Failover {
         let redeliveries = first_of(attached.map(redelivery));
         if !redeliveries.is_empty() {
             let this = self.clone();
-            // Where the shard can't agree, with the next sweep.
+            // The next sweep retries a failure.
             self.spawn(async move { drop(this.state.propose(Command::TrackRedeliveries { redeliveries }).await) });
         }
     }
 
-    /// A new leader begins with what earlier ones owed: before anything that comes now (P3).
+    /// Queues earlier leaders' pending redeliveries ahead of new stanzas (P3).
     pub fn redeliver_all(self: &Arc<Self>) {
         self.redeliver_replicated();
         for key in self.sessions_with_entries() {
@@ -91,7 +88,6 @@ impl Failover {
         }
     }
 
-    /// The sessions that are owed something.
     fn sessions_with_entries(&self) -> Vec<SessionKey> {
         self.state.read(|state| {
             let owing =

@@ -1,8 +1,7 @@
-//! Messages that no archive has, left with a leader that was cut off together with the loss of their connection manager.
+//! Unarchived messages left on a leader that was cut off while their manager was also lost.
 //!
-//! They were counted when those two had them (P1), and the next leader has gone on without them. By the time that the old one is back, younger
-//! messages of the same senders may have come: delivered, they would be out of order (P3), and dropped, they would be lost in silence. So those
-//! that are not known to have come go back to their senders as errors (XEP-0198 §4).
+//! They were acknowledged (P1), but the next leader has continued without them. Delivering them later would break the
+//! order (P3), so those not known to have arrived are bounced (XEP-0198 §4).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,10 +13,10 @@ use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError};
 use super::super::Failover;
 use crate::shard::delivery::{AckGuard, Arrived, Left, Unconfirmed, again, outlives_session};
 
-/// How long a manager that lives may take to find a router that is back.
+/// How long a live manager may take to reconnect to a router.
 const MANAGER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Whether it is a message that neither its sender sends again, nor an archive has.
+/// Whether a message is neither archived nor going to be retransmitted.
 fn is_nowhere_else(Unconfirmed { stanza, guard, .. }: &Unconfirmed, account: &BareJid) -> bool {
     let is_archived = || stanza.to_element().is_ok_and(|it| StanzaId::of(&it, account.as_str()).is_some());
     let is_message = outlives_session(stanza) && !stanza.flags.has(Flags::COPY) && stanza.is_recognisable();
@@ -25,8 +24,8 @@ fn is_nowhere_else(Unconfirmed { stanza, guard, .. }: &Unconfirmed, account: &Ba
 }
 
 impl Failover {
-    /// Takes such messages out of what a leadership that was cut off has left for a session, and has the next leader see to them. Not those that
-    /// were sent to a manager that turns out to live: that one has answered for them.
+    /// Removes such messages from `left` and sends them to the next leader to bounce, except those sent to a manager
+    /// that is alive.
     pub fn set_aside_reordered(&self, left: &mut Left) {
         let record = self.state.read(|state| state.record(left.key).cloned());
         let Some(record) = record else { return };
@@ -53,7 +52,7 @@ impl Failover {
         });
     }
 
-    /// At the leader: such a message has come to the account.
+    /// Bounces such a message unless a session has had it.
     pub fn bounce_reordered(&self, account: &BareJid, stanza: &Envelope) {
         let sessions: Vec<_> = self.state.read(|state| state.records(account).map(|it| it.session.key).collect());
         if !sessions.into_iter().any(|key| self.delivery.has_had(key, stanza)) {

@@ -1,7 +1,7 @@
-//! Messages that no archive keeps, while no connection manager has them: the shard's replicas are the second place (P1).
+//! Replicates unarchived messages while no connection manager has them (P1).
 //!
-//! That is so while a session's manager is lost, and for a moment when it is resumed. What an archive keeps need only be named
-//! ([`super::owing`]); among others it is deposited too, so that the next leader has all in their order (P3).
+//! That happens when a manager is lost, and briefly during a resumption. Archived messages between them are replicated
+//! too, so that the next leader has the order (P3).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,19 +20,19 @@ use super::super::Failover;
 use crate::shard::delivery::again;
 use crate::shard::state::{Command, Record, Unacked};
 
-/// What is deposited for a session may weigh so much (P7). What comes beyond that is with the leader alone.
+/// The limit per session (P7). Messages beyond it stay with the leader alone.
 const BYTES_MAX: usize = 128 * 1024;
-/// How many sessions one proposal speaks of. All together they weigh less than a message between nodes may.
+/// Sessions per proposal, which must fit into one message between nodes.
 const AT_ONCE: usize = 32;
-/// How long a manager's receipt is waited for. Then it is, again, with the next sweep.
+/// How long one sweep waits for a manager's receipt.
 const TAKEN_WITHIN: Duration = Duration::from_millis(500);
 
-/// Without an archive, a log forgets what has waited there when it is handed on.
+/// An unarchived offline message is deleted from the store on delivery.
 fn may_be_nowhere_else(message: &Envelope) -> bool {
     message.logged == 0 || message.flags.has(Flags::DELAY)
 }
 
-/// As many as there is room for.
+/// As many as fit the limit.
 fn first_of(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
     let mut bytes = 0;
     let has_capacity = |message: &&Arc<Envelope>| {
@@ -46,7 +46,7 @@ fn replicated(record: &Record) -> &[Bytes] {
     record.resumption.as_ref().map_or(&[], |resumption| &resumption.unacked)
 }
 
-/// Whether the shard keeps something for a session that it need not, once its manager has taken everything.
+/// Whether the shard holds data that is obsolete once the session's manager has everything.
 fn has_replicated_data(record: &Record) -> bool {
     record.resumption.as_ref().is_some_and(|it| !it.unacked.is_empty() || !it.resumed_from.is_empty())
 }
@@ -62,8 +62,7 @@ impl UnackedSessions {
 }
 
 impl Failover {
-    /// Has the shard keep what the clients of these sessions lack if they have everything up to `delivered`, and nobody wait for it any longer.
-    /// `false`: the shard can't agree, and some go on waiting.
+    /// Replicates these sessions' messages after `delivered`, then releases their senders. `false`: a proposal failed.
     pub async fn replicate_unacked(&self, sessions: &[SessionKey], delivered: Sequence) -> bool {
         let open = |key: &SessionKey| (*key, self.delivery.open_messages(*key, delivered));
         let mut needy = sessions.iter().map(open).filter(|(_, open)| open.iter().any(|it| may_be_nowhere_else(it)));
@@ -83,7 +82,7 @@ impl Failover {
         }
     }
 
-    /// A new leader begins with what is deposited. Sessions that have got it are passed over.
+    /// Redelivers the replicated messages when a leadership begins. Sessions skip duplicates.
     pub fn redeliver_replicated(self: &Arc<Self>) {
         let sessions: Vec<_> = self.state.read(|state| {
             let records = state.all().filter(|record| has_replicated_data(record));
@@ -102,7 +101,7 @@ impl Failover {
         }
     }
 
-    /// Has the shard forget what managers have by now.
+    /// Drops the replicated messages that managers have received.
     pub fn drop_confirmed(self: &Arc<Self>) {
         let mut sessions = Vec::new();
         self.unacked.0.lock().retain(|number| {
@@ -119,18 +118,18 @@ impl Failover {
         self.spawn(async move {
             let delivery = &this.delivery;
             let answers = join_all(sessions.iter().map(|key| timeout(TAKEN_WITHIN, delivery.has_taken(*key)))).await;
-            // One that is being resumed is about to leave that manager.
+            // A session that is being resumed is about to leave its manager.
             let stays = |key| delivery.knows(key) && !delivery.is_fenced(key);
             let taken = answers.into_iter().flatten().filter(|(key, has_taken)| *has_taken && stays(*key));
             let keys: Vec<_> = taken.map(|(key, _)| key).collect();
             if !keys.is_empty() {
-                // Where the shard can't agree, with the next sweep.
+                // The next sweep retries a failure.
                 drop(this.state.propose(Command::DropUnacked { keys }).await);
             }
         });
     }
 
-    /// Has the shard agree on those that are news. `false`: it can't.
+    /// Proposes the lists that have changed. `false`: that failed.
     async fn propose_unacked(&self, mut sessions: Vec<Unacked>) -> bool {
         let numbers: Vec<_> = sessions.iter().map(|it| it.key.number).collect();
         self.state.read(|state| {

@@ -1,4 +1,4 @@
-//! The messages that a shard's log and snapshots are written in, and what they stand for.
+//! The protobuf messages of a shard's log and snapshots.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub(super) struct KeyMessage {
     pub(super) epoch: u32,
 }
 
-/// A [`KeyMessage`], as earlier versions write and read it, and what they did not know.
+/// Extends [`KeyMessage`], so that either can be read as the other.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ReadsArchiveMessage {
     #[prost(uint64, tag = "1")]
@@ -119,7 +119,7 @@ pub(super) struct EntityMessage {
 pub(super) struct RecordChangeMessage {
     #[prost(string, tag = "1")]
     pub(super) name: String,
-    /// Left out: the record is there no longer.
+    /// Absent for a removed record.
     #[prost(bytes = "bytes", optional, tag = "2")]
     pub(super) value: Option<Bytes>,
 }
@@ -148,7 +148,7 @@ pub(super) struct ResumeMessage {
     pub(super) manager: Option<ManagerMessage>,
     #[prost(uint64, tag = "3")]
     pub(super) stream: u64,
-    /// 4 was the first of them.
+    /// Tag 4 is reserved.
     #[prost(fixed64, repeated, tag = "5")]
     pub(super) pending_entries: Vec<u64>,
     #[prost(bytes = "bytes", tag = "6")]
@@ -168,7 +168,7 @@ pub(super) struct ResumptionMessage {
     pub(super) sent_before: u64,
     #[prost(uint64, optional, tag = "5")]
     pub(super) detached_at_ms: Option<u64>,
-    /// 6 was the first of them.
+    /// Tag 6 is reserved.
     #[prost(fixed64, repeated, tag = "7")]
     pub(super) pending_entries: Vec<u64>,
     #[prost(bytes = "bytes", repeated, tag = "8")]

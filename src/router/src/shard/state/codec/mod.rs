@@ -1,6 +1,5 @@
-//! How a shard's commands, outcomes and snapshots are written into log entries: protobuf, so that fields can be added while two
-//! versions run side by side. An entry that an older node can't read is refused by it, hence new commands wait for the cluster's
-//! feature level.
+//! Encodes a shard's commands, outcomes and snapshots as protobuf, so that fields can be added during a rolling
+//! upgrade. An older node refuses a command that it cannot read, so new commands wait for the cluster's feature level.
 
 mod messages;
 
@@ -24,7 +23,7 @@ use super::{Checkpoint, Command, Entities, Outcome, Redelivery, ShardState, Unac
 /// The only slot that protocol 5 knows. It has no value, and keeps its encoding as a flag so that those routers can read it.
 pub const FLAG_SLOT: Slot = Slot(280);
 
-/// Bytes that are no command, outcome or snapshot: a bug, or a node that is too old for what it reads.
+/// Undecodable bytes: a bug, or a node that is too old.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a shard's log holds what this version can't read: {0}")]
 pub struct CodecError(String);
@@ -40,7 +39,6 @@ impl From<prost::DecodeError> for CodecError {
 }
 
 impl Command {
-    /// As a log entry.
     pub fn encode(&self) -> Bytes {
         let kind = match self {
             Command::Bind { jid, manager, stream, at, after } => CommandKind::Bind(BindMessage {
@@ -107,10 +105,6 @@ impl Command {
         CommandMessage { kind: Some(kind) }.encode_to_vec().into()
     }
 
-    /// From a log entry.
-    ///
-    /// # Errors
-    /// See [`CodecError`].
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         let kind = CommandMessage::decode(bytes)?.kind.ok_or_else(|| missing("a command this version knows"))?;
         let change = |key: SessionKey, change| Ok(Command::Change { key, change });
@@ -221,7 +215,6 @@ fn encode_change(session: SessionKey, change: &SessionChange) -> CommandKind {
 }
 
 impl Outcome {
-    /// As the reply of the state.
     pub fn encode(&self) -> Bytes {
         let kind = match self {
             Outcome::Bound { session, replaced } => OutcomeKind::Bound(BoundMessage {
@@ -237,10 +230,6 @@ impl Outcome {
         OutcomeMessage { kind: Some(kind) }.encode_to_vec().into()
     }
 
-    /// From the reply of the state.
-    ///
-    /// # Errors
-    /// See [`CodecError`].
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         match OutcomeMessage::decode(bytes)?.kind.ok_or_else(|| missing("an outcome this version knows"))? {
             OutcomeKind::Bound(bound) => {
@@ -256,7 +245,6 @@ impl Outcome {
 }
 
 impl ShardState {
-    /// The whole state.
     pub fn encode(&self) -> Bytes {
         let records = self.all().map(RecordMessage::from).collect();
         let departed = self.all_departed().map(DepartedMessage::from).collect();
@@ -274,10 +262,6 @@ impl ShardState {
         .into()
     }
 
-    /// From [`ShardState::encode`].
-    ///
-    /// # Errors
-    /// See [`CodecError`].
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         let snapshot = SnapshotMessage::decode(bytes)?;
         let window_start = snapshot.window_start();
