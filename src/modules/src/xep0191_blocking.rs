@@ -42,6 +42,7 @@ const BYTES_MAX: usize = 256 * 1024;
 /// Set once a session has requested the list, and therefore gets pushes (§3.3).
 const REQUESTED: Slot = Slot(191);
 
+// ANCHOR: config
 /// Key `blocking`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -57,10 +58,12 @@ impl Default for Config {
         Self { enabled: true, items_max: 5_000 }
     }
 }
+// ANCHOR_END: config
 
 /// The module.
 pub struct Blocking(pub Config);
 
+// ANCHOR: register
 impl Module for Blocking {
     fn name(&self) -> &'static str {
         "blocking"
@@ -78,6 +81,7 @@ impl Module for Blocking {
         hooks.filter(self);
     }
 }
+// ANCHOR_END: register
 
 #[derive(Debug, Default)]
 struct BlockList(BTreeSet<String>);
@@ -111,6 +115,7 @@ impl BlockList {
     }
 }
 
+// ANCHOR: filter
 #[async_trait]
 impl Filter for Blocking {
     async fn load(&self, context: &mut Context<'_>) -> Result<Option<Arc<dyn Rules>>, StoreError> {
@@ -137,6 +142,7 @@ impl Rules for BlockList {
         error.map_or(Ruling::Drop, |error| Ruling::Refuse(Box::new(error)))
     }
 }
+// ANCHOR_END: filter
 
 /// §3.3: `not-acceptable`, with the application-specific condition.
 fn blocked_error(stanza: &Envelope) -> Option<Envelope> {
@@ -145,6 +151,7 @@ fn blocked_error(stanza: &Envelope) -> Option<Envelope> {
     Some(error)
 }
 
+// ANCHOR: answer
 #[async_trait]
 impl IqHandler for Blocking {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
@@ -191,6 +198,7 @@ impl Blocking {
         Ok(())
     }
 }
+// ANCHOR_END: answer
 
 fn parse_items(payload: &Element) -> Result<BTreeSet<String>, StanzaError> {
     let parse = |item: &Element| {

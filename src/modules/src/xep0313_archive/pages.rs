@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use vesta_engine::log::{LogId, LogQuery, LoggedMessage, View};
-use vesta_engine::{Session, SessionChange, StoreError, Timestamp};
+use vesta_engine::{Session, StoreError, Timestamp};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::archive::{ArchiveResult, Bound, Fin, Metadata, Query};
 use vesta_xmpp::payload::date_time::DateTime;

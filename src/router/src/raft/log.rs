@@ -78,7 +78,7 @@ impl RaftLogReader<Types> for LogStore {
         let log = self.log.lock();
         let fits = |entry: &&Entry| {
             let within = budget > 0;
-            budget = room.saturating_sub(size_of_payload(entry));
+            budget = budget.saturating_sub(size_of_payload(entry));
             within
         };
         Ok(log.entries.range(start..end).map(|(_, entry)| entry).take_while(fits).cloned().collect())

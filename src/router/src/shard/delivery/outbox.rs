@@ -119,6 +119,7 @@ impl Outbox {
     }
 
     /// The outbox of a new session.
+    #[cfg(test)]
     pub fn fresh() -> Self {
         Self { first: Some(1), ..Self::default() }
     }

@@ -154,6 +154,7 @@ impl Queues {
     }
 
     /// Changes the phase. Returns the accounts whose events the caller must run.
+    #[expect(clippy::vec_box, reason = "the caches move between slots and runners in their boxes")]
     pub fn enter(&self, phase: Phase) -> Vec<Box<Account>> {
         let mut inner = self.inner.lock();
         if inner.phase == Phase::Over {
