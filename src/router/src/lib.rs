@@ -5,7 +5,7 @@
 //! | [`raft`] | many Raft groups on one node, on openraft |
 //! | [`meta`] | group 0: the cluster's routers, and the placement of shards |
 //! | `shard` | a shard's sessions and entities, and the work of its leader |
-//! | [`links`] | links to connection managers and other routers |
+//! | `links` | links to connection managers and other routers |
 //! | [`router`] | the node: its membership, its shards, and the other shards' leaders |
 //! | `routing` | a stanza's way from shard to shard |
 //! | `retention`, `leftovers` | cleanup of expired messages and of temporary entities |
@@ -15,7 +15,7 @@ pub mod administration;
 mod clock;
 pub mod config;
 mod leftovers;
-pub mod links;
+mod links;
 pub mod meta;
 pub mod metrics;
 pub mod raft;

@@ -1,4 +1,4 @@
-//! The links that connection managers make: frames come in here, and the writer sends what found a link full.
+//! Serves connection managers' links: reads their frames, and writes what found a link full.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -23,10 +23,8 @@ use crate::shard::delivery::{AckGuard, Announcement, Arrival, Progress};
 use crate::shard::failover::{Event, Resume};
 use crate::shard::leader::{ShardLeader, Work};
 
-/// How many frames are taken from a link at once.
 const BATCH: usize = 256;
 
-/// Serves one manager's link until it is gone.
 pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<String>) {
     let Some(ToRouter::Hello { manager, version }) = link.receiver.recv().await else {
         tracing::warn!(?peer, "closing a connection manager's link that did not begin with a hello frame");
@@ -41,14 +39,14 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
         return;
     }
     let span = tracing::info_span!("attach a connection manager", vesta.manager = %manager);
-    // Before that there is nothing to tell: neither the number of shards nor who leads them.
+    // Before that, neither the number of shards nor their leaders are known.
     tokio::select! {
         () = router.founded().instrument(span.clone()) => {}
         () = link.sender.closed() => return,
     }
     let attached = span.in_scope(|| {
         tracing::info!(%manager, version, "connection manager attached");
-        // Where nobody else can lead, a manager in this process dies with it.
+        // In a single process the manager dies with the router, so receipts protect nothing.
         let wants_receipts = !router.config.is_alone();
         let handle = ManagerHandle::new(manager, link.sender, wants_receipts).with(version, router.metrics.copies());
         Attached::new(&router, Arc::new(handle))
@@ -63,7 +61,7 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
     }
 }
 
-/// A link that sessions may be behind. Dropping it takes it out, however its task ends.
+/// A registered link. Dropping it unregisters the link, however its task ends.
 struct Attached<'a> {
     router: &'a Arc<Router>,
     handle: Arc<ManagerHandle>,
@@ -99,7 +97,7 @@ impl Drop for Attached<'_> {
             }
         }
         let (manager, sessions) = (&self.handle.name, self.sessions());
-        // One that stops in order has ended its sessions before.
+        // A manager that stops in order has ended its sessions.
         if sessions == 0 || self.router.cancel.is_cancelled() {
             tracing::info!(%manager, "connection manager detached");
         } else {
@@ -147,12 +145,12 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
             }
         }
         ToRouter::Ask { request, question, trace } => {
-            if let Some(leading) = leading_of(router, handle, request, question.account()) {
+            if let Some(leading) = leader_of(router, handle, request, question.account()) {
                 router.authenticate(leading, handle.clone(), request, question, trace);
             }
         }
         ToRouter::Bind { request, account, resource, stream, trace } => {
-            if let Some(leading) = leading_of(router, handle, request, &account) {
+            if let Some(leading) = leader_of(router, handle, request, &account) {
                 leading.submit_or_refuse(
                     &account,
                     Work::Bind { manager: handle.clone(), request, resource, stream, trace },
@@ -160,7 +158,7 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
             }
         }
         ToRouter::Resume { request, account, session, digest, handled, stream } => {
-            if let Some(leading) = leading_of(router, handle, request, &account) {
+            if let Some(leading) = leader_of(router, handle, request, &account) {
                 let (manager, attempt) = (handle.clone(), leading.failover.next_attempt());
                 let resume = Resume { attempt, manager, request, number: session, digest, handled, stream };
                 leading.failover.resume_when_settled(account, resume);
@@ -182,22 +180,12 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
         }
         ToRouter::Detached { session, epoch } => detached(router, session, epoch),
         ToRouter::Register { request, account, stanza } => {
-            if let Some(leading) = leading_of(router, handle, request, &account) {
+            if let Some(leading) = leader_of(router, handle, request, &account) {
                 leading.submit_or_refuse(&account, Work::Register { manager: handle.clone(), request, stanza });
             }
         }
         ToRouter::Announce {
-            term,
-            session,
-            epoch,
-            jid,
-            stream: _,
-            received,
-            delivered,
-            accepted,
-            sent,
-            entries,
-            heard,
+            term, session, epoch, jid, received, delivered, accepted, sent, entries, heard, ..
         } => {
             let progress = Progress { received, delivered, accepted, sent, entries, heard };
             announce(router, handle, term, (session, epoch), &jid, progress);
@@ -217,8 +205,8 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
     }
 }
 
-/// The leadership that serves a request for `account`; tells the manager if it is not here.
-fn leading_of(
+/// The local leader of the account's shard. Without one, the manager is redirected.
+fn leader_of(
     router: &Arc<Router>,
     handle: &ManagerHandle,
     request: RequestId,
@@ -232,8 +220,8 @@ fn leading_of(
     leading
 }
 
-/// A frame for a shard that is led elsewhere, or of an unknown session, is left unaccepted: the manager sends it to whom it
-/// should, or is told on its announcement that the session is gone. While the leadership is in doubt the frame waits.
+/// A frame for another leader or for an unknown session stays unaccepted, and the manager retransmits it or ends the
+/// session.
 fn inbound(
     router: &Arc<Router>,
     handle: &Arc<ManagerHandle>,
@@ -244,7 +232,6 @@ fn inbound(
     let Some(leading) = router.holding(session.shard) else { return };
     let key = SessionKey { number: session.number, epoch: epoch.0 };
     let Some(sender) = leading.state.session(key) else {
-        // The end of a session that is gone: there is nothing left to do.
         if let Inbound::Ended(_) = event {
             handle.accept(session, epoch, sequence);
         }
@@ -253,15 +240,15 @@ fn inbound(
     let arrived = leading.delivery.arrive(session.number, epoch, sequence);
     let is_end = matches!(event, Inbound::Ended(_));
     if is_end {
-        // Heard or not: its manager takes nothing more for it.
+        // The manager takes nothing more for the session.
         leading.delivery.left(key);
     }
     let is_end_unheard = is_end && arrived.is_none();
     if is_end_unheard && leading.delivery.is_fenced(key) {
-        // Another stream is about to go on with the session. Should that come to nothing, it waits for its client.
+        // A resumption is in progress. If it fails, the session is detached.
         return detached(router, session, epoch);
     }
-    // A manager that disowns a session was never told of it: it begins to count with that.
+    // A manager that never learned of a session ends it with frame 1.
     let is_disowned = is_end_unheard && sequence == Sequence(1);
     if !matches!(arrived, Some(Arrival::Next | Arrival::Repeated)) && !is_disowned {
         return;
@@ -288,8 +275,7 @@ fn inbound(
     leading.submit_or_refuse(&sender.jid, work);
 }
 
-/// A stanza may be sent again until its recipient's manager has it (P1). What a client would act on twice gets a postmark, by which it is known
-/// there (P2).
+/// Gives a deduplication key to the stanzas that a client would act on twice (P2).
 fn postmarked(router: &Router, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
     let comes_once = match stanza.kind {
         StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_fleeting(),
@@ -322,7 +308,7 @@ fn announce(
     let not_leader = || answer(Announced::NotLeader(router.leader(session.shard)));
     let Some(leading) = router.leading(session.shard) else { return not_leader() };
     match term.cmp(&leading.state.term()) {
-        // Its manager is told of this leadership, and announces the session again: with what it has been sent meanwhile.
+        // The manager announces the session again when it learns of this term.
         Ordering::Less => return,
         Ordering::Greater => return not_leader(),
         Ordering::Equal => {}
@@ -346,7 +332,6 @@ fn announce(
     }
 }
 
-/// What there is to know of the cluster.
 fn welcome(router: &Router) -> ToManager {
     ToManager::Welcome {
         version: VERSION,
@@ -357,14 +342,12 @@ fn welcome(router: &Router) -> ToManager {
     }
 }
 
-/// Tells every manager which routers there are now.
 pub fn tell_routers(router: &Router) {
     for link in router.managers.links() {
         link.send(welcome(router));
     }
 }
 
-/// Tells every manager who leads a shard now.
 pub fn tell_leader(router: &Router, shard: ShardId) {
     let leader = router.leader(shard);
     for link in router.managers.links() {

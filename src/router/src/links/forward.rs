@@ -1,8 +1,7 @@
-//! Stanzas on their way to the leaders of their shards.
+//! Forwards stanzas to the leaders of their shards, through one [`Lane`] per shard.
 //!
-//! There is a [`Lane`] per shard. What this router leads itself goes there at once, on the thread that brings it; one task sends the rest
-//! over the links to the other routers. What is refused, or lost with a link, goes again in order, be it from here or from there; what has
-//! waited too long comes back to its sender as an error. All that waits is bounded by [`PENDING_MAX`].
+//! A local leader gets them at once, and one task sends the rest to other routers. Refused and lost stanzas are
+//! retransmitted in order, and bounced after a timeout.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -27,32 +26,28 @@ use crate::router::Router;
 use crate::shard::delivery::{AckGuard, Arrived};
 use crate::shard::leader::ShardLeader;
 
-/// The most stanzas that wait for other routers, in all (P7). More come back as errors.
+/// The limit for all lanes together (P7). Further stanzas are bounced.
 pub const PENDING_MAX: usize = 65_536;
-/// How many are so many that what can wait has to.
+/// The load at which optional work is deferred or dropped.
 const CROWD: usize = PENDING_MAX / 4;
-/// How often the deadlines are looked at, links that broke are made again, and what was refused goes again.
+/// The interval of timeouts, reconnections and retransmissions.
 const TICK: Duration = Duration::from_millis(250);
-/// For how many of them a new link waits until leaderships are [`out_of_doubt`]: one may be so for long, while the others have work.
+/// How many ticks a new link waits for leaderships to be [`out_of_doubt`].
 const DOUBT_TICKS: u32 = 4;
-/// The numbers of what goes to this router's own leaderships begin here: no link gets so far.
+/// Frames to local leaders are numbered from here, which no link reaches.
 const OWN_NUMBERS: u64 = 1 << 63;
-/// How many answers are taken at once, and how many questions go out again.
 const BATCH: usize = 256;
 
-/// The lanes of all shards, and what their task is told by.
 #[derive(Debug, Default)]
 pub struct Lanes {
     lanes: RwLock<Vec<Way>>,
-    /// How many stanzas wait, or are with other routers.
+    /// The stanzas that are queued or with other routers.
     total: AtomicUsize,
-    /// Told when there are none any more.
     emptied: Notify,
-    /// How much has gone to this router's own leaderships.
     sent_own: AtomicU64,
-    /// Shards whose lanes may be able to go on.
+    /// Shards whose lanes may be able to continue.
     stirred: Mutex<Vec<ShardId>>,
-    /// Who is to ask for whose presence when less is pending.
+    /// Deferred presence probes.
     questions: Mutex<BTreeSet<(Jid, Jid)>>,
     wake: Notify,
 }
@@ -82,7 +77,7 @@ impl Lanes {
         let after = lane.pending();
         if after != before {
             pending.store(after, Ordering::SeqCst);
-            // Wraps around where it gets less, and so gives the right sum.
+            // Wraps around for a decrease, which gives the right sum.
             let change = after.wrapping_sub(before);
             if self.total.fetch_add(change, Ordering::SeqCst).wrapping_add(change) == 0 {
                 self.emptied.notify_waiters();
@@ -95,7 +90,7 @@ impl Lanes {
         (0..self.lanes.read().len() as u32).map(ShardId)
     }
 
-    /// Whether nothing is pending for a shard: what comes now overtakes nothing.
+    /// Whether a stanza for a shard would overtake nothing.
     pub fn is_idle(&self, shard: ShardId) -> bool {
         self.lanes.read().get(shard.0 as usize).is_none_or(|way| way.pending.load(Ordering::SeqCst) == 0)
     }
@@ -105,17 +100,16 @@ impl Lanes {
         (Level::of(self.total.load(Ordering::Relaxed), PENDING_MAX), Level::of(self.questions.lock().len(), CROWD))
     }
 
-    /// Whether so much is pending that what can wait has to.
     pub fn is_crowded(&self) -> bool {
         self.total.load(Ordering::Relaxed) > CROWD
     }
 
-    /// Whether so many more questions for presence would be asked, now or later.
+    /// Whether so many more probes would be sent, now or later.
     pub fn takes_questions(&self, count: usize) -> bool {
         !self.is_crowded() || self.questions.lock().len() + count <= CROWD
     }
 
-    /// Puts off a question for presence. Where very many are, this one is never asked (P7).
+    /// Defers a probe, or drops it if too many are deferred (P7).
     pub fn put_off(&self, from: Jid, to: Jid) {
         let mut questions = self.questions.lock();
         if questions.len() < CROWD {
@@ -134,10 +128,7 @@ impl Lanes {
         std::iter::from_fn(|| questions.pop_first()).take(BATCH).collect()
     }
 
-    /// Adds a stanza for accounts of a shard.
-    ///
-    /// # Errors
-    /// It comes back: too many are pending.
+    /// Queues a parcel, or returns it if the lanes are full.
     pub fn push(&self, shard: ShardId, parcel: Parcel) -> Result<(), Parcel> {
         if self.total.load(Ordering::SeqCst) >= PENDING_MAX {
             queues::FORWARD.overflowed();
@@ -148,16 +139,14 @@ impl Lanes {
         Ok(())
     }
 
-    /// Adds what this router's own leadership has left for sessions: older than all that was sent to it since.
+    /// Queues what an ended local leadership held, ahead of newer stanzas.
     pub fn push_left(&self, shard: ShardId, arrived: Arrived) {
         self.with(shard, |lane| lane.push_left(Pending::new(Parcel::One(arrived))));
         self.stir(shard);
     }
 
-    /// Lets a stanza pass to this router's own leadership of its shard, with a token that has it come again from here if it is not done.
-    ///
-    /// # Errors
-    /// It comes back: others have to go before it.
+    /// Passes a parcel to the local leader, with a guard that has the lane retransmit it. Returns it if others must go
+    /// first.
     pub fn pass(self: &Arc<Self>, leading: &ShardLeader, parcel: Parcel) -> Result<Parcel, Parcel> {
         self.with(leading.shard, |lane| {
             if !lane.is_clear_for(own_place(leading)) {
@@ -167,7 +156,6 @@ impl Lanes {
         })
     }
 
-    /// The next stanza that may go to this router's own leadership.
     fn next_own(self: &Arc<Self>, leading: &ShardLeader) -> Option<Parcel> {
         self.with(leading.shard, |lane| {
             lane.next_for(own_place(leading))?;
@@ -185,7 +173,6 @@ impl Lanes {
         parcel
     }
 
-    /// A frame is refused: it waits again.
     fn refused(&self, shard: ShardId, number: u64) {
         self.with(shard, |lane| {
             lane.sent_mut(number).into_iter().for_each(Pending::comes_back);
@@ -193,14 +180,13 @@ impl Lanes {
         });
     }
 
-    /// Drops all such stanzas undone that are with no leader.
+    /// Drops the matching queued stanzas without completing their guards.
     pub fn discard(&self, is_it: impl Fn(&Arrived) -> bool) {
         let is_it = |pending: &Pending| matches!(&pending.parcel, Parcel::One(arrived) if is_it(arrived));
-        // Again: what has brought one forth goes back into its own lane when that is dropped.
+        // Repeated, because dropping a guard can put its cause back into a lane.
         while self.all().flat_map(|shard| self.with(shard, |lane| lane.take_if(is_it))).count() > 0 {}
     }
 
-    /// Waits until nothing is pending.
     pub async fn drained(&self) {
         loop {
             let mut emptied = std::pin::pin!(self.emptied.notified());
@@ -212,7 +198,7 @@ impl Lanes {
         }
     }
 
-    /// A shard has another leader, or something has come for it.
+    /// Wakes the task for a shard.
     pub fn stir(&self, shard: ShardId) {
         let mut stirred = self.stirred.lock();
         if stirred.last() != Some(&shard) {
@@ -227,46 +213,43 @@ fn own_place(leading: &ShardLeader) -> Place {
     Place { node: None, term: leading.state.term() }
 }
 
-/// A stanza on its way to this router's own leadership of its shard.
+/// A stanza on its way to a local leader.
 #[derive(Debug)]
 pub struct Own {
-    /// Weak: what it brings forth may be in these lanes too.
+    /// Weak, because the lanes may hold the stanzas that it causes.
     lanes: Weak<Lanes>,
-    /// The recipient's shard.
     pub shard: ShardId,
     number: u64,
     is_let_go: AtomicBool,
 }
 
 impl Own {
-    /// It brings forth something else, and is done when that is.
+    /// It now waits only for stanzas that it has caused.
     pub fn let_go(&self) {
         if !self.is_let_go.swap(true, Ordering::Relaxed) {
             self.tell(|lane| lane.let_go(self.number));
         }
     }
 
-    /// It is done.
     pub fn done(&self) {
         if let Some(Some(pending)) = self.tell(|lane| lane.answered(self.number)) {
             pending.parcel.done();
         }
     }
 
-    /// The leadership has not taken it, and is not to get it again. Returns who had waited for it before it was sent there.
+    /// Removes it from the lane, and returns the guard that it had before.
     pub fn take_back(&self) -> AckGuard {
         let pending = self.tell(|lane| lane.answered(self.number)).flatten();
         pending.map(|pending| pending.parcel.into_guard()).unwrap_or_default()
     }
 
-    /// It is not. It goes again with the next tick, or when there is another leader: at once it would come to the same end.
+    /// It is retransmitted with the next tick or to the next leader.
     pub fn refuse(&self) {
         if let Some(lanes) = self.lanes.upgrade() {
             lanes.refused(self.shard, self.number);
         }
     }
 
-    /// Something less is in the way of what waits.
     fn tell<R>(&self, act: impl FnOnce(&mut Lane<Pending>) -> R) -> Option<R> {
         let lanes = self.lanes.upgrade()?;
         let (result, is_followed) = lanes.with(self.shard, |lane| (act(lane), lane.is_followed()));
@@ -277,14 +260,12 @@ impl Own {
     }
 }
 
-/// What happens on the links to peers.
 enum Event {
     Up(NodeId, mpsc::Sender<ToOwner>),
     Down(NodeId),
     Answers(NodeId, Vec<FromOwner>),
 }
 
-/// The task's state.
 struct Task {
     router: Arc<Router>,
     lanes: Arc<Lanes>,
@@ -292,20 +273,18 @@ struct Task {
     peers: HashMap<NodeId, Peer>,
 }
 
-/// Another router.
 #[derive(Default)]
 struct Peer {
     sender: Option<mpsc::Sender<ToOwner>>,
     connecting: bool,
-    /// Whether it has been said that it can't be reached.
+    /// Whether its being unreachable has been logged.
     is_missed: bool,
     copies: Copies,
     last_number: u64,
-    /// The shards of the frames that are not answered.
+    /// The shards of the unanswered frames.
     in_flight: HashMap<u64, ShardId>,
 }
 
-/// Runs until the router ends.
 pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
     let (sender, mut events) = mpsc::channel(4 * BATCH);
     let mut task = Task { router, lanes: lanes.clone(), events: sender, peers: HashMap::default() };
@@ -315,7 +294,7 @@ pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
             biased;
             Some(event) = events.recv() => task.event(event),
             () = lanes.wake.notified() => {
-                // Not under the lock: what is sent may stir others.
+                // Outside the lock, because sending may wake other lanes.
                 let stirred = std::mem::take(&mut *lanes.stirred.lock());
                 task.go_on(stirred);
             }
@@ -325,7 +304,6 @@ pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
     }
 }
 
-/// What sending one stanza came to.
 enum Sent {
     OnItsWay,
     NotNow,
@@ -350,13 +328,11 @@ impl Task {
         self.forward_next(shard, node)
     }
 
-    /// To this router's own leadership.
     fn submit_next(&mut self, leading: &Arc<ShardLeader>) -> Sent {
         let is_taken = self.lanes.next_own(leading).is_some_and(|parcel| self.router.submit(leading, parcel));
         if is_taken { Sent::OnItsWay } else { Sent::NotNow }
     }
 
-    /// To another router.
     fn forward_next(&mut self, shard: ShardId, node: NodeId) -> Sent {
         let peer = self.peers.entry(node).or_default();
         let Some(sender) = &peer.sender else {
@@ -430,7 +406,7 @@ impl Task {
                         lane.lost(node);
                     });
                 }
-                // Where no replica here tells of the next leader, somebody else is to be asked.
+                // Without a local replica, another voter must be asked for the leader.
                 self.router.forget_leader(node);
             }
             Event::Answers(node, answers) => answers.into_iter().for_each(|answer| self.answer(node, answer)),
@@ -461,12 +437,11 @@ impl Task {
         }
     }
 
-    /// The shard of a frame that is not answered any more from now on.
     fn in_flight(&mut self, node: NodeId, number: u64) -> Option<ShardId> {
         self.peers.get_mut(&node)?.in_flight.remove(&number)
     }
 
-    /// A frame is answered for good: what waits behind it may go on.
+    /// A frame is finally answered, so its lane may continue.
     fn answered(&mut self, node: NodeId, number: u64) -> Option<Pending> {
         let shard = self.in_flight(node, number)?;
         let (pending, is_followed) = self.lanes.with(shard, |lane| (lane.answered(number), lane.is_followed()));
@@ -488,7 +463,7 @@ impl Task {
         let is_crowded = self.lanes.is_crowded();
         let (released, given_up) =
             self.lanes.with(shard, |lane| (parcel::release(lane, now), parcel::give_up(lane, now, is_crowded)));
-        // Not under the lock: what is done may be in a lane, too.
+        // Outside the lock, because completing a guard may touch a lane.
         released.into_iter().for_each(AckGuard::done);
         given_up.into_iter().for_each(|pending| pending.parcel.fail(&self.router, &late));
     }
@@ -498,7 +473,6 @@ impl Task {
         self.go_on(waiting);
     }
 
-    /// Makes the link to a peer, unless that is under way.
     fn connect(&mut self, node: NodeId) {
         let peer = self.peers.entry(node).or_default();
         if peer.connecting {
@@ -533,13 +507,13 @@ impl Task {
                     tokio::time::sleep(TICK).await;
                 }
             }
-            // The task has gone only when the router ends.
+            // The task ends only with the router.
             let _ = events.send(Event::Down(node)).await;
         });
     }
 }
 
-/// A router that was cut off hears first whether it still leads: if not, some of what waits in its lanes is out of date.
+/// A router that was cut off first learns whether it still leads. If not, some queued stanzas are out of date.
 async fn out_of_doubt(router: &Router) {
     for _ in 0..DOUBT_TICKS {
         if !router.held_shards().iter().any(|leading| leading.is_in_doubt()) {

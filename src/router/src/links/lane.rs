@@ -1,40 +1,34 @@
-//! The stanzas of one shard on their way to its leader, in order (P3). No I/O.
+//! One shard's stanzas on their way to its leader, in order (P3).
 //!
-//! All that is unanswered is with one leadership at a time, be it one of this router itself. Once that has refused one, everything stays
-//! here until the rest is answered as well; then what was refused goes again, in its old order, before what waits.
-//!
-//! What this router itself has worked at, and what waits only for stanzas that it has brought forth, is in nobody's way: those may have to
-//! go through a lane that waits for this one.
+//! All unanswered stanzas are with one leadership. After a refusal the lane waits for the other answers, then
+//! retransmits in the old order. A local stanza that only waits for stanzas that it has caused blocks nothing, because
+//! those may need this lane.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use smallvec::SmallVec;
 use vesta_wire::{NodeId, Term};
 
-/// A leadership that stanzas are sent to. A router that leads again in a newer term is another one: what the first one still has under way
-/// must not be overtaken there.
+/// A leadership. A newer term on the same router is another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// Whose it is; `None`: this router's own.
+    /// `None` for this router.
     pub node: Option<NodeId>,
-    /// Its term, as far as that is known.
     pub term: Term,
 }
 
-/// See the module's documentation. `T` is what travels.
 #[derive(Debug)]
 pub struct Lane<T> {
-    /// What this router's own leadership had for sessions when it ended. Older than all that follows.
+    /// What an ended local leadership held. Older than everything else.
     left: VecDeque<T>,
     waiting: VecDeque<T>,
-    /// Sent and not answered, by the number of the frame. All of them are with `at`.
+    /// By frame number. All are with `at`.
     in_flight: BTreeMap<u64, T>,
     at: Place,
-    /// Not answered either, and out of the way.
+    /// Unanswered, but blocking nothing.
     let_go: BTreeMap<u64, T>,
-    /// Sent and refused, while others are still in flight.
     refused: BTreeMap<u64, T>,
-    /// Who has refused something and not been told that the lane starts again.
+    /// The routers that have not yet been told that the lane restarts.
     refused_by: SmallVec<[NodeId; 1]>,
 }
 
@@ -53,27 +47,24 @@ impl<T> Default for Lane<T> {
 }
 
 impl<T> Lane<T> {
-    /// Adds something at the end.
     pub fn push(&mut self, item: T) {
         self.waiting.push_back(item);
     }
 
-    /// Adds something that goes before everything but others like it.
     pub fn push_left(&mut self, item: T) {
         self.left.push_back(item);
     }
 
-    /// What is to be sent next; `None` if nothing waits, or if `to` has to wait for the answers of another leadership, or for its own.
+    /// The next item, unless `to` must wait for answers first.
     pub fn next_for(&self, to: Place) -> Option<&T> {
         self.left.front().or(self.waiting.front()).filter(|_| self.is_free_for(to))
     }
 
-    /// Whether something waits to be sent.
     pub fn is_followed(&self) -> bool {
         !(self.left.is_empty() && self.waiting.is_empty())
     }
 
-    /// Whether something that comes now may be sent at once.
+    /// Whether a new item may be sent at once.
     pub fn is_clear_for(&self, to: Place) -> bool {
         !self.is_followed() && self.is_free_for(to)
     }
@@ -82,29 +73,25 @@ impl<T> Lane<T> {
         self.in_flight.is_empty() || (self.at == to && self.refused.is_empty())
     }
 
-    /// The first of what waits, to be taken away.
     pub fn take_next(&mut self) -> Option<T> {
         self.left.pop_front().or_else(|| self.waiting.pop_front())
     }
 
-    /// Those that are with no router, oldest first.
+    /// The items that no router has, oldest first.
     pub fn idle(&self) -> impl Iterator<Item = &T> {
         self.refused.values().chain(&self.left).chain(&self.waiting)
     }
 
-    /// The same, to be changed.
     pub fn idle_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.refused.values_mut().chain(&mut self.left).chain(&mut self.waiting)
     }
 
-    /// Those that are sent and not answered.
     pub fn in_flight(&self) -> impl Iterator<Item = &T> {
         self.in_flight.values()
     }
 
-    /// Takes out all such that are with no router, also where others are still in flight. Oldest first.
+    /// Removes the matching idle items, oldest first.
     pub fn take_if(&mut self, is_it: impl Fn(&T) -> bool) -> Vec<T> {
-        // Mostly it is none of many.
         if !self.idle().any(&is_it) {
             return Vec::new();
         }
@@ -120,12 +107,11 @@ impl<T> Lane<T> {
         taken
     }
 
-    /// Whether a frame to this router has to say that the lane starts again.
+    /// Whether the next frame to this router must say that the lane restarts.
     pub fn restarts(&self, to: NodeId) -> bool {
         self.refused_by.contains(&to)
     }
 
-    /// What was taken has been sent as this frame.
     pub fn sent(&mut self, to: Place, number: u64, item: T) {
         debug_assert!(self.in_flight.is_empty() || self.at == to, "two leaderships at a time");
         self.refused_by.retain(|it| Some(*it) != to.node);
@@ -133,18 +119,16 @@ impl<T> Lane<T> {
         self.in_flight.insert(number, item);
     }
 
-    /// What was sent as this frame and is not answered.
     pub fn sent_mut(&mut self, number: u64) -> Option<&mut T> {
         self.in_flight.get_mut(&number).or_else(|| self.let_go.get_mut(&number))
     }
 
-    /// What was sent to another router and is not answered.
     pub fn sent_to(&mut self, node: NodeId) -> impl Iterator<Item = &mut T> {
         let is_there = self.at.node == Some(node);
         self.in_flight.values_mut().filter(move |_| is_there)
     }
 
-    /// Something at this router itself has brought forth something else, and waits for that.
+    /// A local item now waits only for stanzas that it has caused.
     pub fn let_go(&mut self, number: u64) {
         if let Some(item) = self.in_flight.remove(&number) {
             self.let_go.insert(number, item);
@@ -152,14 +136,12 @@ impl<T> Lane<T> {
         self.restart_when_answered();
     }
 
-    /// A frame is answered for good.
     pub fn answered(&mut self, number: u64) -> Option<T> {
         let item = self.in_flight.remove(&number).or_else(|| self.let_go.remove(&number));
         self.restart_when_answered();
         item
     }
 
-    /// A frame is refused.
     pub fn refused(&mut self, number: u64) {
         if let Some(item) = self.let_go.remove(&number) {
             self.left.push_back(item);
@@ -172,7 +154,7 @@ impl<T> Lane<T> {
         self.restart_when_answered();
     }
 
-    /// The link to a router is lost: nobody knows what became of the frames on it.
+    /// A link is lost, so its frames may or may not have been processed.
     pub fn lost(&mut self, node: NodeId) {
         self.refused_by.retain(|it| *it != node);
         if self.at.node == Some(node) {
@@ -189,7 +171,7 @@ impl<T> Lane<T> {
         }
     }
 
-    /// How many wait, or are with other routers.
+    /// How many are queued or with other routers.
     pub fn pending(&self) -> usize {
         let elsewhere = if self.at.node.is_some() { self.in_flight.len() } else { 0 };
         self.left.len() + self.waiting.len() + self.refused.len() + elsewhere

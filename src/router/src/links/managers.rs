@@ -25,56 +25,46 @@ use crate::shard::delivery::{AckGuard, MessageId};
 
 /// Control frames that may be queued for one link. More close it, because its manager does not read.
 const CONTROL_MAX: usize = 65_536;
-/// Stanzas that may wait for their receipt on one link: far more than it holds. More end the link: its manager gives none.
+/// Stanzas that may await a receipt on one link. More close it.
 const ON_THE_WAY_MAX: usize = 65_536;
 
-/// A link to a connection manager.
 #[derive(Debug)]
 pub struct ManagerHandle {
-    /// Whose.
     pub name: ManagerName,
-    /// The manager's protocol version.
     pub version: u32,
     sender: mpsc::Sender<ToManager>,
     waiting: Mutex<Waiting>,
     wake: Notify,
-    /// Whether the link's reader is in the middle of a batch: acceptances are then sent at its end.
+    /// Whether the reader is in a batch, at whose end acceptances are sent.
     in_batch: AtomicBool,
-    /// More waits than [`CONTROL_MAX`] or [`ON_THE_WAY_MAX`]: the link is to end.
+    /// Cancelled when a limit is exceeded.
     broken: CancellationToken,
     gone: AtomicBool,
-    /// Stanzas whose receipt the manager has not given: their frames are done when it has. `None`: this process is the whole cluster,
-    /// and nobody would be left to know.
+    /// The stanzas that await a receipt. `None` in a single process.
     on_the_way: Option<Mutex<OnTheWay>>,
-    /// Told when the manager has given a receipt, and when the link is gone.
+    /// Notified of each receipt, and when the link is gone.
     step: Notify,
     copies: Copies,
 }
 
-/// See [`ManagerHandle::deliver`].
 #[derive(Debug, Default)]
 struct OnTheWay {
-    /// The last receipt that was asked for.
+    /// The last receipt requested.
     last: u64,
-    /// The last one that was given.
+    /// The last one received.
     taken: u64,
-    /// How many stanzas were refused.
     refused: u64,
     stanzas: VecDeque<(u64, OnItsWay)>,
 }
 
-/// A stanza whose receipt the manager has not given.
+/// A stanza that awaits its receipt.
 #[derive(Debug)]
 pub struct OnItsWay {
-    /// The shard of its sessions.
     pub shard: ShardId,
-    /// The leadership that has sent it. The link outlives that, and this router may lead the shard again.
+    /// The leadership that sent it, which the link may outlive.
     pub term: Term,
-    /// The stanza.
     pub stanza: Arc<Envelope>,
-    /// Its sessions, and its place in each.
     pub targets: SmallVec<[Target; 1]>,
-    /// Who waits for it to come.
     pub guard: AckGuard,
 }
 
@@ -85,17 +75,15 @@ struct Waiting {
     lagging: VecDeque<SessionId>,
 }
 
-/// What the writer of a link does next.
+/// What a link's writer sends next.
 pub enum Next {
-    /// Send this frame.
     Frame(ToManager),
-    /// Send one stanza of this session; put it back with [`ManagerHandle::lag`] while it has more.
+    /// One stanza of this session.
     Session(SessionId),
 }
 
 impl ManagerHandle {
-    /// A handle on the sending half of a link. `wants_receipts`: what a stanza brought forth is done only when the manager has it, so
-    /// that it is held by two nodes.
+    /// `wants_receipts`: a stanza's guard is held until the manager has it, so that two nodes hold it.
     pub fn new(name: ManagerName, sender: mpsc::Sender<ToManager>, wants_receipts: bool) -> Self {
         Self {
             on_the_way: wants_receipts.then(Mutex::default),
@@ -129,8 +117,7 @@ impl ManagerHandle {
         self.broken.cancel();
     }
 
-    /// The link is gone. Said before the sessions behind it are looked for, so that none is put behind it unseen. Returns what was on its
-    /// way: it may have come or not.
+    /// Marks the link as gone, before its sessions are looked up. Returns the stanzas that may not have arrived.
     pub fn set_gone(&self) -> Vec<OnItsWay> {
         self.gone.store(true, Ordering::SeqCst);
         self.step.notify_waiters();
@@ -138,7 +125,7 @@ impl ManagerHandle {
         std::mem::take(&mut on_the_way.lock().stanzas).into_iter().map(|(_, stanza)| stanza).collect()
     }
 
-    /// The manager has everything up to this receipt, but what it has `refused`: that is returned, and is for whoever leads now.
+    /// Completes the stanzas up to `receipt`, and returns the `refused` ones.
     pub fn taken(&self, receipt: u64, refused: &[u64]) -> Vec<OnItsWay> {
         let mut undone = Vec::new();
         let Some(on_the_way) = &self.on_the_way else { return undone };
@@ -150,7 +137,7 @@ impl ManagerHandle {
             on_the_way.stanzas.drain(..count).collect()
         };
         self.step.notify_waiters();
-        // Not under the lock: a frame that is done may have an answer to be delivered.
+        // Outside the lock, because a completed frame may deliver its answer.
         for (number, stanza) in come {
             match refused.contains(&number) {
                 true => undone.push(stanza),
@@ -160,7 +147,7 @@ impl ManagerHandle {
         undone
     }
 
-    /// Waits until the manager has everything that was sent so far. `false`: it has refused something meanwhile, or its link is gone.
+    /// Waits until the manager has everything sent so far. `false`: it refused something, or the link is gone.
     pub async fn all_taken(&self) -> bool {
         let Some(on_the_way) = &self.on_the_way else { return !self.is_gone() };
         let look = || {
@@ -182,7 +169,7 @@ impl ManagerHandle {
         }
     }
 
-    /// Somebody else waits, too, until the manager has a message to one of the shard's accounts, if it is on its way.
+    /// Makes `guard` wait with a message that awaits its receipt.
     pub fn await_message(&self, shard: ShardId, message: MessageId, guard: &AckGuard) {
         let Some(on_the_way) = &self.on_the_way else { return };
         let mut on_the_way = on_the_way.lock();
@@ -190,7 +177,7 @@ impl ManagerHandle {
         on_the_way.stanzas.iter_mut().map(|(_, stanza)| stanza).filter(is_it).for_each(|it| it.guard.join(guard));
     }
 
-    /// Likewise for the last stanza that is on its way to a session.
+    /// The same for a session's last stanza.
     pub fn await_last(&self, session: SessionId, guard: &AckGuard) {
         let Some(on_the_way) = &self.on_the_way else { return };
         let is_to_it =
@@ -200,7 +187,6 @@ impl ManagerHandle {
         }
     }
 
-    /// Looks at what is on its way to a session, with its place there.
     pub fn on_its_way_to(&self, session: SessionId, mut see: impl FnMut(Sequence, &OnItsWay)) {
         let Some(on_the_way) = &self.on_the_way else { return };
         for (_, stanza) in on_the_way.lock().stanzas.iter().filter(|(_, it)| it.shard == session.shard) {
@@ -209,7 +195,6 @@ impl ManagerHandle {
         }
     }
 
-    /// Whether the link is gone.
     pub fn is_gone(&self) -> bool {
         self.gone.load(Ordering::SeqCst)
     }
@@ -241,7 +226,7 @@ impl ManagerHandle {
         self.deliver(permit, frame, guard)
     }
 
-    /// Sends a stanza, and keeps its token until the manager has it. `false`: the link is gone.
+    /// Sends a stanza, and holds its guard until the manager has it. `false`: the link is gone.
     pub fn deliver(&self, permit: mpsc::Permit<'_, ToManager>, mut frame: ToManager, guard: &AckGuard) -> bool {
         if let ToManager::Deliver { stanza, trace, .. } = &mut frame {
             *trace = guard.trace();
@@ -251,7 +236,7 @@ impl ManagerHandle {
             (&self.on_the_way, &mut frame)
         {
             let mut on_the_way = on_the_way.lock();
-            // Whoever says so takes everything out afterwards.
+            // `set_gone` sets the flag before it takes the stanzas.
             if self.is_gone() {
                 return false;
             }
@@ -271,7 +256,6 @@ impl ManagerHandle {
         true
     }
 
-    /// Closes a session's stream with an error.
     pub fn close(&self, shard: ShardId, key: SessionKey, error: StreamError) {
         self.send(ToManager::Close {
             session: SessionId { shard, number: key.number },
@@ -280,13 +264,13 @@ impl ManagerHandle {
         });
     }
 
-    /// Has the writer send what the session's outbox holds.
+    /// Has the writer drain the session's outbox.
     pub fn lag(&self, session: SessionId) {
         self.waiting.lock().lagging.push_back(session);
         self.wake.notify_one();
     }
 
-    /// Tells the manager that a session's frames up to `sequence` are done, together with what else is to be told.
+    /// Queues an acceptance of a session's frames up to `sequence`.
     pub fn accept(&self, session: SessionId, epoch: Epoch, sequence: Sequence) {
         self.waiting.lock().accepted.insert(session, (epoch, sequence));
         // The reader clears the flag before it flushes: either it sees the entry, or this sees the flag cleared.
@@ -295,12 +279,11 @@ impl ManagerHandle {
         }
     }
 
-    /// The reader begins a batch.
     pub fn begin_batch(&self) {
         self.in_batch.store(true, Ordering::SeqCst);
     }
 
-    /// The reader has done its batch: acceptances go out.
+    /// Sends the batch's acceptances.
     pub fn end_batch(&self) {
         self.in_batch.store(false, Ordering::SeqCst);
         let mut waiting = self.waiting.lock();
@@ -339,7 +322,6 @@ impl ManagerHandle {
         }
     }
 
-    /// How many sessions wait for the writer.
     #[cfg(test)]
     pub fn lagging(&self) -> usize {
         self.waiting.lock().lagging.len()
@@ -364,7 +346,7 @@ impl ManagerHandle {
     }
 }
 
-/// The connection managers that are there, and those that have gone not long ago.
+/// The linked connection managers, and those lost recently.
 #[derive(Debug, Default)]
 pub struct Managers {
     known: Mutex<HashMap<ManagerName, Known>>,
@@ -374,9 +356,9 @@ pub struct Managers {
 struct Known {
     /// Whether a process with the same name has attached since this one.
     is_superseded: bool,
-    /// One, the newest at the end: a manager that finds this router under two names drops one of the two.
+    /// Usually one, the newest last. A manager that finds this router under two names drops one.
     links: SmallVec<[Arc<ManagerHandle>; 1]>,
-    /// When the newest link came; without link: when it went.
+    /// When the newest link was made, or when the last one was lost.
     since: Instant,
 }
 
@@ -396,7 +378,6 @@ impl Managers {
         known.since = now;
     }
 
-    /// A link has gone.
     pub fn detach(&self, link: &Arc<ManagerHandle>, now: Instant) {
         if let Some(known) = self.known.lock().get_mut(&link.name)
             && let Some(at) = known.links.iter().position(|it| Arc::ptr_eq(it, link))
@@ -406,29 +387,25 @@ impl Managers {
         }
     }
 
-    /// Forgets those that have been away for longer than `grace`: nothing depends on them any more (P7).
+    /// Forgets the managers that have been gone for longer than `grace` (P7).
     pub fn forget_lost(&self, now: Instant, grace: Duration) {
         self.known
             .lock()
             .retain(|_, known| !known.links.is_empty() || now.saturating_duration_since(known.since) <= grace);
     }
 
-    /// The link to this run of the manager, if it is up.
     pub fn link(&self, name: &ManagerName) -> Option<Arc<ManagerHandle>> {
         self.known.lock().get(name)?.links.last().cloned()
     }
 
-    /// Whether a link is up, and the manager has made no other since.
     pub fn is_newest(&self, link: &Arc<ManagerHandle>) -> bool {
         self.link(&link.name).is_some_and(|newest| Arc::ptr_eq(&newest, link))
     }
 
-    /// All links that are up.
     pub fn links(&self) -> Vec<Arc<ManagerHandle>> {
         self.known.lock().values().filter_map(|known| known.links.last().cloned()).collect()
     }
 
-    /// For how long the link to this run of a manager has been up; `None`: it is not.
     pub fn attached_for(&self, name: &ManagerName, now: Instant) -> Option<Duration> {
         let known = self.known.lock();
         let known = known.get(name).filter(|it| !it.links.is_empty())?;

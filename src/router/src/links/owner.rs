@@ -1,4 +1,4 @@
-//! The links of routers that forward to this one: their stanzas come in here, for the shards that this router leads.
+//! Serves the links of routers that forward stanzas to this one.
 
 use std::sync::Arc;
 
@@ -18,12 +18,11 @@ use crate::router::Router;
 use crate::shard::delivery::{AckGuard, Arrived, Broadcast};
 use crate::shard::leader::{Refused, Work, overloaded};
 
-/// How many stanzas are taken at once.
 const BATCH: usize = 256;
 /// How many unanswered stanzas of one router are a crowd: a 64th of [`PENDING_MAX`].
 const CROWD: usize = PENDING_MAX / 64;
 
-/// The answers on their way back over one link: as many as the other router has stanzas under way.
+/// The answers queued for one link, bounded by the other router's lanes.
 pub struct Answers {
     router: Arc<Router>,
     state: Mutex<State>,
@@ -33,7 +32,7 @@ pub struct Answers {
 #[derive(Default)]
 struct State {
     queue: Vec<FromOwner>,
-    /// Shards of which a frame was refused: those behind it are refused too, until one says that the shard starts again.
+    /// Shards with a refused frame. Their later frames are refused too, until the lane restarts.
     refusing: HashSet<ShardId>,
 }
 
@@ -55,17 +54,16 @@ impl Answers {
         Arc::new(Self { router, state: Mutex::default(), wake: Notify::new() })
     }
 
-    /// Whether very many frames are not answered: the token of each holds this.
+    /// Each unanswered frame's guard holds a reference.
     pub fn is_crowded(self: &Arc<Self>) -> bool {
         Arc::strong_count(self) > CROWD
     }
 
-    /// A frame is done with.
     pub fn done(&self, number: u64) {
         self.send(FromOwner::Done { numbers: number..=number });
     }
 
-    /// A frame is refused, and with it those of its shard behind it.
+    /// Refuses a frame, and its shard's later ones.
     pub fn refuse(&self, number: u64, shard: ShardId) {
         let leader = self.router.leader(shard);
         self.state.lock().refusing.insert(shard);
@@ -77,7 +75,6 @@ impl Answers {
         self.wake.notify_one();
     }
 
-    /// Whether a frame of the shard may be worked at.
     fn takes(&self, shard: ShardId, restarts: bool) -> bool {
         let mut state = self.state.lock();
         if restarts {
@@ -98,7 +95,6 @@ impl std::fmt::Debug for Answers {
     }
 }
 
-/// Serves the link of another router that forwards to this one.
 pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String>) {
     let Some(ToOwner::Hello { node, version }) = link.receiver.recv().await else {
         tracing::warn!(?peer, "closing a router's link that did not begin with a hello frame");
@@ -133,7 +129,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     tracing::info!(%node, "router unlinked");
 }
 
-/// Takes one stanza from a router. A frame whose token is dropped undone is refused.
+/// Dropping the guard refuses the frame.
 fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwner) {
     let ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace } = frame else { return };
     let failed = |error: StanzaError| answers.send(FromOwner::Failed { number, error });
@@ -156,8 +152,7 @@ fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwn
     };
     match leading.submit(&to, Work::Inbound(Arrived { stanza, ingress, guard })) {
         Ok(()) | Err(Refused::Over(_)) => {}
-        // Its sender is told by the router that it came from, with the client's frame: should this one be lost, either neither has happened
-        // or both.
+        // The sending router bounces it, tied to the client's frame.
         Err(Refused::Full(work)) => {
             router.metrics.refused("stanza");
             failed(overloaded());

@@ -15,8 +15,9 @@ use super::{AckGuard, Left, Unconfirmed};
 use crate::links::managers::ManagerHandle;
 
 /// Whether the shard holds a stream management checkpoint of the session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(super) enum CheckpointState {
+    #[default]
     None,
     /// This leader has saved one.
     Saved,
@@ -24,7 +25,7 @@ pub(super) enum CheckpointState {
     Heard,
 }
 
-#[derive(Debug)]
+#[derive(Default)]
 pub(super) struct Mailbox {
     pub(super) epoch: Epoch,
     /// `None` until the manager has announced the session.
@@ -54,21 +55,7 @@ pub(super) struct Mailbox {
 impl Mailbox {
     /// A session taken over from another leader, and not yet announced.
     pub(super) fn inherited(key: SessionKey) -> Self {
-        Self {
-            epoch: Epoch(key.epoch),
-            inbox: None,
-            outbox: Outbox::inherited(),
-            link: None,
-            lagging: false,
-            overflowing: false,
-            is_away: false,
-            announced: Entries::default(),
-            heard: None,
-            csi_buffer: None,
-            checkpoint: CheckpointState::None,
-            attempt: 0,
-            fence: None,
-        }
+        Self { epoch: Epoch(key.epoch), outbox: Outbox::inherited(), ..Self::default() }
     }
 
     /// Wakes a resumption that waits for the session to settle.

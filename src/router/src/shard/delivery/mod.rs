@@ -203,8 +203,7 @@ impl Delivery {
 
     /// Whether the session's manager has bound or announced it here.
     pub fn knows(&self, key: SessionKey) -> bool {
-        let sessions = self.sessions.lock();
-        sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number)).is_some_and(|mailbox| mailbox.link.is_some())
+        self.read(key, |mailbox| mailbox.link.is_some())
     }
 
     /// Whether a message is known to have been sent to a session.
@@ -254,10 +253,8 @@ impl Delivery {
 
     /// Whether a session has capacity for more offline messages.
     pub fn has_capacity(&self, key: SessionKey) -> bool {
-        let sessions = self.sessions.lock();
-        let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
         // Without a link, only this leader would have them.
-        mailbox.is_some_and(|mailbox| mailbox.link.is_some() && mailbox.outbox.has_capacity())
+        self.read(key, |mailbox| mailbox.link.is_some() && mailbox.outbox.has_capacity())
     }
 
     /// A session's stream has ended, so further stanzas stay here.
@@ -267,11 +264,7 @@ impl Delivery {
 
     /// A session is detached. Only the senders of recognisable messages keep waiting.
     pub fn detached(&self, key: SessionKey) {
-        let mut sessions = self.sessions.lock();
-        let mailbox = sessions.as_mut().and_then(|sessions| sessions.get_mut(&key.number));
-        let released = mailbox.map(Mailbox::go_away).unwrap_or_default();
-        drop(sessions);
-        end_all(released);
+        end_all(self.change(key.number, Mailbox::go_away));
     }
 
     /// The messages that only these sessions were sent, each once. From now on they count as sent to one more.
@@ -318,10 +311,7 @@ impl Delivery {
 
     /// Registers an inbound frame. `None`: the session is unknown in this epoch, not yet announced, or being resumed.
     pub fn arrive(&self, number: u64, epoch: Epoch, sequence: Sequence) -> Option<Arrival> {
-        let mut sessions = self.sessions.lock();
-        let mailbox =
-            sessions.as_mut()?.get_mut(&number).filter(|mailbox| mailbox.epoch == epoch && mailbox.fence.is_none())?;
-        Some(mailbox.inbox.as_mut()?.arrive(sequence))
+        self.with(number, epoch, |it| Some(it.inbox.as_mut().filter(|_| it.fence.is_none())?.arrive(sequence)))?
     }
 
     /// Marks an inbound frame as done, and tells the manager if the finished prefix has grown.
@@ -341,10 +331,19 @@ impl Delivery {
         end_all(released.unwrap_or_default());
     }
 
+    /// Reads a session's mailbox in any epoch. Without one, the result is the default.
+    fn read<R: Default>(&self, key: SessionKey, look: impl FnOnce(&Mailbox) -> R) -> R {
+        self.sessions.lock().as_ref().and_then(|all| all.get(&key.number)).map(look).unwrap_or_default()
+    }
+
+    /// The same for a change.
+    fn change<R: Default>(&self, number: u64, act: impl FnOnce(&mut Mailbox) -> R) -> R {
+        self.sessions.lock().as_mut().and_then(|all| all.get_mut(&number)).map(act).unwrap_or_default()
+    }
+
+    /// Changes a session's mailbox if it is in this epoch.
     fn with<R>(&self, number: u64, epoch: Epoch, act: impl FnOnce(&mut Mailbox) -> R) -> Option<R> {
-        let mut sessions = self.sessions.lock();
-        let mailbox = sessions.as_mut()?.get_mut(&number)?;
-        (mailbox.epoch == epoch).then(|| act(mailbox))
+        self.change(number, |mailbox| (mailbox.epoch == epoch).then(|| act(mailbox)))
     }
 }
 

@@ -34,9 +34,7 @@ impl Delivery {
 
     /// Whether a session is detached and has no manager.
     fn is_away(&self, key: SessionKey) -> bool {
-        let sessions = self.sessions.lock();
-        let mailbox = sessions.as_ref().and_then(|sessions| sessions.get(&key.number));
-        mailbox.is_none_or(|mailbox| mailbox.link.is_none() && mailbox.is_away)
+        !self.read(key, |mailbox| mailbox.link.is_some() || !mailbox.is_away)
     }
 
     /// Waits until a session's manager has all its stanzas. `false`: some are only here.
@@ -48,8 +46,6 @@ impl Delivery {
 
     /// A session's link, if the outbox has been sent completely.
     fn link_of(&self, key: SessionKey) -> Option<Arc<ManagerHandle>> {
-        let sessions = self.sessions.lock();
-        let mailbox = sessions.as_ref()?.get(&key.number)?;
-        mailbox.link.clone().filter(|_| !mailbox.outbox.has_unsent())
+        self.read(key, |mailbox| mailbox.link.clone().filter(|_| !mailbox.outbox.has_unsent()))
     }
 }

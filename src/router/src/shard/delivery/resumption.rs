@@ -50,36 +50,23 @@ impl Delivery {
 
     /// The ids of a session's stored messages whose guards are awaited.
     pub fn awaited(&self, key: SessionKey) -> Vec<LogId> {
-        let sessions = self.sessions.lock();
-        sessions
-            .as_ref()
-            .and_then(|mailbox| mailbox.get(&key.number))
-            .map(|mailbox| mailbox.outbox.awaited())
-            .unwrap_or_default()
+        self.read(key, |mailbox| mailbox.outbox.awaited())
     }
 
     /// Releases the guards of a session's stanzas that are safe.
     pub fn release(&self, key: SessionKey, is_safe: impl Fn(&Envelope) -> bool) {
-        let mut sessions = self.sessions.lock();
-        let mailbox = sessions.as_mut().and_then(|sessions| sessions.get_mut(&key.number));
-        let released = mailbox.map(|mailbox| mailbox.outbox.release(is_safe)).unwrap_or_default();
-        drop(sessions);
-        end_all(released);
+        end_all(self.change(key.number, |mailbox| mailbox.outbox.release(is_safe)));
     }
 
     /// The ids of a session's stored messages after `delivered`.
     pub fn open(&self, key: SessionKey, delivered: Sequence) -> Vec<LogId> {
-        let sessions = self.sessions.lock();
-        let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
-        mailbox.map(|mailbox| mailbox.outbox.open(delivered).collect()).unwrap_or_default()
+        self.read(key, |mailbox| mailbox.outbox.open(delivered).collect())
     }
 
     /// Its recognisable messages after `delivered`, stored or not, oldest first.
     pub fn open_messages(&self, key: SessionKey, delivered: Sequence) -> Vec<Arc<Envelope>> {
-        let sessions = self.sessions.lock();
-        let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
-        let open = mailbox.into_iter().flat_map(|mailbox| mailbox.outbox.behind(delivered));
-        open.filter(|stanza| MessageId::to_account(stanza).is_some()).cloned().collect()
+        let is_recognisable = |stanza: &&Arc<Envelope>| MessageId::to_account(stanza).is_some();
+        self.read(key, |mailbox| mailbox.outbox.behind(delivered).filter(is_recognisable).cloned().collect())
     }
 
     /// The session's counts. `None`: frames are in progress, or it was not announced here.
@@ -93,29 +80,22 @@ impl Delivery {
 
     /// The messages that a session has, if it has everything up to `delivered`.
     pub fn got(&self, key: SessionKey, delivered: Sequence) -> Entries {
-        let sessions = self.sessions.lock();
-        let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
-        mailbox.map(|mailbox| mailbox.outbox.got(delivered)).unwrap_or_default()
+        self.read(key, |mailbox| mailbox.outbox.got(delivered))
     }
 
     /// The same for its broadcast high-water marks.
     pub fn heard(&self, key: SessionKey, delivered: Sequence) -> Heard {
-        let sessions = self.sessions.lock();
-        let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
-        mailbox.map(|mailbox| mailbox.heard_up_to(delivered)).unwrap_or_default()
+        self.read(key, |mailbox| mailbox.heard_up_to(delivered))
     }
 
     /// Whether the session's inbound count and all its unacked stanzas are known here.
     pub fn is_whole(&self, key: SessionKey) -> bool {
-        let sessions = self.sessions.lock();
-        let mailbox = sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number));
-        mailbox.is_some_and(|mailbox| mailbox.inbox.is_some() && !mailbox.outbox.lacks())
+        self.read(key, |mailbox| mailbox.inbox.is_some() && !mailbox.outbox.lacks())
     }
 
     /// Whether a later resumption request has been granted.
     pub fn is_granted_after(&self, key: SessionKey, attempt: u64) -> bool {
-        let sessions = self.sessions.lock();
-        sessions.as_ref().and_then(|mailbox| mailbox.get(&key.number)).is_some_and(|mailbox| mailbox.attempt > attempt)
+        self.read(key, |mailbox| mailbox.attempt > attempt)
     }
 
     /// Attaches a resumed session to `link`, and retransmits what follows `delivered`. Returns whether it may have

@@ -141,22 +141,18 @@ impl Delivery {
 
     /// Makes `guard` wait with the first copy of a message, if that is still awaited.
     pub fn await_message(&self, number: u64, message: MessageId, guard: &AckGuard) {
-        let mut sessions = self.sessions.lock();
-        let Some(mailbox) = sessions.as_mut().and_then(|sessions| sessions.get_mut(&number)) else { return };
-        match mailbox.outbox.guard_of(message) {
+        self.change(number, |mailbox| match mailbox.outbox.guard_of(message) {
             Some(waiting) => waiting.join(guard),
             None => mailbox.link.iter().for_each(|link| link.await_message(self.shard, message, guard)),
-        }
+        });
     }
 
     /// Makes `guard` wait with the session's last awaited stanza.
     pub fn await_last(&self, number: u64, guard: &AckGuard) {
-        let mut sessions = self.sessions.lock();
-        let Some(mailbox) = sessions.as_mut().and_then(|sessions| sessions.get_mut(&number)) else { return };
-        match mailbox.outbox.last_guard() {
+        self.change(number, |mailbox| match mailbox.outbox.last_guard() {
             Some(waiting) => waiting.join(guard),
             None => mailbox.link.iter().for_each(|link| link.await_last(self.id(number), guard)),
-        }
+        });
     }
 
     /// Sends a lagging session's next stanza and returns its guard. `None`: the session has caught up.

@@ -40,12 +40,8 @@ pub(super) struct Detached {
 impl Failover {
     /// When a detached session expires. Each leadership starts the timer anew.
     pub(super) fn waits_until(&self, key: SessionKey, resumption: &Resumption, now: Instant) -> Instant {
-        *self
-            .detached
-            .deadlines
-            .lock()
-            .entry(key.number)
-            .or_insert(now + Duration::from_secs(resumption.seconds.into()))
+        let deadline = now + Duration::from_secs(resumption.seconds.into());
+        *self.detached.deadlines.lock().entry(key.number).or_insert(deadline)
     }
 
     fn overdue(&self, now: Instant) -> Vec<u64> {

@@ -86,17 +86,7 @@ impl ShardLeader {
             // Dropping the sender tells the administrator.
             Work::Administer { .. } => "administer",
             // The next sweep retries a lost session. The others are never refused.
-            Work::StreamEnded { .. }
-            | Work::Outbound { .. }
-            | Work::Logged(_)
-            | Work::Rejected { .. }
-            | Work::MakeResumable { .. }
-            | Work::Failover(_)
-            | Work::Unknown { .. }
-            | Work::FlushOffline
-            | Work::Timer(_)
-            | Work::Close { .. }
-            | Work::Ended { .. } => "session",
+            _ => "session",
         });
     }
 

@@ -72,16 +72,8 @@ impl<'a> ShardPorts<'a> {
         frame: Option<IngressId>,
         ingress: Option<IngressId>,
     ) -> Self {
-        Self {
-            leader,
-            guard,
-            frame,
-            parts: AtomicU32::new(0),
-            ingress,
-            is_in_log: AtomicBool::new(false),
-            is_futile: AtomicBool::new(false),
-            has_successor: AtomicBool::new(false),
-        }
+        let (parts, is_in_log, is_futile, has_successor) = Default::default();
+        Self { leader, guard, frame, ingress, parts, is_in_log, is_futile, has_successor }
     }
 
     pub fn is_in_log(&self) -> bool {
