@@ -176,6 +176,7 @@ impl Router {
         guard.done();
     }
 
+    /// Answers a stanza with an error, unless it is a response itself.
     pub fn bounce(self: &Arc<Self>, stanza: &Envelope, error: &StanzaError) {
         self.metrics.bounced();
         let Some(answer) = stanza.error(error) else { return };

@@ -25,7 +25,7 @@ pub(super) enum CheckpointState {
     Heard,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct Mailbox {
     pub(super) epoch: Epoch,
     /// `None` until the manager has announced the session.
