@@ -227,7 +227,7 @@ mod tests {
 
     const JULIET: &str = "juliet@example.com";
     const TYBALT: &str = "tybalt@example.net";
-    const ROOM: &str = "ball@rooms.example.com";
+    const ROOM: &str = "ball@rooms.example.net";
 
     fn world() -> World {
         let config = crate::Config { blocking: Config { enabled: true, items_max: 3 }, ..Default::default() };
@@ -422,8 +422,9 @@ mod tests {
         };
         join(&tybalt, "cat");
         tybalt.sends(&format!(
-            "<iq type='set' id='c' to='{ROOM}'><query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query></iq>",
-            ns::MUC_OWNER
+            "<iq type='set' id='c' to='{ROOM}'><query xmlns='{}'>{}</query></iq>",
+            ns::MUC_OWNER,
+            "<x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_whois'><value>anyone</value></field></x>"
         ));
         say(&tybalt, "<subject>masks</subject>");
         invite();

@@ -172,7 +172,7 @@ fn a_new_leader_is_given_back_what_the_client_has_not_acknowledged() {
         };
         assert_eq!((received, delivered, accepted), (Sequence(3), Sequence(1), Sequence(1)));
         assert_eq!(entries, Entries::new(0, [97, 98, 99]));
-        let outcome = Announced::Continues { term: Term(0), accepted, lacks: true };
+        let outcome = Announced::Continues { term: Term(2), accepted, lacks: true };
         router.send(ToManager::Announced { session: session(7), epoch: Epoch(1), outcome }).await;
         assert_eq!(router.delivered(7).await, 1);
         let ToRouter::Restore { last, stanzas, .. } = router.next().await else { panic!("nothing is given back") };

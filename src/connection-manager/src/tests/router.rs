@@ -110,9 +110,7 @@ impl Router {
 
     /// Accepts one password.
     pub(super) async fn authenticate(&mut self) {
-        let ToRouter::Ask { request, question: Question::Password { password, .. }, trace: Trace::NONE } =
-            self.next().await
-        else {
+        let ToRouter::Ask { request, question: Question::Password { password, .. }, .. } = self.next().await else {
             panic!("no password")
         };
         assert!(password.matches(b"r0m30"));

@@ -49,9 +49,8 @@ async fn answer(router: &Router, outcome: Announced) {
     router.send(ToManager::Announced { session: session(7), epoch: Epoch(1), outcome }).await;
 }
 
-/// The leader of the newest term says so.
-fn continues(accepted: u64) -> Announced {
-    Announced::Continues { term: Term(0), accepted: Sequence(accepted), lacks: false }
+fn continues(term: u64, accepted: u64) -> Announced {
+    Announced::Continues { term: Term(term), accepted: Sequence(accepted), lacks: false }
 }
 
 /// What it says may mean something else by now.
@@ -116,7 +115,7 @@ fn a_gap_is_announced_and_filled() {
         router.deliver(7, 1, 2, chat("two")).await;
         router.deliver(7, 1, 3, chat("three")).await;
         assert_eq!(announcement(&mut router).await, (0, 0));
-        answer(&router, continues(0)).await;
+        answer(&router, continues(1, 0)).await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
             router.deliver(7, 1, sequence, chat(body)).await;
         }
@@ -163,7 +162,7 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
                 break;
             }
         }
-        answer(&router, continues(0)).await;
+        answer(&router, continues(3, 0)).await;
         router.deliver(7, 4, 1, chat("of term 4")).await;
         let old = Target { session: 7, epoch: Epoch(1), sequence: Sequence(2) };
         let stanza = chat("of term 3");
@@ -282,7 +281,7 @@ fn p3_a_new_leader_gets_what_was_not_accepted_in_order_and_exactly_once() {
         let (received, accepted) = announcement(&mut padua).await;
         assert!(received == 1 && accepted <= 1);
         juliet.send("<message id='5'/>").await;
-        answer(&padua, continues(2)).await;
+        answer(&padua, continues(2, 2)).await;
         let mut inbound = Vec::new();
         while inbound.len() < 3 {
             match padua.next().await {
@@ -314,7 +313,7 @@ fn a_lost_link_comes_back_and_its_sessions_go_on() {
         let mut router = world.dialer.accept("verona").await;
         router.welcome(1, &["verona"]).await;
         assert_eq!(announcement(&mut router).await, (0, 0));
-        answer(&router, continues(0)).await;
+        answer(&router, continues(1, 0)).await;
         for n in 1..=2 {
             assert_eq!(router.stanza(7).await.0, n);
         }
@@ -335,7 +334,7 @@ fn while_there_is_no_leader_the_session_stays_and_its_stanzas_wait() {
         juliet.send("<message id='1'/>").await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         assert_eq!(announcement(&mut router).await.1, 0);
-        answer(&router, continues(0)).await;
+        answer(&router, continues(2, 0)).await;
         loop {
             match router.next().await {
                 ToRouter::Inbound { sequence: Sequence(1), .. } => break,
@@ -360,7 +359,7 @@ fn a_presumed_leader_that_is_none_is_asked_again_until_it_is() {
         answer(&router, not_yet).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         announcement(&mut router).await;
-        answer(&router, continues(0)).await;
+        answer(&router, continues(2, 0)).await;
     });
 }
 
@@ -376,7 +375,7 @@ fn a_session_that_was_bound_in_an_earlier_term_is_announced() {
             router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
             router.bind(7).await;
             assert_eq!(announcement(&mut router).await, (0, 0));
-            answer(&router, continues(0)).await;
+            answer(&router, continues(2, 0)).await;
         };
         tokio::join!(juliet.log_in("balcony"), serve);
         juliet.send("<message id='1'/>").await;
@@ -432,7 +431,7 @@ fn an_end_that_was_not_accepted_is_told_to_the_next_leader() {
         assert!(matches!(router.inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         announcement(&mut router).await;
-        answer(&router, continues(0)).await;
+        answer(&router, continues(2, 0)).await;
         assert!(matches!(router.inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
         router.accept(7, 1).await;
         router.send(ToManager::Leaders(vec![leader(3, 1)])).await;
@@ -567,7 +566,7 @@ fn a_client_that_becomes_inactive_is_held_back_by_the_router_that_leads() {
         juliet.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         let ToRouter::Announce { .. } = router.next().await else { panic!("not announced") };
-        answer(&router, continues(0)).await;
+        answer(&router, continues(2, 0)).await;
         assert_eq!(state(&mut router).await, (ClientState::Inactive, true));
         juliet.send("<active xmlns='urn:xmpp:csi:0'/>").await;
         assert_eq!(state(&mut router).await, (ClientState::Active, false));

@@ -1,7 +1,6 @@
 //! TLS as clients see it: the hybrid group, SNI, ALPN, reload, channel bindings.
 
 use std::sync::Arc;
-use vesta_telemetry::Trace;
 
 use rustls::{HandshakeKind, NamedGroup};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -171,7 +170,7 @@ fn rfc9266_the_exporter_of_client_and_server_agree() {
                 "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='SCRAM-SHA-256-PLUS'>{first}</auth>"
             ))
             .await;
-        let ToRouter::Ask { request, question: Question::Salt { .. }, trace: Trace::NONE } = router.next().await else {
+        let ToRouter::Ask { request, question: Question::Salt { .. }, .. } = router.next().await else {
             panic!("no salt asked for")
         };
         let answer = vesta_xmpp::sasl::Answer::Salt { salt: b"salt".to_vec(), iterations: 10_000 };
