@@ -47,6 +47,15 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0048.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.2</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>in PEP and in private XML storage, converted both ways</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0049.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.2</xmpp:version>
@@ -72,11 +81,29 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0055.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.3</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>off by default</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0059.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0.1</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
         <xmpp:note>for archives; without access by index, which the specification leaves open</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0060.html"/>
+        <xmpp:status>partial</xmpp:status>
+        <xmpp:version>1.30.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>leaf nodes, with one subscription per JID</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -99,6 +126,14 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0084.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.1.4</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0092.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.1</xmpp:version>
@@ -107,10 +142,26 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0115.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.6.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0128.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0.1</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0153.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.1.1</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -127,6 +178,23 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0.1</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0163.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.2.2</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0172.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.1</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>a PEP node</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -174,6 +242,31 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0215.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.0.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>STUN and TURN, with time-limited credentials</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0222.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0223.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.1.1</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0249.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.2</xmpp:version>
@@ -188,6 +281,15 @@
         <xmpp:version>1.0.1</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
         <xmpp:note>deviation: an error without the original content is copied only if it answers one of the account's last 64 eligible messages</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0292.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.12.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>separate from vcard-temp</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -243,6 +345,24 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0353.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.8.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>proposals reach all devices, are archived, and trigger push notifications</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0357.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.4.1</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>the user's server; no message text by default</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0359.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>0.7.0</xmpp:version>
@@ -257,6 +377,65 @@
         <xmpp:version>1.1.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
         <xmpp:note>direct TLS, with ALPN</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0377.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.4.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0379.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.3.3</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0384.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.9.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>the server's part: open nodes with publish options, and archived messages</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0390.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.3.2</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>SHA-256 and SHA-512</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0398.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.0.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0401.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.5.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>without a landing page</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0402.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.2.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -296,6 +475,15 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0433.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.1.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>sorted by address, without numbers of users</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0440.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0.0</xmpp:version>
@@ -309,6 +497,15 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>0.2.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0445.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.2.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>off by default</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -342,6 +539,15 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>0.1.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0490.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.0.1</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>with server assist</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>

@@ -165,6 +165,12 @@ def rooms() -> list[Panel]:
             {"sent": rate("vesta_router_stanzas_spread_total"), "received": rate("vesta_router_message_fan_out_recipients_sum")},
         ),
         rate_by("Copies between nodes", "vesta_router_stanzas_spread_copies_total", "instance"),
+        graph(
+            "Module events",
+            "cps",
+            {"{{module}} {{event}}": rate("vesta_module_events_total", "module, event") + " or on () vector(0)"},
+            "Pubsub, PEP, push notifications, spam reports and invitations.",
+        ),
     ]
 
 
@@ -238,7 +244,7 @@ DASHBOARDS = {
     "managers": ("Connection managers", managers),
     "routers": ("Routers and Raft", routers),
     "delivery": ("Delivery", delivery),
-    "rooms": ("Rooms", rooms),
+    "rooms": ("Rooms and modules", rooms),
     "storage": ("Storage", storage),
     "security": ("Security", security),
     "capacity": ("Capacity", capacity),

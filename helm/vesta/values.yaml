@@ -64,6 +64,13 @@ redis:
   # -- The Secret's key for the URL.
   urlKey: url
 
+turn:
+  # -- STUN and TURN servers for calls, as URIs such as `turn:turn.example.com:3478`.
+  # @schema {items: {type: string, pattern: "^(stun|turn)s?:"}}
+  services: []
+  # -- Secret whose key `secret` is the TURN servers' shared secret.
+  existingSecret: ""
+
 tls:
   # -- Source of the certificates that clients see.
   # @schema {enum: [selfSigned, existingSecret, certManager]}

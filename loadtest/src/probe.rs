@@ -33,7 +33,7 @@ fn mark(element: &str) -> Vec<u8> {
 #[derive(Debug)]
 pub struct Writer {
     before_id: Vec<u8>,
-    mark: &'static [u8],
+    mark: Vec<u8>,
     after: Vec<u8>,
 }
 
@@ -48,17 +48,33 @@ impl Writer {
         Self::of_type("groupchat", room, bytes)
     }
 
+    /// Requests that publish an item to a pubsub node, likewise.
+    pub fn to_node(service: &str, node: &str, bytes: usize) -> Self {
+        let open = format!(
+            "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='{node}'><item><probe xmlns='urn:vesta:loadtest'>"
+        );
+        Self::padded(
+            format!("<iq to='{service}' type='set' id='"),
+            open,
+            "</body></probe></item></publish></pubsub></iq>",
+            bytes,
+        )
+    }
+
     fn of_type(kind: &str, to: &str, bytes: usize) -> Self {
-        const END: &[u8] = b"</body></message>";
-        let before_id = format!("<message to='{to}' type='{kind}' id='").into_bytes();
-        let bare = before_id.len() + DIGITS + b"'>".len() + BODY.len() + NUMBERS + END.len();
-        let after = [&vec![b'.'; bytes.saturating_sub(bare)][..], END].concat();
-        Self { before_id, mark: &BODY, after }
+        Self::padded(format!("<message to='{to}' type='{kind}' id='"), String::new(), "</body></message>", bytes)
+    }
+
+    fn padded(before_id: String, open: String, end: &str, bytes: usize) -> Self {
+        let mark = [open.as_bytes(), &BODY].concat();
+        let bare = before_id.len() + DIGITS + b"'>".len() + mark.len() + NUMBERS + end.len();
+        let after = [&vec![b'.'; bytes.saturating_sub(bare)][..], end.as_bytes()].concat();
+        Self { before_id: before_id.into_bytes(), mark, after }
     }
 
     /// Presences to all contacts.
     pub fn presences() -> Self {
-        Self { before_id: b"<presence id='".to_vec(), mark: &STATUS, after: b"</status></presence>".to_vec() }
+        Self { before_id: b"<presence id='".to_vec(), mark: STATUS.clone(), after: b"</status></presence>".to_vec() }
     }
 
     /// Appends one.
@@ -66,7 +82,7 @@ impl Writer {
         let Probe { number, sent_us } = probe;
         out.extend_from_slice(&self.before_id);
         write!(out, "{number:0DIGITS$}'>").expect("memory can be written to");
-        out.extend_from_slice(self.mark);
+        out.extend_from_slice(&self.mark);
         write!(out, "{number:0DIGITS$}:{sent_us:0DIGITS$}:").expect("memory can be written to");
         out.extend_from_slice(&self.after);
     }

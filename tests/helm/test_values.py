@@ -21,6 +21,7 @@ ROUTERS = "StatefulSet/vesta-router"
         (TRIAL | {"tls": {"existingSecret": "mine"}}, "tls.mode=existingSecret"),
         (TRIAL | {"internalTls": {"mode": "existingSecret"}}, "internalTls.existingSecrets"),
         (TRIAL | {"postgresql": {"host": "db"}}, "postgresql.existingSecret is required"),
+        (TRIAL | {"turn": {"services": ["stun:a", "turn:a"]}}, "turn.existingSecret"),
         (CLUSTER | {"routers": {"replicas": 2}}, "at least 3"),
         (CLUSTER | {"routers": {"replicas": 4}}, "should be odd"),
         (CLUSTER | {"managers": {"drain": {"timeoutSeconds": 120}}}, "terminationGracePeriodSeconds"),
@@ -102,3 +103,10 @@ def test_two_releases_share_no_object_and_long_names_fit():
         metadata = item["metadata"]
         assert len(metadata["name"]) <= 63 and (metadata["namespace"], metadata["labels"]["team"]) == ("chat", "a")
     assert {pod["spec"]["containers"][0]["image"] for pod in pods(one).values()} == {"vesta@sha256:" + "0" * 64}
+
+
+def test_only_routers_get_the_turn_secret():
+    objects = render(CLUSTER | {"turn": {"services": ["turn:turn.example.com"], "existingSecret": "coturn"}})
+    assert [name for name, pod in pods(objects).items() if "coturn" in json.dumps(pod)] == [ROUTERS]
+    config = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])
+    assert config["modules"]["external_services"]["secret_file"] == "/etc/vesta/turn/secret"

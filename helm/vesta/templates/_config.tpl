@@ -47,6 +47,11 @@
   {{- if $v.redis.existingSecret }}{{ $_ := set $config "redis" (dict "url_file" "/etc/vesta/redis/url") }}{{ end -}}
 {{- end -}}
 
+{{- with $v.turn.services -}}
+  {{- if and (regexMatch "(^|,)turn" (join "," .)) (not $v.turn.existingSecret) }}{{ fail "turn.existingSecret is required for a TURN server" }}{{ end -}}
+  {{- $_ := set $config "modules" (dict "external_services" (dict "services" . "secret_file" "/etc/vesta/turn/secret")) -}}
+{{- end -}}
+
 {{- if eq $component "manager" -}}
   {{- $_ := set $config.clients "drain_delay" (printf "%d s" (int $v.managers.drain.delaySeconds)) -}}
   {{- $_ := set $config.clients "drain_timeout" (printf "%d s" (int $v.managers.drain.timeoutSeconds)) -}}

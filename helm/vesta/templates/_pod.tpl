@@ -139,6 +139,9 @@ spec:
 - {name: redis, secretName: {{ quote . }}, items: [{key: {{ quote $v.redis.urlKey }}, path: url}]}
 {{- end }}
 {{- end }}
+{{- if and $v.turn.existingSecret (ne $component "manager") }}
+- {name: turn, secretName: {{ quote $v.turn.existingSecret }}, items: [{key: secret, path: secret}]}
+{{- end }}
 {{- with $v.telemetry.otlp.headersSecret }}
 - {name: otlp, secretName: {{ quote . }}, items: [{key: headers, path: headers}]}
 {{- end }}

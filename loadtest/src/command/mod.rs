@@ -2,12 +2,14 @@
 
 mod accounts;
 mod archive;
+mod audience;
 mod chat;
 mod idle;
 mod login;
 mod mixed;
 mod offline;
 mod presence;
+mod pubsub;
 mod relay;
 mod resume;
 mod rooms;
@@ -51,6 +53,8 @@ enum Task {
     Presence(Measured<presence::Presence>),
     /// Has the occupants of rooms talk, and counts what arrives at them (XEP-0045).
     Rooms(Measured<rooms::Rooms>),
+    /// Publishes to nodes with many subscribers, and counts the notifications (XEP-0060).
+    Pubsub(Measured<pubsub::Pubsub>),
     /// Logs all users in at once, until each has seen all contacts.
     Storm(Measured<storm::Storm>),
     /// Cuts the connections of all sessions and lets them resume their streams (XEP-0198).
@@ -128,6 +132,7 @@ impl Command {
             Task::Login(it) => it.run(),
             Task::Presence(it) => it.run(),
             Task::Rooms(it) => it.run(),
+            Task::Pubsub(it) => it.run(),
             Task::Storm(it) => it.run(),
             Task::Resume(it) => it.run(),
             Task::Offline(it) => it.run(),

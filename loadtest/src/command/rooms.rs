@@ -4,16 +4,12 @@
 //! that is theirs. So each room has as many messages under way all the time, and nobody has to conduct.
 //! In a very large room some speak, and all hear it.
 
-use std::collections::HashMap;
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use clap::Args;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
 use vesta_client::Stream;
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::payload::muc::join::{HistoryRequest, Join};
@@ -22,14 +18,14 @@ use vesta_xmpp::scan::Item;
 use vesta_xmpp::{BareJid, Envelope, Flags, IqType, MessageType, PresenceType, StanzaType};
 
 use super::Common;
+use super::audience::{Participant, answer, count, talk};
 use super::offline::with_stretch;
 use crate::account::Account;
 use crate::crew::{Gate, Run, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::order::Order;
-use crate::probe::{Probe, Reader, Writer};
+use crate::probe::Writer;
 use crate::process::Processes;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
@@ -37,8 +33,6 @@ use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::Target;
 
-/// How long messages under way may be silent before they count as lost, and how long a room may take to let somebody in.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// Rooms that are filled at once, in each process, and people who enter one of them at once.
 const AT_ONCE: usize = 8;
 
@@ -103,12 +97,7 @@ impl Scenario for Rooms {
         worker.meet(Gate::End).await?;
         recorder.end();
         let mut tally = recorder.tally();
-        for room in occupants.chunks(self.occupants) {
-            for occupant in room {
-                occupant.add_to(&mut tally);
-                tally.add("disordered", u64::from(occupant.heard.finish() != room[0].heard.finish()));
-            }
-        }
+        occupants.chunks(self.occupants).for_each(|room| count(room, &mut tally));
         Ok(tally)
     }
 
@@ -148,7 +137,7 @@ impl Rooms {
         accounts: &[Account],
         recorder: &Arc<Recorder>,
         progress: &Progress,
-    ) -> Result<Vec<Occupant>, Error> {
+    ) -> Result<Vec<Participant>, Error> {
         let service = self.service.clone().unwrap_or_else(|| format!("rooms.{}", target.domain()));
         let address = format!("load{}-{room}@{service}", std::process::id());
         let address = BareJid::parse(&address).map_err(|error| Error::Usage(format!("{address}: {error}")))?;
@@ -174,18 +163,9 @@ impl Rooms {
             streams.push(ended.map_err(Error::task)??);
         }
         streams.sort_by_key(|(place, _)| *place);
-        let occupant = |(place, stream)| Occupant {
-            place: place as u64,
-            of: self.speakers() as u64,
-            window: self.window,
-            said: 0,
-            came: 0,
-            orders: HashMap::new(),
-            heard: DefaultHasher::new(),
-            writer: Writer::to_room(address.as_str(), self.bytes),
-            reader: Reader::messages(),
-            recorder: recorder.clone(),
-            stream,
+        let occupant = |(place, stream)| {
+            let writer = Writer::to_room(address.as_str(), self.bytes);
+            Participant::new(stream, (place, self.speakers()), self.window, writer, recorder.clone())
         };
         Ok(streams.into_iter().map(occupant).collect())
     }
@@ -226,120 +206,4 @@ async fn open(stream: &mut Stream, room: &BareJid) -> Result<(), Error> {
     let query = Query::Configure(Some(Form::new(FormKind::Submit))).to_element();
     stream.send(&Envelope::iq(IqType::Set, "open", Some(&query)).with_to(room.clone())).await?;
     answer(stream, "an open room", |stanza| stanza.kind == StanzaType::Iq(IqType::Result)).await
-}
-
-async fn answer(stream: &mut Stream, expected: &'static str, is_it: fn(&Envelope) -> bool) -> Result<(), Error> {
-    loop {
-        let item = timeout(SILENCE_MAX, stream.next()).await.map_err(|_| Error::TimedOut(expected))??;
-        match &item {
-            Item::Stanza(stanza) if stanza.kind.is_error() => return Err(Error::unexpected(expected, &item)),
-            Item::Stanza(stanza) if is_it(stanza) => return Ok(()),
-            Item::Close => return Err(vesta_client::Error::Closed.into()),
-            _ => {}
-        }
-    }
-}
-
-/// Lets so many more messages be said in each room, and everybody hear them.
-async fn talk(
-    occupants: Vec<Occupant>,
-    messages: u64,
-    stage: &str,
-    progress: &Arc<Progress>,
-) -> Result<Vec<Occupant>, Error> {
-    progress.begin(stage, occupants.len() as u64 * messages);
-    let mut tasks = JoinSet::new();
-    for (number, occupant) in occupants.into_iter().enumerate() {
-        let progress = progress.clone();
-        tasks.spawn(async move { Ok::<_, Error>((number, occupant.run(messages, &progress).await?)) });
-    }
-    let mut occupants = Vec::with_capacity(tasks.len());
-    while let Some(ended) = tasks.join_next().await {
-        occupants.push(ended.map_err(Error::task)??);
-    }
-    occupants.sort_by_key(|(number, _)| *number);
-    Ok(occupants.into_iter().map(|(_, occupant)| occupant).collect())
-}
-
-/// Somebody who talks in turn and hears everything.
-struct Occupant {
-    /// Which one of the room, from 0.
-    place: u64,
-    /// How many of the room speak: those in the first places.
-    of: u64,
-    window: u64,
-    /// How many messages were to be said in the room so far.
-    said: u64,
-    /// How many have come, or are not waited for any more.
-    came: u64,
-    /// Of those who have spoken, by their places.
-    orders: HashMap<u64, Order>,
-    /// All numbers in the order in which they came.
-    heard: DefaultHasher,
-    writer: Writer,
-    reader: Reader,
-    recorder: Arc<Recorder>,
-    stream: Stream,
-}
-
-impl Occupant {
-    async fn run(mut self, messages: u64, progress: &Progress) -> Result<Self, Error> {
-        let first = self.said;
-        self.said += messages;
-        let mut due: Vec<u64> = (first..self.said.min(first + self.window)).collect();
-        while self.came < self.said {
-            self.say(&due).await?;
-            let Ok(bytes) = timeout(SILENCE_MAX, self.stream.read_raw()).await else {
-                self.came = self.said;
-                break;
-            };
-            let heard = self.take(&bytes?)?;
-            progress.add(heard.len() as u64);
-            due = heard.into_iter().map(|number| number + self.window).collect();
-        }
-        Ok(self)
-    }
-
-    /// Says those of these messages that are this occupant's.
-    async fn say(&mut self, due: &[u64]) -> Result<(), Error> {
-        let mut out = Vec::new();
-        for number in due.iter().filter(|number| **number < self.said && *number % self.of == self.place) {
-            self.writer.write(&mut out, Probe { number: *number, sent_us: self.recorder.now_us() });
-        }
-        if !out.is_empty() {
-            self.stream.send_raw(&out).await?;
-        }
-        Ok(())
-    }
-
-    /// Counts what came. Returns the numbers of the new messages.
-    fn take(&mut self, bytes: &[u8]) -> Result<Vec<u64>, Error> {
-        if bytes.is_empty() {
-            return Err(vesta_client::Error::Closed.into());
-        }
-        let (mut numbers, mut sent_us) = (Vec::new(), Vec::new());
-        let (of, orders, heard) = (self.of, &mut self.orders, &mut self.heard);
-        self.reader.take(bytes, |probe| {
-            let order = orders.entry(probe.number % of).or_default();
-            probe.number.hash(heard);
-            if order.take(probe.number / of) {
-                numbers.push(probe.number);
-                sent_us.push(probe.sent_us);
-            }
-        });
-        self.came += numbers.len() as u64;
-        self.recorder.take(self.recorder.now_us(), sent_us);
-        Ok(numbers)
-    }
-
-    fn add_to(&self, tally: &mut Tally) {
-        let silent = Order::default();
-        for place in 0..self.of.min(self.said) {
-            let order = self.orders.get(&place).unwrap_or(&silent);
-            let said = (self.said + self.of - 1 - place) / self.of;
-            tally.add("lost", order.lost(said));
-            tally.add("doubled", order.doubled);
-            tally.add("overtaken", order.overtaken);
-        }
-    }
 }

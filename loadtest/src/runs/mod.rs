@@ -24,7 +24,7 @@ pub use spread::Spread;
 const CIRCUMSTANCES: [&str; 7] = ["scenario", "label", "server", "started", "command", "machine", "version"];
 
 /// The numbers that a scenario was given rather than found. Texts (`security`, `mechanism`) all are such.
-const PARAMETERS: [&str; 15] = [
+const PARAMETERS: [&str; 17] = [
     "pairs",
     "window",
     "rate",
@@ -33,6 +33,8 @@ const PARAMETERS: [&str; 15] = [
     "rooms",
     "occupants",
     "speakers",
+    "nodes",
+    "subscribers",
     "messages_each",
     "sessions",
     "users",

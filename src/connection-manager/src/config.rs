@@ -1,12 +1,13 @@
 //! What a connection manager is told at its start: plain values, built by whoever composes the server.
 
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use ipnet::IpNet;
+pub use vesta_xmpp::negotiation::receiving::HostOffer;
 
 /// Everything a connection manager needs to know.
 #[derive(Clone, Debug)]
@@ -33,8 +34,8 @@ pub struct Config {
     pub require_tls: bool,
     /// Whether in-band registration is offered before authentication (XEP-0077).
     pub registration: bool,
-    /// Stream features advertised after authentication, as written XML.
-    pub features: Bytes,
+    /// What each virtual host's modules offer, by domain.
+    pub host_offers: BTreeMap<String, HostOffer>,
     /// What bounds a peer.
     pub limits: LimitsConfig,
     /// When a silent peer is looked after.
@@ -66,7 +67,7 @@ impl Config {
             tls: TlsConfig { certificates: Vec::new(), data, reload_every: Duration::from_secs(5) },
             require_tls: true,
             registration: false,
-            features: Bytes::new(),
+            host_offers: BTreeMap::new(),
             limits: LimitsConfig::default(),
             liveness: LivenessConfig::default(),
             resumption: Resumption::default(),

@@ -1,13 +1,16 @@
 //! An account as its shard's leader holds it: caches of durable data. The leader is the only writer, so nothing is ever stale.
 
 use std::any::Any;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use vesta_xmpp::{BareJid, Envelope};
 
 use crate::Ports;
 use crate::hooks::{Direction, RuleSet};
 use crate::roster::Roster;
-use crate::store::StoreError;
+use crate::roster::groups::Groups;
+use crate::store::{Change, StoreError};
 use crate::timers::Timers;
 use crate::writes::AccountLog;
 
@@ -23,6 +26,13 @@ pub struct Account {
     pub(crate) log: AccountLog,
     /// The filters' rules, once they are loaded.
     pub(crate) rules: Option<RuleSet>,
+    /// Whether a [watcher](crate::hooks::Watcher) has selected it. Loaded with the rules.
+    pub(crate) is_watched: bool,
+    /// Cached only while it has sessions, because only then is it told of changes.
+    pub(crate) groups: Option<Groups>,
+    /// A Bloom filter of the keys of its values. Most accounts lack most values, and one query then serves all modules.
+    keys: Option<AtomicU64>,
+    lingers: bool,
     pub(crate) timers: Timers,
     /// What modules keep, one value of each type.
     modules: Vec<Box<dyn Any + Send + Sync>>,
@@ -38,6 +48,10 @@ impl Account {
             roster_in_doubt: false,
             log: AccountLog::default(),
             rules: None,
+            is_watched: false,
+            groups: None,
+            keys: None,
+            lingers: false,
             timers: Timers::default(),
             modules: Vec::new(),
         }
@@ -52,6 +66,35 @@ impl Account {
     /// Whether the account must stay in memory although it has no session: writes or timers are pending.
     pub fn is_in_use(&self) -> bool {
         self.has_pending_writes() || !self.timers.is_empty()
+    }
+
+    /// Asks to keep the caches for a while even without sessions, because they are expensive to load.
+    pub fn linger(&mut self) {
+        self.lingers = true;
+    }
+
+    /// Whether the caches are worth keeping without sessions.
+    pub fn is_worth_keeping(&self) -> bool {
+        self.lingers || self.log.is_known()
+    }
+
+    /// `false` if the account certainly has no value under this key.
+    pub(crate) async fn may_have(&mut self, ports: &dyn Ports, key: &str) -> Result<bool, StoreError> {
+        if self.keys.is_none() {
+            ports.heed(ports.fence_off(&self.jid).await)?;
+            let keys = ports.store().data_keys(&self.jid).await?;
+            self.keys = Some(keys.iter().fold(0, |bits, key| bits | key_bit(key)).into());
+        }
+        Ok(self.keys.as_ref().is_some_and(|bits| bits.load(Ordering::Relaxed) & key_bit(key) != 0))
+    }
+
+    /// Must be called before the changes are written.
+    pub(crate) fn note_keys(&self, changes: &[Change]) {
+        for change in changes {
+            if let (Change::DataPut { key, .. }, Some(bits)) = (change, &self.keys) {
+                bits.fetch_or(key_bit(key), Ordering::Relaxed);
+            }
+        }
     }
 
     /// Whether the cached rules let a stanza pass.
@@ -135,7 +178,13 @@ impl Account {
         self.exists = exists;
         self.roster = None;
         self.rules = None;
+        self.groups = None;
+        self.keys = None;
         self.log.forget();
         self.modules.clear();
     }
+}
+
+fn key_bit(key: &str) -> u64 {
+    1 << (BuildHasherDefault::<DefaultHasher>::default().hash_one(key) % 64)
 }

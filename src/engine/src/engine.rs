@@ -7,7 +7,7 @@ use bytes::Bytes;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::sasl::{Answer, Question};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, IqType, Secret, StanzaError, StanzaType, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, ns};
 
 use crate::hooks::{
     AccountError, Activity, Context, Direction, Hooks, IqRequest, Scope, SessionActivity, SessionEnded,
@@ -150,7 +150,7 @@ impl Engine {
             hooks.services.iter().map(move |(domain, service)| (domain.clone(), served(service)))
         });
         let services = services.filter(|(domain, _)| !hosts.contains_key(domain)).collect();
-        let has_filters = hosts.values().any(|hooks| !hooks.filters.is_empty());
+        let has_filters = hosts.values().any(|hooks| !hooks.filters.is_empty() || !hooks.watchers.is_empty());
         Self { settings, hosts, services, has_filters, decoy_secret: OnceLock::new(), logins: Logins::default() }
     }
 
@@ -188,6 +188,19 @@ impl Engine {
         self.hooks(domain).is_some_and(|hooks| hooks.registration_handler().is_some())
     }
 
+    /// Whether a virtual host lets invited people register (XEP-0445).
+    pub fn takes_invitations(&self, domain: &str) -> bool {
+        self.hooks(domain).and_then(Hooks::registration_handler).is_some_and(|handler| handler.takes_invitations())
+    }
+
+    /// The address whose shard processes a stanza: its `to`, or the entity that a service [locates](Service::locate).
+    pub fn recipient(&self, stanza: &Envelope) -> Option<Jid> {
+        let to = stanza.to.as_ref()?;
+        let entity =
+            || Jid::from_parts(Some(&self.services.get(to.domain())?.service.locate(stanza)?), to.domain(), None).ok();
+        Some(to.is_domain().then(entity).flatten().unwrap_or_else(|| to.clone()))
+    }
+
     /// A stanza from a session's client. `from` is the session's full JID.
     pub async fn outbound(
         &self,
@@ -210,7 +223,7 @@ impl Engine {
         let service = self.services.get(account.jid.domain());
         let Some(mut context) = self.context(account, None, ports) else { return };
         match service {
-            Some(served) => served.service.inbound(&mut context, stanza).await,
+            Some(served) => routing::to_service(&mut context, &*served.service, stanza).await,
             None => routing::inbound(&mut context, stanza).await,
         }
     }
@@ -252,11 +265,19 @@ impl Engine {
         if !hooks.session_ended.is_empty() {
             hooks.session_ended.run(&mut context, &mut SessionEnded { session: session.clone() }).await;
         }
+        if context.session_count() == 0 {
+            context.account.groups = None;
+        }
     }
 
     /// Whether a broadcast may go straight to an account's session, without an event: its filters are known to let it pass.
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         !self.has_filters || account.is_some_and(|it| it.rules.is_some() && it.passes(Direction::Inbound, stanza))
+    }
+
+    /// Whether a broadcast must become an event of the account unless the recipient's session is active.
+    pub fn watches_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
+        account.is_some_and(|it| it.is_watched) && stanza.kind == StanzaType::Message(MessageType::Groupchat)
     }
 
     /// Whether any module wants [`Engine::activity`] to be called.
@@ -267,6 +288,7 @@ impl Engine {
     /// A session was detached or resumed, or its client's state has changed.
     pub async fn activity(&self, account: &mut Account, session: Arc<Session>, activity: Activity, ports: &dyn Ports) {
         let Some(mut context) = self.context(account, None, ports) else { return };
+        routing::filter::try_load(&mut context).await;
         let hooks = context.hooks;
         hooks.session_activity.run(&mut context, &mut SessionActivity { session, activity }).await;
     }
@@ -363,11 +385,20 @@ impl Engine {
             AdminCommand::FinishRemoval => accounts::finish_removal(&mut context).await?,
             AdminCommand::CloseSessions { resource } => accounts::close(&context, resource.as_deref()).await?,
             AdminCommand::Ask { is_set, payload } => {
-                let served = served.ok_or(AdminError::UnknownHost(domain))?;
                 let kind = if is_set { IqType::Set } else { IqType::Get };
                 let request = Envelope::iq(kind, "administration", Some(&payload)).with_to(context.account.jid.clone());
                 let request = Arc::new(request.with_from(context.account.jid.to_domain()));
-                return served.service.administer(&mut context, &request).await.map_err(AdminError::Refused);
+                let handler =
+                    context.hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
+                let answer = match (served, handler, &request.from) {
+                    (Some(served), ..) => served.service.administer(&mut context, &request).await,
+                    (None, Some((_, handler)), Some(from)) => {
+                        handler.answer(&mut context, &IqRequest { stanza: &request, from, scope: Scope::Server }).await
+                    }
+                    _ => Err(StanzaError::new(Condition::ServiceUnavailable)
+                        .with_text("no enabled module answers this at a virtual host")),
+                };
+                return answer.map_err(AdminError::Refused);
             }
         }
         Ok(None)

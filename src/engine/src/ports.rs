@@ -4,6 +4,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use crate::hooks::Activity;
 use async_trait::async_trait;
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -25,7 +26,7 @@ pub trait Ports: ClockPorts + SessionPorts + RoutingPorts + OfflinePorts + Store
 
 impl<T: ClockPorts + SessionPorts + RoutingPorts + OfflinePorts + StorePorts + Send + Sync> Ports for T {}
 
-/// Time, randomness and blocking work.
+/// Time, randomness, blocking work and metrics.
 #[async_trait]
 pub trait ClockPorts {
     /// The current time.
@@ -36,6 +37,9 @@ pub trait ClockPorts {
 
     /// Calls [`Engine::timer`](crate::Engine::timer) with `id` after `delay`, unless the leadership ends first.
     fn set_timer(&self, account: &BareJid, delay: Duration, id: u64);
+
+    /// Counts a module's event in the metrics.
+    fn count(&self, module: &'static str, event: &'static str, times: u64);
 
     /// Runs CPU-heavy work, such as key derivation, on another thread and waits for it.
     async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>);
@@ -67,6 +71,12 @@ pub trait SessionPorts {
     /// Delivers the response to the event's own session, once all the work that the event caused is done.
     fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>);
 
+    /// [`Activity::Detached`], [`Activity::Inactive`] or [`Activity::Active`].
+    fn activity(&self, session: SessionKey) -> Activity;
+
+    /// The stanzas that a session's client has not acknowledged, oldest first.
+    fn unacked(&self, session: SessionKey) -> Vec<Arc<Envelope>>;
+
     /// Ends a session with a stream error. Its end comes back as an event.
     async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError);
 
@@ -92,12 +102,15 @@ pub trait RoutingPorts {
     /// Routes a stanza without `to` to each of these addresses.
     fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]);
 
+    /// Sends a state update without `to` once per shard. Local accounts without a session are skipped.
+    fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]);
+
     /// Has an entity process an administrator's IQ set with this payload, on whichever router leads its shard, and waits for it. An
     /// entity that does not exist is no error. Only accounts' events may call this, so that no two events wait for each other.
     ///
     /// # Errors
     /// The entity refused or could not be reached. It may have processed the request.
-    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided>;
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, Undecided>;
 
     /// The deduplication key of the event's stanza. `None` for stanzas that the server generates.
     fn ingress(&self) -> Option<Mark>;

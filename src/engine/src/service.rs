@@ -34,6 +34,12 @@ pub trait Service: Send + Sync + 'static {
     /// An IQ to an entity or to the service, in the service's own name: an administrator asks, who may do everything.
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer;
 
+    /// The localpart of the entity that processes a stanza to the service's domain, if it is not the service itself. This spreads
+    /// things without an address of their own over the shards. The result must depend on nothing but the stanza.
+    fn locate(&self, _stanza: &Envelope) -> Option<String> {
+        None
+    }
+
     /// Revokes the rights that a removed account has in the entities under `domain`. Runs in the account's event, and is repeated
     /// until it succeeds; the name can't be registered again before.
     ///

@@ -1,6 +1,7 @@
 //! Durable data, as ports. Implemented on SQL by the crate `storage`, in memory for tests.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -135,7 +136,39 @@ pub enum Change {
         /// As in [`Change::DataPut`].
         key: String,
     },
+    /// Adds an item to an ordered collection, or replaces the one with the same key.
+    ItemPut {
+        /// The collection's name within the account.
+        collection: String,
+        /// The item's key within the collection.
+        key: String,
+        /// Its place in the collection's order. Must be unique there.
+        position: u64,
+        /// Opaque to the store.
+        value: Bytes,
+    },
+    /// Removes the items of a collection whose positions are in a range.
+    ItemsRemove {
+        /// As in [`Change::ItemPut`].
+        collection: String,
+        /// The positions.
+        positions: RangeInclusive<u64>,
+    },
 }
+
+/// An item of an ordered collection, without its value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ItemEntry {
+    /// Its key.
+    pub key: String,
+    /// Its place in the order.
+    pub position: u64,
+    /// The size of its value.
+    pub bytes: u64,
+}
+
+/// Every position of a collection.
+pub const ALL_POSITIONS: RangeInclusive<u64> = 0..=i64::MAX as u64;
 
 /// Durable data. Reads may run at any time; whoever leads the account's shard keeps what it has read as a cache, being the only
 /// writer.
@@ -219,6 +252,30 @@ pub trait Store: Send + Sync + 'static {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<(BareJid, Bytes)>, StoreError>;
+
+    /// The keys of an account's values.
+    async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError>;
+
+    /// An account's values whose keys start with `prefix`, in the order of their keys. The prefix must end with `:`.
+    async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError>;
+
+    /// How many accounts of a host have a value under one key.
+    async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError>;
+
+    /// The entries of a collection, in order.
+    async fn item_index(&self, account: &BareJid, collection: &str) -> Result<Vec<ItemEntry>, StoreError>;
+
+    /// The keys and values of a collection's last `limit` items within `positions`, in order.
+    async fn items(
+        &self,
+        account: &BareJid,
+        collection: &str,
+        positions: RangeInclusive<u64>,
+        limit: u32,
+    ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError>;
+
+    /// The total size of the items in all collections of an account.
+    async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError>;
 
     /// Writes all changes or none. Durable when it returns.
     async fn write(&self, fence: Fence, account: &BareJid, changes: Vec<Change>) -> Result<(), StoreError>;

@@ -340,11 +340,6 @@ impl crate::Account {
         Ok(self.log.waiting())
     }
 
-    /// Whether the message store's state is cached, which is expensive to load for a busy account.
-    pub fn knows_log(&self) -> bool {
-        self.log.is_known()
-    }
-
     /// Whether writes or a flush are in progress, so that the cache must be kept.
     pub fn has_pending_writes(&self) -> bool {
         self.log.is_busy() || self.log.is_flushing()

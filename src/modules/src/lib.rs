@@ -20,12 +20,32 @@
 //! | [`xep0313_archive`] | message archive, with preferences and stanza ids | `archive` |
 //! | [`xep0160_offline`] | offline messages, with delayed delivery | `offline` |
 //! | [`xep0280_carbons`] | copies for the account's other clients | `carbons` |
+//! | [`xep0055_search`] | user search, off by default | `search` |
+//! | [`xep0060_pubsub`] | the publish-subscribe service | `pubsub` |
+//! | [`xep0115_caps`] | entity capabilities | `caps` |
+//! | [`xep0163_pep`] | personal nodes | `pep` |
+//! | [`xep0215_external_services`] | STUN and TURN servers | `external_services` |
+//! | [`xep0292_vcard4`] | vCard4 requests | `vcard4` |
+//! | [`xep0357_push`] | push notifications | `push` |
+//! | [`xep0377_spam_reports`] | spam reports | `spam_reports` |
+//! | [`xep0398_avatars`] | avatars in PEP, vCards and presence | `avatars` |
+//! | [`xep0401_invitations`] | invitation links | `invitations` |
+//! | [`xep0402_bookmarks`] | bookmarks in their old and new forms | `bookmarks` |
+//! | [`xep0433_channel_search`] | room search | `channel_search` |
+//! | [`xep0490_displayed`] | read state across devices | `displayed` |
+//! | [`groups`] | groups shown in rosters | `groups` |
+//! | [`strangers`] | refuses messages from strangers, off by default | `strangers` |
 //!
 //! To add one: a file named `xepNNNN_name.rs` or a folder of that name, a field of [`Config`], a line in the list below, and
 //! `VESTA_UPDATE=1 tests/run tidy` for the manual's XEP table and `doap.xml`.
 
 mod account;
 mod elsewhere;
+mod entity;
+pub mod groups;
+mod paging;
+mod refusal;
+pub mod strangers;
 mod switch;
 #[cfg(test)]
 mod tidy;
@@ -36,15 +56,28 @@ pub mod xep0030_disco;
 pub mod xep0045_muc;
 pub mod xep0049_private;
 pub mod xep0054_vcard;
+pub mod xep0055_search;
+pub mod xep0060_pubsub;
 pub mod xep0077_registration;
 pub mod xep0092_version;
+pub mod xep0115_caps;
 pub mod xep0157_contact_addresses;
 pub mod xep0160_offline;
+pub mod xep0163_pep;
 pub mod xep0191_blocking;
 pub mod xep0199_ping;
 pub mod xep0202_time;
+pub mod xep0215_external_services;
 pub mod xep0280_carbons;
+pub mod xep0292_vcard4;
 pub mod xep0313_archive;
+pub mod xep0357_push;
+pub mod xep0377_spam_reports;
+pub mod xep0398_avatars;
+pub mod xep0401_invitations;
+pub mod xep0402_bookmarks;
+pub mod xep0433_channel_search;
+pub mod xep0490_displayed;
 
 use std::sync::Arc;
 
@@ -89,6 +122,36 @@ pub struct Config {
     pub offline: xep0160_offline::Config,
     /// XEP-0280: message carbons.
     pub carbons: xep0280_carbons::Config,
+    /// XEP-0055: user search.
+    pub search: xep0055_search::Config,
+    /// XEP-0060: the publish-subscribe service.
+    pub pubsub: xep0060_pubsub::Config,
+    /// XEP-0115: entity capabilities, which PEP needs for notifications.
+    pub caps: xep0115_caps::Config,
+    /// XEP-0163: personal eventing.
+    pub pep: xep0163_pep::Config,
+    /// XEP-0215: STUN and TURN servers for calls.
+    pub external_services: xep0215_external_services::Config,
+    /// XEP-0292: vCard4.
+    pub vcard4: xep0292_vcard4::Config,
+    /// XEP-0357: push notifications.
+    pub push: xep0357_push::Config,
+    /// XEP-0377: spam reports.
+    pub spam_reports: xep0377_spam_reports::Config,
+    /// XEP-0398: conversion between PEP avatars and vCard photos.
+    pub avatars: xep0398_avatars::Config,
+    /// XEP-0401: invitation links.
+    pub invitations: xep0401_invitations::Config,
+    /// XEP-0402: conversion between old and new bookmarks.
+    pub bookmarks: xep0402_bookmarks::Config,
+    /// XEP-0433: search for public rooms.
+    pub channel_search: xep0433_channel_search::Config,
+    /// XEP-0490: synchronisation of the read state.
+    pub displayed: xep0490_displayed::Config,
+    /// Groups shown in rosters.
+    pub groups: groups::Config,
+    /// A policy against messages from strangers.
+    pub strangers: strangers::Config,
 }
 
 /// The modules that `config` switches on, in the order of running. `started_at` is when this process began to serve, for
@@ -109,6 +172,28 @@ pub fn supported() -> Vec<Spec> {
 /// The list: each module, and whether it is switched on.
 fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> {
     let last_activity = xep0012_last_activity::LastActivity::new(&config.last_activity, started_at);
+    let caps = Arc::new(xep0115_caps::Capabilities::default());
+    let mut conversions = xep0163_pep::Conversions::default();
+    let extensions: [(bool, fn(&mut _)); 3] = [
+        (config.avatars.enabled, xep0398_avatars::extend),
+        (config.bookmarks.enabled, xep0402_bookmarks::extend),
+        (config.displayed.enabled, xep0490_displayed::extend),
+    ];
+    extensions.into_iter().filter(|(enabled, _)| *enabled).for_each(|(_, extend)| extend(&mut conversions));
+    let pep = xep0163_pep::Pep::new(&config.pep, config.caps.enabled.then(|| caps.clone()), conversions);
+    let with_pep = |switch: &Switch| switch.enabled && config.pep.enabled;
+    let (avatars, bookmarks) =
+        (Arc::new(xep0398_avatars::Avatars(pep.clone())), Arc::new(xep0402_bookmarks::Bookmarks(pep.clone())));
+    let search = Arc::new(xep0055_search::UserSearch(config.search.clone()));
+    let of_vcards =
+        [with_pep(&config.avatars).then(|| avatars.clone() as _), config.search.enabled.then(|| search.clone() as _)];
+    let vcards = xep0054_vcard::VCards::new(&config.vcard).with(of_vcards.into_iter().flatten().collect());
+    let private = xep0049_private::PrivateStorage::new(&config.private)
+        .with(with_pep(&config.bookmarks).then(|| bookmarks.clone() as _));
+    let reports = Arc::new(xep0377_spam_reports::SpamReports(config.spam_reports.clone()));
+    let blocking =
+        xep0191_blocking::Blocking(config.blocking.clone(), config.spam_reports.enabled.then(|| reports.clone()));
+    let channel_search = xep0433_channel_search::ChannelSearch { subdomain: config.muc.subdomain.clone() };
     vec![
         (config.disco.enabled, Arc::new(xep0030_disco::ServiceDiscovery)),
         (
@@ -120,12 +205,34 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
         (config.time.enabled, Arc::new(xep0202_time::Time)),
         (config.last_activity.enabled, Arc::new(last_activity)),
         (config.muc.enabled, Arc::new(xep0045_muc::Rooms::new(&config.muc, &config.archive))),
-        (config.private.enabled, Arc::new(xep0049_private::PrivateStorage::new(&config.private))),
-        (config.vcard.enabled, Arc::new(xep0054_vcard::VCards::new(&config.vcard))),
+        (config.private.enabled, Arc::new(private)),
+        (config.vcard.enabled, Arc::new(vcards)),
         (config.registration.enabled, Arc::new(xep0077_registration::Registration::new(&config.registration))),
-        (config.blocking.enabled, Arc::new(xep0191_blocking::Blocking(config.blocking.clone()))),
+        (config.blocking.enabled, Arc::new(blocking)),
         (config.archive.enabled, Arc::new(xep0313_archive::Archive::new(&config.archive))),
         (config.offline.enabled, Arc::new(xep0160_offline::OfflineMessages::new(&config.offline))),
         (config.carbons.enabled, Arc::new(xep0280_carbons::Carbons)),
+        (config.pubsub.enabled, Arc::new(xep0060_pubsub::Pubsub::new(&config.pubsub))),
+        (config.pep.enabled, pep.clone()),
+        (with_pep(&config.avatars), avatars),
+        (with_pep(&config.bookmarks), bookmarks),
+        (with_pep(&config.vcard4), Arc::new(xep0292_vcard4::VCard4(pep.clone()))),
+        (with_pep(&config.displayed), Arc::new(xep0490_displayed::Displayed(pep))),
+        (config.push.enabled, Arc::new(xep0357_push::Push(config.push.clone()))),
+        (
+            config.external_services.enabled,
+            Arc::new(xep0215_external_services::ExternalServices(config.external_services.clone())),
+        ),
+        (config.groups.enabled, Arc::new(groups::Groups::new(&config.groups))),
+        (config.search.enabled, search),
+        (config.channel_search.enabled && config.muc.enabled, Arc::new(channel_search)),
+        (config.spam_reports.enabled && config.blocking.enabled, reports),
+        (config.strangers.enabled, Arc::new(strangers::Strangers(config.strangers.clone()))),
+        (
+            config.invitations.enabled,
+            Arc::new(xep0401_invitations::Invitations::new(&config.invitations, &config.registration)),
+        ),
+        // Last, because it hashes the features that the others have added.
+        (config.caps.enabled, caps),
     ]
 }

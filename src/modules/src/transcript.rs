@@ -1,4 +1,8 @@
-//! What the modules' transcripts have in common: errors as they come over the wire.
+//! Helpers for the modules' tests.
+
+use vesta_engine::Timestamp;
+use vesta_engine::testing::{Actor, World};
+use vesta_xmpp::Envelope;
 
 /// The error that answers an IQ: `from` and `id` as attributes, `payload` sent back, `kind` and `condition` of the error.
 pub(crate) fn iq_error(attributes: &str, payload: &str, kind: &str, condition: &str) -> String {
@@ -6,4 +10,73 @@ pub(crate) fn iq_error(attributes: &str, payload: &str, kind: &str, condition: &
         "<iq type='error' {attributes}>{payload}<error type='{kind}'>\
          <{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>"
     )
+}
+
+/// A world with all modules, configured by the TOML of the table `[modules]`.
+pub(crate) fn world(config: &str) -> World {
+    World::new(crate::all(&toml::from_str(config).expect("the test's configuration"), Timestamp::default()))
+}
+
+pub(crate) fn xml(stanza: &Envelope) -> String {
+    let mut xml = Vec::new();
+    stanza.write(&mut xml, None);
+    String::from_utf8(xml).expect("UTF-8").replace('"', "'")
+}
+
+/// The XML of everything that the actor has received.
+pub(crate) fn received(actor: &Actor<'_>) -> Vec<String> {
+    std::iter::from_fn(|| actor.takes()).map(|stanza| xml(&stanza)).collect()
+}
+
+/// Whether `text` contains each word of `pattern`, and none of those that start with `!`.
+fn fits(text: &str, pattern: &str) -> bool {
+    pattern
+        .split(' ')
+        .all(|word| word.strip_prefix('!').map_or_else(|| text.contains(word), |word| !text.contains(word)))
+}
+
+/// Asserts that the actor has received one stanza per pattern, and returns the last.
+#[track_caller]
+pub(crate) fn gets(actor: &Actor<'_>, patterns: &[&str]) -> String {
+    let mut stanzas = received(actor);
+    let all_fit = stanzas.iter().zip(patterns).all(|(stanza, pattern)| fits(stanza, pattern));
+    assert!(stanzas.len() == patterns.len() && all_fit, "expected {patterns:?}, got {stanzas:#?}");
+    stanzas.pop().unwrap_or_default()
+}
+
+/// Sends an IQ, to the actor's own account if `to` is empty.
+pub(crate) fn iq(actor: &Actor<'_>, kind: &str, to: &str, payload: &str) {
+    let to = if to.is_empty() { String::new() } else { format!(" to='{to}'") };
+    actor.sends(&format!("<iq type='{kind}' id='q'{to}>{payload}</iq>"));
+}
+
+/// A submitted form from `name=value` pairs.
+pub(crate) fn form(prefix: &str, pairs: &str) -> String {
+    let field = |(name, value)| format!("<field var='{prefix}{name}'><value>{value}</value></field>");
+    let fields: String = pairs.split_whitespace().filter_map(|pair| pair.split_once('=')).map(field).collect();
+    format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>")
+}
+
+/// The text between `start` and the next `end`.
+#[track_caller]
+pub(crate) fn between<'a>(text: &'a str, start: &str, end: char) -> &'a str {
+    text.split_once(start)
+        .and_then(|(_, rest)| rest.split(end).next())
+        .unwrap_or_else(|| panic!("no {start} in {text}"))
+}
+
+/// Sends an IQ, and asserts that the actor receives nothing but a response that fits the pattern.
+#[track_caller]
+pub(crate) fn asks(actor: &Actor<'_>, kind: &str, to: &str, payload: &str, pattern: &str) -> String {
+    iq(actor, kind, to, payload);
+    gets(actor, &[pattern])
+}
+
+/// Users of example.com who are online with the resource `pc`.
+pub(crate) fn users<'w, const N: usize>(world: &'w World, names: [&str; N]) -> [Actor<'w>; N] {
+    names.map(|name| world.online(&format!("{name}@example.com/pc")))
+}
+
+pub(crate) fn chat(actor: &Actor<'_>, to: &str) {
+    actor.sends(&format!("<message type='chat' to='{to}'><body>words</body></message>"));
 }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use vesta_engine::hooks::{Context, Disco, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
+use vesta_engine::hooks::{Context, Disco, DiscoItem, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::element::Element;
 use vesta_xmpp::payload::disco;
@@ -70,9 +70,14 @@ impl Module for ServiceDiscovery {
 #[async_trait]
 impl IqHandler for AnswerInfo {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        let node = node(context, request).await?;
+        if let Node::Found(answer) = node {
+            return Ok(Some(answer));
+        }
         let disco = what_is_told(context, request).await?.ok_or(Condition::ServiceUnavailable)?;
-        let asked = disco::Info::parse(&request.payload()?)?;
-        refuse_node(asked.node.as_deref())?;
+        if let Node::Unknown = node {
+            return Err(Condition::ItemNotFound.into());
+        }
         Ok(Some(info(disco)))
     }
 }
@@ -80,16 +85,20 @@ impl IqHandler for AnswerInfo {
 #[async_trait]
 impl IqHandler for AnswerItems {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        match node(context, request).await? {
+            Node::Found(answer) => return Ok(Some(answer)),
+            Node::Unknown => return Err(Condition::ItemNotFound.into()),
+            Node::None => {}
+        }
         let disco = what_is_told(context, request).await?;
-        let asked = disco::Items::parse(&request.payload()?)?;
-        refuse_node(asked.node.as_deref())?;
         // §8: a stranger gets an empty list.
         let Some(disco) = disco else { return Ok(Some(disco::Items::default().to_element())) };
-        let mut items: Vec<disco::Item> = disco
-            .items()
-            .iter()
-            .map(|item| disco::Item { jid: item.jid.clone(), node: item.node.clone(), name: item.name.clone() })
-            .collect();
+        let mut items = disco.items().to_vec();
+        for nodes in &context.hooks.nodes {
+            items.extend(nodes.items(context, request).await?);
+        }
+        let mut items: Vec<_> =
+            items.into_iter().map(|DiscoItem { jid, node, name }| disco::Item { jid, node, name }).collect();
         if request.scope != Scope::Server {
             items.extend(available_resources(context));
         }
@@ -114,15 +123,7 @@ async fn what_is_told<'a>(
     })
 }
 
-/// No module has nodes of its own.
-fn refuse_node(node: Option<&str>) -> Result<(), StanzaError> {
-    match node {
-        None | Some("") => Ok(()),
-        Some(_) => Err(Condition::ItemNotFound.into()),
-    }
-}
-
-fn info(disco: &Disco) -> Element {
+pub(crate) fn info(disco: &Disco) -> Element {
     let identity = |it: &vesta_engine::hooks::Identity| disco::Identity {
         name: it.name.clone(),
         ..disco::Identity::new(it.category, it.kind)
@@ -142,6 +143,27 @@ fn available_resources(context: &Context<'_>) -> Vec<disco::Item> {
         .filter(|session| session.available.is_some())
         .map(|session| disco::Item::new(session.jid.clone()))
         .collect()
+}
+
+/// The node that a request names.
+enum Node {
+    None,
+    /// No module has it, or the requester may not know.
+    Unknown,
+    Found(Element),
+}
+
+async fn node(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<Node, StanzaError> {
+    let query = request.payload()?;
+    if query.attribute("node").is_none_or(str::is_empty) {
+        return Ok(Node::None);
+    }
+    for nodes in &context.hooks.nodes {
+        if let Some(answer) = nodes.node(context, request, &query).await? {
+            return Ok(Node::Found(answer));
+        }
+    }
+    Ok(Node::Unknown)
 }
 
 #[cfg(test)]

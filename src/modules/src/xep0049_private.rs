@@ -29,7 +29,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// The key of an account's elements in the store.
-const KEY: &str = "private";
+pub(crate) const KEY: &str = "private";
 
 /// Key `private`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -52,20 +52,43 @@ impl Default for Config {
 /// The module.
 pub struct PrivateStorage {
     config: Config,
+    view: Option<Arc<dyn View>>,
+}
+
+/// Another module that keeps one of the elements.
+#[async_trait]
+pub(crate) trait View: Send + Sync {
+    fn covers(&self, element: &Element) -> bool;
+
+    async fn get(&self, context: &mut Context<'_>) -> Result<Element, StanzaError>;
+
+    async fn set(&self, context: &mut Context<'_>, element: Element) -> Result<(), StanzaError>;
 }
 
 impl PrivateStorage {
     /// With `config`.
     pub fn new(config: &Config) -> Self {
-        Self { config: config.clone() }
+        Self { config: config.clone(), view: None }
     }
 
-    async fn get(&self, context: &Context<'_>, asked: Private) -> IqAnswer {
+    pub(crate) fn with(self, view: Option<Arc<dyn View>>) -> Self {
+        Self { view, ..self }
+    }
+
+    /// The view, if it keeps one of these elements.
+    fn view_of(&self, private: &Private) -> Option<&Arc<dyn View>> {
+        self.view.as_ref().filter(|view| private.elements.iter().any(|element| view.covers(element)))
+    }
+
+    async fn get(&self, context: &mut Context<'_>, asked: Private) -> IqAnswer {
         // §2.3: one namespace at a time.
         if asked.elements.windows(2).any(|pair| pair[0].namespace() != pair[1].namespace()) {
             return Err(Condition::BadRequest.into());
         }
-        let stored = load(context).await?;
+        let mut stored = load(context).await?;
+        if let Some(view) = self.view_of(&asked) {
+            stored.elements.insert(0, view.get(context).await?);
+        }
         let found = |asked: Element| {
             let found = stored.elements.iter().find(|element| same(element, &asked)).cloned();
             found.unwrap_or_else(|| Element::new(asked.namespace(), asked.name()))
@@ -74,11 +97,12 @@ impl PrivateStorage {
         Ok(Some(Private { elements }.to_element()))
     }
 
-    async fn set(&self, context: &Context<'_>, given: Private) -> IqAnswer {
+    async fn set(&self, context: &mut Context<'_>, given: Private) -> IqAnswer {
         if given.elements.len() > self.config.elements_max {
             return Err(too_large());
         }
-        let mut stored = load(context).await?;
+        let (mut stored, view) = (load(context).await?, self.view_of(&given));
+        let viewed = given.elements.iter().rfind(|element| view.is_some_and(|view| view.covers(element))).cloned();
         for element in given.elements {
             stored.elements.retain(|other| !same(other, &element));
             // What is empty reads the same as what is not there.
@@ -87,7 +111,12 @@ impl PrivateStorage {
             }
             stored.elements.push(element);
         }
-        context.write(vec![self.change(&stored)?]).await?;
+        // The element is stored here too, for the quota and for a time when the other module is off.
+        let change = self.change(&stored)?;
+        if let Some((view, element)) = view.zip(viewed) {
+            view.set(context, element).await?;
+        }
+        context.write(vec![change]).await?;
         Ok(None)
     }
 

@@ -13,14 +13,14 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::vcard::VCard;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, StanzaError, ns};
+use vesta_xmpp::{Element, Jid, StanzaError, ns};
 
 /// What is fulfilled.
 pub const SPEC: Spec =
     Spec { number: 54, title: "vcard-temp", version: "1.3.0", status: Status::Complete, since: "0.1.0", note: "" };
 
 /// The key of an account's vCard in the store.
-const KEY: &str = "vcard";
+pub(crate) const KEY: &str = "vcard";
 
 /// Key `vcard`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -41,15 +41,37 @@ impl Default for Config {
 /// The module.
 pub struct VCards {
     bytes_max: usize,
+    extensions: Vec<Arc<dyn Extension>>,
+}
+
+/// Another module's part in vCards.
+#[async_trait]
+pub(crate) trait Extension: Send + Sync {
+    /// A vCard is about to be stored.
+    async fn saving(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError>;
+
+    /// A vCard is about to be sent to `reader`, and may be changed.
+    async fn reading(
+        &self,
+        _: &mut Context<'_>,
+        _reader: &Jid,
+        _card: &mut Option<Element>,
+    ) -> Result<(), StanzaError> {
+        Ok(())
+    }
 }
 
 impl VCards {
     /// With `config`.
     pub fn new(config: &Config) -> Self {
-        Self { bytes_max: config.bytes_max }
+        Self { bytes_max: config.bytes_max, extensions: Vec::new() }
     }
 
-    async fn set(&self, context: &Context<'_>, card: VCard) -> IqAnswer {
+    pub(crate) fn with(self, extensions: Vec<Arc<dyn Extension>>) -> Self {
+        Self { extensions, ..self }
+    }
+
+    async fn set(&self, context: &mut Context<'_>, card: VCard) -> IqAnswer {
         let card = card.as_element();
         let change = match card.nodes().is_empty() {
             true => Change::DataRemove { key: KEY.into() },
@@ -58,6 +80,9 @@ impl VCards {
         if matches!(&change, Change::DataPut { value, .. } if value.len() > self.bytes_max) {
             let text = format!("A vCard may have {} bytes.", self.bytes_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+        }
+        for extension in &self.extensions {
+            extension.saving(context, card).await?;
         }
         context.write(vec![change]).await?;
         Ok(None)
@@ -90,7 +115,11 @@ impl IqHandler for VCards {
         if request.is_set() {
             return self.set(context, VCard::parse(request.payload()?)?).await;
         }
-        match load(context).await? {
+        let mut card = load(context).await?;
+        for extension in &self.extensions {
+            extension.reading(context, request.from, &mut card).await?;
+        }
+        match card {
             Some(card) => Ok(Some(card)),
             None if request.scope == Scope::OwnAccount => Err(Condition::ItemNotFound.into()),
             None => Err(Condition::ServiceUnavailable.into()),

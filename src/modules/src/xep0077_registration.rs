@@ -52,8 +52,8 @@ pub struct Registration {
 struct OwnAccount;
 
 /// Answers before authentication.
-struct NewAccount {
-    instructions: String,
+pub(crate) struct NewAccount {
+    pub(crate) instructions: String,
 }
 
 impl Registration {

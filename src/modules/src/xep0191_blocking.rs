@@ -22,7 +22,10 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
 use vesta_engine::{Slot, StoreError};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
-use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType};
+
+use crate::entity::inviter;
+use crate::xep0377_spam_reports::SpamReports;
 
 /// The specification.
 pub const SPEC: Spec = Spec {
@@ -35,7 +38,6 @@ pub const SPEC: Spec = Spec {
 };
 
 const NAMESPACE: &str = "urn:xmpp:blocking";
-const BLOCKED: &[u8] = b"<blocked xmlns='urn:xmpp:blocking:errors'/></error>";
 /// The list's key in the store. Its value has one prepared JID per line.
 const KEY: &str = "blocklist";
 const BYTES_MAX: usize = 256 * 1024;
@@ -60,8 +62,8 @@ impl Default for Config {
 }
 // ANCHOR_END: config
 
-/// The module.
-pub struct Blocking(pub Config);
+/// The module, and the one that takes the reports in block requests.
+pub struct Blocking(pub Config, pub Option<Arc<SpamReports>>);
 
 // ANCHOR: register
 impl Module for Blocking {
@@ -92,7 +94,7 @@ impl BlockList {
         if let Some(list) = context.account.cached::<Arc<Self>>() {
             return Ok(list.clone());
         }
-        let Some(stored) = context.store().data(&context.account.jid, KEY).await? else { return Ok(Arc::default()) };
+        let Some(stored) = context.data(KEY).await? else { return Ok(Arc::default()) };
         let list = Arc::new(Self(String::from_utf8_lossy(&stored).lines().map(str::to_owned).collect()));
         context.account.cache(list.clone());
         Ok(list)
@@ -101,17 +103,6 @@ impl BlockList {
     /// §6: an item matches the full JID, the bare JID or the domain.
     fn contains(&self, jid: &Jid) -> bool {
         [jid.as_str(), jid.bare_str(), jid.domain()].into_iter().any(|form| self.0.contains(form))
-    }
-
-    /// Whether a room is passing on an invitation from a blocked address (XEP-0045 §7.8.2).
-    fn contains_inviter(&self, stanza: &Envelope) -> bool {
-        let inviter = || {
-            let message = stanza.to_element().ok()?;
-            Jid::parse(message.child(ns::MUC_USER, "x")?.child(ns::MUC_USER, "invite")?.attribute("from")?).ok()
-        };
-        stanza.kind == StanzaType::Message(MessageType::Normal)
-            && stanza.flags.has(Flags::MUC_USER)
-            && inviter().is_some_and(|it| self.contains(&it))
     }
 }
 
@@ -127,7 +118,7 @@ impl Filter for Blocking {
 impl Rules for BlockList {
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> Ruling {
         let error = match (direction, stanza.kind) {
-            (Direction::Inbound, _) if self.contains_inviter(stanza) => None,
+            (Direction::Inbound, _) if inviter(stanza).is_some_and(|inviter| self.contains(&inviter)) => None,
             _ if !self.contains(peer) => return Ruling::Pass,
             (Direction::Outbound, _) => blocked_error(stanza),
             // The subject ends a room's join sequence, whoever set it.
@@ -137,6 +128,8 @@ impl Rules for BlockList {
                 return Ruling::Pass;
             }
             (_, StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(_)) => None,
+            // A room would take an error for a sign that its occupant is gone.
+            (_, StanzaType::Message(_)) if stanza.flags.has(Flags::MUC_USER) => None,
             _ => stanza.error(&Condition::ServiceUnavailable.into()),
         };
         error.map_or(Ruling::Drop, |error| Ruling::Refuse(Box::new(error)))
@@ -146,9 +139,8 @@ impl Rules for BlockList {
 
 /// §3.3: `not-acceptable`, with the application-specific condition.
 fn blocked_error(stanza: &Envelope) -> Option<Envelope> {
-    let mut error = stanza.error(&StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel))?;
-    error.content = [error.content.strip_suffix(b"</error>")?, BLOCKED].concat().into();
-    Some(error)
+    let error = StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel);
+    stanza.error_with(&error, &Element::new("urn:xmpp:blocking:errors", "blocked"))
 }
 
 // ANCHOR: answer
@@ -176,6 +168,9 @@ impl IqHandler for Blocking {
         let push = Envelope::iq(IqType::Set, &context.random_id(), Some(&with_items(payload.name(), &items)));
         context.deliver_to_each(&sessions.map(|session| session.key).collect::<Vec<_>>(), push);
         context.reload_filters().await?;
+        if let Some(reports) = self.1.as_ref().filter(|_| payload.name() == "block") {
+            reports.file(context, &payload).await?;
+        }
         Ok(None)
     }
 }
@@ -222,8 +217,10 @@ fn with_items(name: &str, jids: &BTreeSet<String>) -> Element {
 mod tests {
     use vesta_engine::Timestamp;
     use vesta_engine::testing::{Actor, World};
+    use vesta_xmpp::ns;
 
     use super::*;
+    use crate::transcript::{chat, gets, received};
 
     const JULIET: &str = "juliet@example.com";
     const TYBALT: &str = "tybalt@example.net";
@@ -243,31 +240,9 @@ mod tests {
         actor.sends(&format!("<iq type='set' id='b'><{command} xmlns='{NAMESPACE}'>{items}</{command}></iq>"));
     }
 
-    /// The XML of everything that the actor has received.
-    fn received(actor: &Actor<'_>) -> Vec<String> {
-        let text = |stanza: Envelope| {
-            let mut xml = Vec::new();
-            stanza.write(&mut xml, None);
-            String::from_utf8(xml).expect("UTF-8").replace('"', "'")
-        };
-        std::iter::from_fn(|| actor.takes()).map(text).collect()
-    }
-
-    /// Asserts that the actor has received one stanza per pattern, and that each contains its pattern's words.
-    #[track_caller]
-    fn gets(actor: &Actor<'_>, patterns: &[&str]) {
-        let stanzas = received(actor);
-        let matches = |(stanza, pattern): (&String, &&str)| pattern.split(' ').all(|word| stanza.contains(word));
-        assert!(stanzas.len() == patterns.len() && stanzas.iter().zip(patterns).all(matches), "{stanzas:#?}");
-    }
-
     fn block(world: &World, actor: &Actor<'_>, jid: &str) {
         set(actor, "block", &[jid]);
         world.forget_received();
-    }
-
-    fn chat(actor: &Actor<'_>, to: &str) {
-        actor.sends(&format!("<message type='chat' to='{to}'><body>words</body></message>"));
     }
 
     #[test]

@@ -62,7 +62,8 @@ impl Router {
             AccountAction::Ask { is_set, payload } => AdminCommand::Ask { is_set, payload },
             AccountAction::Trace { seconds } => return self.trace_account(account, seconds),
         };
-        if self.routes.is_host(account.domain()) == is_asked || !self.routes.is_local(account.domain()) {
+        let is_served = self.routes.is_host(account.domain()) || (is_asked && self.routes.is_local(account.domain()));
+        if !is_served {
             let text = format!("the domain {} is not served here: add it to the configuration", account.domain());
             return Err(AdministrationError::Invalid(text));
         }

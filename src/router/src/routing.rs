@@ -18,7 +18,7 @@ use crate::shard::leader::{NotNow, Refused, ShardLeader, Work};
 impl Router {
     /// Routes a stanza to the owner of its `to`. One that cannot be routed is bounced.
     pub fn route(self: &Arc<Self>, arrived: Arrived) {
-        let Some(to) = &arrived.stanza.to else {
+        let Some(to) = self.engine.recipient(&arrived.stanza) else {
             tracing::error!(kind = ?arrived.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
             return arrived.guard.done();
         };
@@ -71,7 +71,7 @@ impl Router {
     }
 
     fn submit_one(self: &Arc<Self>, leading: &Arc<ShardLeader>, arrived: Arrived) -> bool {
-        let Some(to) = arrived.stanza.to.clone() else {
+        let Some(to) = self.engine.recipient(&arrived.stanza) else {
             arrived.guard.done();
             return true;
         };

@@ -59,6 +59,7 @@ fn metric_rows(roles: Roles) -> BTreeSet<String> {
     let (_entered, sources, mut text) = (runtime.enter(), MetricSources::default(), String::new());
     sources.router.durable("crash", true);
     sources.router.service("any", 0, 0);
+    sources.router.module_event("any", "any", 0);
     let registry = sources.registry(roles, Path::new("/"));
     prometheus_client::encoding::text::encode(&mut text, &registry).expect("writing to a string succeeds");
     let lines_with = |prefix| -> BTreeMap<_, _> {

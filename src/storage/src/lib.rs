@@ -7,6 +7,7 @@
 //! | `reader` | reads that wait while the database is away |
 //! | `operation` | the SQL of every write but those of logs |
 //! | `log` | the SQL of message logs: append, page, for whom something waits, prune |
+//! | `collections` | the SQL of ordered collections |
 //! | `fence` | only the newest leader of a shard writes |
 //! | `queue` | where writes wait for their turn |
 //! | `writer` | group commit: many writes, one transaction, one fsync |
@@ -27,6 +28,7 @@
 //! [`PostgresOptions::patience`] they fail as `Unavailable`, and from then on at once. Connections come back by themselves.
 
 mod checkpoint;
+mod collections;
 mod database;
 mod durability;
 mod fault;

@@ -1,6 +1,7 @@
 //! What a writer does for an account within its transaction. Each statement may run twice without harm, so that a
 //! transaction whose outcome is unknown can be repeated.
 
+use crate::collections;
 use vesta_engine::Timestamp;
 use vesta_engine::log::LogState;
 use vesta_engine::roster::{RosterItem, Subscription};
@@ -55,8 +56,12 @@ impl Operation {
 
     /// Whether it inserts rows that the database refuses if the account does not exist.
     pub(crate) fn needs_account(&self) -> bool {
-        let inserts =
-            |change: &Change| matches!(change, Change::Log(_) | Change::DataPut { .. } | Change::RosterPut { .. });
+        let inserts = |change: &Change| {
+            matches!(
+                change,
+                Change::Log(_) | Change::DataPut { .. } | Change::ItemPut { .. } | Change::RosterPut { .. }
+            )
+        };
         matches!(self, Operation::Change(changes) if changes.iter().any(inserts))
     }
 
@@ -64,11 +69,15 @@ impl Operation {
     pub(crate) fn size(&self) -> usize {
         let own = |change: &Change| match change {
             Change::Log(entry) => entry.stanza.len(),
-            Change::DataPut { value, .. } | Change::LogReplace { stanza: value, .. } => value.len(),
+            Change::DataPut { value, .. }
+            | Change::ItemPut { value, .. }
+            | Change::LogReplace { stanza: value, .. } => value.len(),
             Change::RosterPut { item, .. } => item.pending_in.as_ref().map_or(0, |stanza| stanza.len()),
-            Change::RosterRemove { .. } | Change::LogWait(_) | Change::LogSettle { .. } | Change::DataRemove { .. } => {
-                0
-            }
+            Change::RosterRemove { .. }
+            | Change::LogWait(_)
+            | Change::LogSettle { .. }
+            | Change::DataRemove { .. }
+            | Change::ItemsRemove { .. } => 0,
         };
         match self {
             Operation::Change(changes) => changes.iter().map(|change| size_of::<Change>() + own(change)).sum(),
@@ -209,6 +218,12 @@ async fn change<'a>(
                        ON CONFLICT (account, key) DO UPDATE SET value = excluded.value";
             let values = [Value::Text(account.as_str()), Value::Text(key), Value::Bytes(value)];
             connection.execute(sql, &values).await.map(drop)
+        }
+        Change::ItemPut { collection, key, position, value } => {
+            collections::put(connection, account, collection, key, *position, value).await
+        }
+        Change::ItemsRemove { collection, positions } => {
+            collections::remove(connection, account, collection, positions).await
         }
         Change::DataRemove { key } => {
             let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";

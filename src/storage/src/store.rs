@@ -1,10 +1,13 @@
 //! The implementation of [`Store`]: reads here, writes by way of [`crate::writer`].
 
+use std::ops::RangeInclusive;
+
+use crate::collections;
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::log::{LogId, LogQuery, LogState, LoggedMessage};
 use vesta_engine::roster::{RosterItem, Subscription};
-use vesta_engine::store::{AccountRecord, Change, Credentials, StoredRoster, Verifier};
+use vesta_engine::store::{AccountRecord, Change, Credentials, ItemEntry, StoredRoster, Verifier};
 use vesta_engine::{Fence, Store, StoreError, Timestamp};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Jid, Secret};
@@ -129,6 +132,49 @@ impl Store for SqlStore {
         let rows = self.reader.rows(sql, &[Value::Text(account.as_str())]).await?;
         let read = |row: &Row| Ok((row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into()));
         Ok(rows.iter().map(read).collect::<Result<_, Fault>>()?)
+    }
+
+    async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
+        let rows = self
+            .reader
+            .rows("SELECT key FROM account_data WHERE account = $1", &[Value::Text(account.as_str())])
+            .await?;
+        Ok(rows.iter().map(|row| row.get("key")).collect::<Result<_, Fault>>()?)
+    }
+
+    async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
+        let sql = "SELECT key, value FROM account_data WHERE account = $1 AND key >= $2 AND key < $3 ORDER BY key";
+        // `;` follows `:`.
+        let end = [prefix.trim_end_matches(':'), ";"].concat();
+        let rows =
+            self.reader.rows(sql, &[Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)]).await?;
+        let read = |row: &Row| Ok((row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into()));
+        Ok(rows.iter().map(read).collect::<Result<_, Fault>>()?)
+    }
+
+    async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError> {
+        let sql = "SELECT COUNT(*) AS found FROM account_data d CROSS JOIN accounts a \
+                   WHERE d.key = $2 AND a.account = d.account AND a.domain = $1";
+        let row = self.reader.row(sql, &[Value::Text(host), Value::Text(key)]).await?;
+        Ok(row.map_or(Ok(0), |row| row.number("found"))?)
+    }
+
+    async fn item_index(&self, account: &BareJid, collection: &str) -> Result<Vec<ItemEntry>, StoreError> {
+        collections::index(&self.reader, account, collection).await
+    }
+
+    async fn items(
+        &self,
+        account: &BareJid,
+        collection: &str,
+        positions: RangeInclusive<u64>,
+        limit: u32,
+    ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
+        collections::items(&self.reader, account, collection, positions, limit).await
+    }
+
+    async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError> {
+        collections::bytes(&self.reader, account).await
     }
 
     async fn data_by_account(

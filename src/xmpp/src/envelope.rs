@@ -210,6 +210,10 @@ impl Flags {
     /// A leader that was cut off has kept the message, and younger ones of its sender may have come since: it is too late to be delivered. Set by
     /// servers, never by a scan.
     pub const OVERTAKEN: Flags = Flags(1 << 21);
+    /// Set by a server: one of a burst that the client cannot be expected to read at once, such as a large group's presence.
+    pub const BULK: Flags = Flags(1 << 22);
+    /// Set by a server on a stanza without `to`: it is written with the recipient's bare JID.
+    pub const TO_BARE: Flags = Flags(1 << 23);
 
     /// Whether a message is a chat state and nothing that anybody would miss.
     pub fn is_chat_state_alone(self) -> bool {
@@ -414,6 +418,14 @@ impl Envelope {
         Some(answer)
     }
 
+    /// Like [`Envelope::error`], with an application-specific condition (RFC 6120 §8.3.4).
+    pub fn error_with(&self, error: &StanzaError, condition: &Element) -> Option<Self> {
+        const END: &[u8] = b"</error>";
+        let mut answer = self.error(error)?;
+        answer.content = [answer.content.strip_suffix(END)?, &condition.to_bytes(ns::CLIENT), END].concat().into();
+        Some(answer)
+    }
+
     /// Appends the stanza as XML, addressed to `to` (or to [`Envelope::to`] where `None`). The default namespace is
     /// inherited from the stream's header.
     pub fn write(&self, out: &mut Vec<u8>, to: Option<&str>) {
@@ -446,7 +458,8 @@ impl Envelope {
             attribute("from", from.as_str());
         }
         if let Some(to) = to.or(self.to.as_ref().map(Jid::as_str)) {
-            attribute("to", to);
+            let bare = || to.split_once('/').map_or(to, |(bare, _)| bare);
+            attribute("to", if self.flags.has(Flags::TO_BARE) { bare() } else { to });
         }
         if let Some(kind) = self.kind.attribute() {
             attribute("type", kind);

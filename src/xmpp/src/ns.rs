@@ -142,3 +142,17 @@ pub const REACTIONS: &str = "urn:xmpp:reactions:0";
 pub const AFFILIATION_VERSIONS: &str = "urn:xmpp:muc:affiliations:1";
 /// XEP-0478: limits of a stream.
 pub const STREAM_LIMITS: &str = "urn:xmpp:stream-limits:0";
+/// XEP-0060: publish-subscribe.
+pub const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
+/// XEP-0060: application-specific error conditions.
+pub const PUBSUB_ERRORS: &str = "http://jabber.org/protocol/pubsub#errors";
+/// XEP-0060: notifications.
+pub const PUBSUB_EVENT: &str = "http://jabber.org/protocol/pubsub#event";
+/// XEP-0060: requests of a node's owner.
+pub const PUBSUB_OWNER: &str = "http://jabber.org/protocol/pubsub#owner";
+/// XEP-0353: call proposals.
+pub const JINGLE_MESSAGE: &str = "urn:xmpp:jingle-message:0";
+/// XEP-0379: an invitation's token.
+pub const PREAUTH: &str = "urn:xmpp:pars:0";
+/// XEP-0445: the stream feature for registration with an invitation.
+pub const REGISTER_TOKEN_FEATURE: &str = "urn:xmpp:ibr-token:0";

@@ -13,6 +13,7 @@ mod ledger;
 mod machines;
 mod managers;
 mod membership;
+mod messenger;
 mod monitoring;
 mod operations;
 mod peers;

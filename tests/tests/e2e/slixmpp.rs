@@ -126,3 +126,12 @@ fn resumes_its_session_at_another_connection_manager() {
         play("resume.py", &access, async || cluster.managers[1].process.kill().await).await;
     });
 }
+
+#[test]
+fn exchanges_omemo_messages_and_uses_pep_pubsub_and_push() {
+    run(async {
+        let nobody = async || panic!("no connection is to be lost");
+        play("messenger.py", &Single::start().await.access, nobody).await;
+        play("messenger.py", &Cluster::start().await.access, nobody).await;
+    });
+}

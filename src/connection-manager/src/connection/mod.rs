@@ -25,12 +25,13 @@ mod transport;
 mod turns;
 mod whitespace;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ipnet::IpNet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use vesta_xmpp::negotiation::receiving::Offer;
+use vesta_xmpp::negotiation::receiving::{HostOffer, Offer};
 use vesta_xmpp::{Jid, scan};
 
 use crate::clock::{Clock, seconds};
@@ -52,6 +53,7 @@ pub(crate) struct Shared {
     pub(crate) trusted_proxies: Vec<IpNet>,
     pub(crate) offer: Arc<Offer>,
     pub(crate) certificates: Arc<Certificates>,
+    pub(crate) host_offers: Arc<BTreeMap<String, HostOffer>>,
     pub(crate) uplink: Arc<Uplink>,
     pub(crate) metrics: Metrics,
     pub(crate) admission: Arc<Admission>,
@@ -84,8 +86,9 @@ impl Shared {
                 stanza_bytes: (limits.stanza_bytes_before, limits.stanza_bytes_after),
                 idle_seconds: config.liveness.close_after.map(seconds),
                 attempts_max: limits.attempts_max,
-                features: config.features.clone(),
+                features: Default::default(),
             }),
+            host_offers: Arc::new(config.host_offers.clone()),
             trusted_proxies: config.trusted_proxies.clone(),
             certificates,
             uplink,

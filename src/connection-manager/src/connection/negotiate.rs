@@ -20,7 +20,7 @@ use vesta_xmpp::sasl::{Answer, ChannelBindings, Mechanism, Question, SaslConditi
 use vesta_xmpp::scan::{Item, Scanner};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, IqType, Jid, StanzaError, StanzaType, StreamError, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, StreamError, ns};
 
 use super::Shared;
 use super::close::{self, END_TAG};
@@ -65,6 +65,8 @@ pub(super) struct Negotiation {
     bound: Option<BoundHandle>,
     stream: StreamId,
     login: Login,
+    /// The accepted `<preauth/>` (XEP-0445). Routers keep no state for the stream, so it is added to the registration.
+    invitation: Option<Box<Element>>,
 }
 
 /// The telemetry of a login, from the client's first SASL element to its session.
@@ -108,7 +110,8 @@ impl Negotiation {
             admitted,
             transport: Some(transport),
             scanner: Scanner::new(shared.limits_before()),
-            machine: Receiving::new(shared.offer.clone()),
+            machine: Receiving::new(shared.offer.clone()).with_host_offers(shared.host_offers.clone()),
+            invitation: None,
             input: Vec::new(),
             taken: 0,
             at_stream_start: true,
@@ -467,13 +470,17 @@ impl Negotiation {
         }
     }
 
-    async fn register(&mut self, stanza: Envelope) -> Result<Envelope, Over> {
+    async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, Over> {
         self.flush().await?;
         let host = stanza.to.as_ref().map(|to| to.to_bare().to_domain());
         let host = host.or_else(|| BareJid::parse(self.shared.offer.hosts.first()?).ok()).ok_or(Over::Lost)?;
         let account = named_account(&host, &stanza).unwrap_or(host);
         self.enter(Step::Authenticate).await.map_err(|Crowded| Over::Failed(crowded()))?;
-        let is_set = stanza.kind == StanzaType::Iq(IqType::Set);
+        let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));
+        let is_set = stanza.kind == StanzaType::Iq(IqType::Set) && preauth.is_none();
+        if let (true, Some(invitation), Ok(Some(query))) = (is_set, &self.invitation, stanza.payload_element()) {
+            stanza.content = query.with_child(Element::clone(invitation)).to_bytes(ns::CLIENT);
+        }
         if is_set && !self.admitted.begin_registration(Instant::now()) {
             let text = "Too many accounts were registered from your address. Try again later.";
             let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
@@ -483,6 +490,9 @@ impl Negotiation {
         let answer = registered.map_err(|Crowded| Over::Failed(crowded()))?.ok_or(Over::Lost)?;
         if is_set && answer.kind == StanzaType::Iq(IqType::Error) {
             self.admitted.registration_failed(Instant::now());
+        }
+        if let Some(preauth) = preauth.filter(|_| !answer.kind.is_error()) {
+            self.invitation = Some(Box::new(preauth));
         }
         Ok(answer)
     }

@@ -162,7 +162,7 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
                 break;
             }
         }
-        answer(&router, continues(3, 0)).await;
+        answer(&router, continues(4, 0)).await;
         router.deliver(7, 4, 1, chat("of term 4")).await;
         let old = Target { session: 7, epoch: Epoch(1), sequence: Sequence(2) };
         let stanza = chat("of term 3");

@@ -6,21 +6,20 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaError, StreamError};
+use vesta_xmpp::{Envelope, Jid, Secret, StanzaError, StreamError};
 
-use super::Hooks;
+use super::{Activity, Hooks};
 use crate::archive_ids::ArchiveIds;
 use crate::engine::Settings;
 use crate::log::{LogId, Mark};
 use crate::logins::Logins;
 use crate::ports::{Sessions, Undecided};
 use crate::recent::Name;
-use crate::roster::Roster;
+use crate::roster::{Roster, groups};
 use crate::service::Served;
 use crate::store::{Change, Store, StoreError};
 use crate::{
-    Account, DeliveryClass, DomainKind, Host, Ports, Session, SessionChange, SessionKey, Slot, Timestamp, accounts,
-    presence, routing,
+    Account, DomainKind, Host, Ports, Session, SessionChange, SessionKey, Slot, Timestamp, accounts, presence, routing,
 };
 
 /// The surroundings of one event.
@@ -95,6 +94,34 @@ impl<'a> Context<'a> {
         self.ports.store()
     }
 
+    /// One of the account's values. An absent one usually costs no query.
+    pub async fn data(&mut self, key: &str) -> Result<Option<Bytes>, StoreError> {
+        match self.account.may_have(self.ports, key).await? {
+            true => self.store().data(&self.account.jid, key).await,
+            false => Ok(None),
+        }
+    }
+
+    /// Waits until no write of an earlier leader can still arrive. Call it before caching what [`Context::store`] returns.
+    pub async fn fence_off(&self) -> Result<(), StoreError> {
+        self.ports.heed(self.ports.fence_off(&self.account.jid).await)
+    }
+
+    /// Counts an event in the metric `vesta_module_events`.
+    pub fn count(&self, module: &'static str, event: &'static str, times: usize) {
+        self.ports.count(module, event, times as u64);
+    }
+
+    /// Whether a session is detached, inactive or active.
+    pub fn activity(&self, session: &Session) -> Activity {
+        self.ports.activity(session.key)
+    }
+
+    /// The stanzas that a session's client has not acknowledged, oldest first.
+    pub fn unacked(&self, session: &Session) -> Vec<Arc<Envelope>> {
+        self.ports.unacked(session.key)
+    }
+
     /// The shard's generation. Replicated records of an earlier one may have been lost.
     pub fn generation(&self) -> u64 {
         self.ports.fence().generation
@@ -155,34 +182,14 @@ impl<'a> Context<'a> {
         let before = self.account.rules.take().unwrap_or_default();
         routing::filter::load(self).await?;
         self.account.roster(self.ports).await?;
+        groups::load(self).await?;
         presence::reconcile(self, &before);
         Ok(())
-    }
-
-    /// Sends a stanza without `to` to each of these addresses. The account's filters do not apply, but the recipients' do.
-    pub fn send(&self, class: DeliveryClass, stanza: Envelope, to: &[Jid]) {
-        self.ports.send(class, &Arc::new(stanza), to);
-    }
-
-    /// Delivers one stanza to several sessions of the account. Without `to`, each gets it with its own full JID.
-    pub fn deliver_to_each(&self, targets: &[SessionKey], stanza: Envelope) {
-        self.ports.deliver(&self.account.jid, targets, Arc::new(stanza));
-    }
-
-    /// Has a service's entity process an administrator's IQ set, and waits for it. Only an account's event may call this, so that no
-    /// two events wait for each other. An entity that does not exist is no error.
-    pub async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
-        self.ports.administer(entity, payload).await
     }
 
     /// The account's bound sessions.
     pub fn sessions(&self) -> Sessions {
         self.ports.sessions(&self.account.jid)
-    }
-
-    /// Hands a stanza to a session of the account.
-    pub fn deliver(&self, target: SessionKey, stanza: Envelope) {
-        self.ports.deliver(&self.account.jid, &[target], Arc::new(stanza));
     }
 
     /// Whether `entity` may see the account's presence: it is subscribed to it, or is of the account itself.
@@ -193,7 +200,7 @@ impl<'a> Context<'a> {
         if entity.bare_str() == self.account.jid.as_str() {
             return Ok(true);
         }
-        Ok(self.account.roster(self.ports).await?.sees_us(entity))
+        Ok(self.account.roster(self.ports).await?.sees_us(entity) || groups::current(self).await?.contains(entity))
     }
 
     /// Writes changes to the account's durable data, all or none. Roster changes are the engine's alone.
@@ -201,6 +208,7 @@ impl<'a> Context<'a> {
     /// # Errors
     /// The store's; nothing is changed then.
     pub async fn write(&self, changes: Vec<Change>) -> Result<(), StoreError> {
+        self.account.note_keys(&changes);
         self.ports.heed(self.ports.store().write(self.ports.fence(), &self.account.jid, changes).await)
     }
 

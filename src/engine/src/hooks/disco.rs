@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use vesta_xmpp::{Element, Jid};
+use async_trait::async_trait;
+use vesta_xmpp::{Element, Jid, StanzaError};
+
+use super::{Context, IqAnswer, IqRequest};
 
 /// An identity (XEP-0030 §3.1).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,5 +81,17 @@ impl Disco {
     /// The extended forms.
     pub fn forms(&self) -> &[Element] {
         &self.forms
+    }
+}
+
+/// Answers discovery requests that depend on the node or on the requester. Asked for the server and for accounts, including missing ones.
+#[async_trait]
+pub trait DiscoNodes: Send + Sync {
+    /// Answers a disco#info or disco#items `query` that names a node. `Ok(None)`: it is not this module's node.
+    async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer;
+
+    /// The items to add to the list without a node.
+    async fn items(&self, _: &mut Context<'_>, _: &IqRequest<'_>) -> Result<Vec<DiscoItem>, StanzaError> {
+        Ok(Vec::new())
     }
 }

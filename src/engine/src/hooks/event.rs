@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType};
 
 use super::Scope;
 use crate::Session;
@@ -53,6 +54,33 @@ pub struct UndeliverableMessage {
     pub account_exists: bool,
     /// Whether it waits in the account's log for a client that takes it: the engine hands it on then.
     pub waits: bool,
+}
+
+/// Available presence from a session's client.
+#[derive(Debug)]
+pub struct OutboundPresence {
+    /// The stanza. Its content may be changed.
+    pub stanza: Arc<Envelope>,
+}
+
+/// A subscription stanza for the account.
+#[derive(Debug)]
+pub struct InboundSubscription {
+    /// The stanza.
+    pub stanza: Arc<Envelope>,
+}
+
+/// A message between modules in two local accounts or entities. No client sees it. It is a state update, and may be repeated.
+#[derive(Clone, Debug)]
+pub struct Signal {
+    /// Selects the handler.
+    pub name: &'static str,
+    /// The account or entity that sends it.
+    pub from: BareJid,
+    /// What it is about.
+    pub topic: Box<str>,
+    /// XML, or nothing.
+    pub body: Bytes,
 }
 
 /// A session has broadcast available presence.

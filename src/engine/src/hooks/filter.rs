@@ -63,3 +63,13 @@ impl RuleSet {
         matches!(self.check(account, direction, stanza), Ruling::Pass)
     }
 }
+
+/// Sees the messages of the accounts that it selects. Other accounts cost nothing.
+#[async_trait]
+pub trait Watcher: Send + Sync {
+    /// Whether to watch the context's account. Asked when its filters are loaded.
+    async fn watches(&self, context: &mut Context<'_>) -> Result<bool, StoreError>;
+
+    /// A message has been delivered or stored offline. Broadcasts to an active session are left out.
+    async fn message(&self, context: &mut Context<'_>, stanza: &Envelope);
+}

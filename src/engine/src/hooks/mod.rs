@@ -17,6 +17,7 @@ mod context;
 mod disco;
 mod event;
 mod filter;
+mod messaging;
 #[cfg(test)]
 mod tests;
 
@@ -28,16 +29,19 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, IqType, StanzaError};
 
 use crate::Host;
+use crate::roster::GroupSource;
 use crate::service::Service;
 
 pub use context::{AccountError, Context};
-pub use disco::{Disco, DiscoItem, Identity};
+pub use disco::{Disco, DiscoItem, DiscoNodes, Identity};
 pub use event::{
-    AccountRemoved, Activity, InboundMessage, IqRequest, IqResponse, MessageDelivered, MessageSent, OutboundMessage,
-    SessionActivity, SessionAvailable, SessionEnded, SessionUnavailable, Timer, UndeliverableMessage,
+    AccountRemoved, Activity, InboundMessage, InboundSubscription, IqRequest, IqResponse, MessageDelivered,
+    MessageSent, OutboundMessage, OutboundPresence, SessionActivity, SessionAvailable, SessionEnded,
+    SessionUnavailable, Signal, Timer, UndeliverableMessage,
 };
 pub(crate) use filter::RuleSet;
-pub use filter::{Direction, Filter, Rules, Ruling};
+pub use filter::{Direction, Filter, Rules, Ruling, Watcher};
+pub(crate) use messaging::receive_signal;
 
 /// What a handler says about how the event goes on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +70,11 @@ pub enum Order {
 /// A handler of events of type `E`. A module implements it once for each kind of event that it wants.
 #[async_trait]
 pub trait Hook<E: Send>: Send + Sync {
+    /// Whether to call [`Hook::on`] at all. A handler of frequent events saves an allocation by ruling most of them out here.
+    fn applies(&self, _event: &E) -> bool {
+        true
+    }
+
     /// Takes part in one event. What the handler may change is said at the event's fields.
     async fn on(&self, context: &mut Context<'_>, event: &mut E) -> Flow;
 }
@@ -84,6 +93,13 @@ pub trait IqHandler: Send + Sync {
     fn answers_for_missing_accounts(&self) -> bool {
         false
     }
+}
+
+/// A handler of all IQ requests in one namespace, for protocols that need more control than [`IqHandler`] gives.
+#[async_trait]
+pub trait IqResponder: Send + Sync {
+    /// Sends exactly one response with [`Context::respond`]. The account may not exist, which strangers must not learn (T14).
+    async fn respond(&self, context: &mut Context<'_>, request: &IqRequest<'_>);
 }
 
 /// Answers `forbidden`, whether or not the account exists.
@@ -106,6 +122,11 @@ impl IqHandler for Forbidden {
 pub trait RegistrationHandler: Send + Sync {
     /// Answers the request (an IQ of type `get` or `set` in the namespace `jabber:iq:register`).
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer;
+
+    /// Whether it also answers `<preauth/>` (XEP-0445). An accepted one is then added to the stream's registration request.
+    fn takes_invitations(&self) -> bool {
+        false
+    }
 }
 
 /// Whom an IQ request is addressed to.
@@ -147,6 +168,9 @@ impl<E: Send> Point<E> {
     /// Asks the handlers in turn, until one does not let the event go on.
     pub(crate) async fn run(&self, context: &mut Context<'_>, event: &mut E) -> Flow {
         for (_, handler) in &self.handlers {
+            if !handler.applies(event) {
+                continue;
+            }
             match handler.on(context, event).await {
                 Flow::Continue => {}
                 end => return end,
@@ -171,11 +195,21 @@ pub struct Hooks {
     pub server: Disco,
     /// What disco says of an account.
     pub account: Disco,
+    /// What disco says of nodes.
+    pub nodes: Vec<Arc<dyn DiscoNodes>>,
     stream_features: Vec<Element>,
     iq: HashMap<&'static str, Vec<IqEntry>>,
     registration: Option<Arc<dyn RegistrationHandler>>,
     pub(crate) services: Vec<(String, Arc<dyn Service>)>,
     pub(crate) filters: Vec<Arc<dyn Filter>>,
+    pub(crate) watchers: Vec<Arc<dyn Watcher>>,
+    pub(crate) responders: Vec<(&'static str, Arc<dyn IqResponder>)>,
+    pub(crate) admin_handlers: Vec<(&'static str, Arc<dyn IqHandler>)>,
+    pub(crate) service_extensions: Vec<(String, &'static str, Arc<dyn IqResponder>)>,
+    pub(crate) signals: Vec<(&'static str, Arc<dyn Hook<Signal>>)>,
+    pub(crate) groups: Option<Arc<dyn GroupSource>>,
+    pub(crate) outbound_presence: Point<OutboundPresence>,
+    pub(crate) inbound_subscription: Point<InboundSubscription>,
     pub(crate) session_activity: Point<SessionActivity>,
     pub(crate) outbound_message: Point<OutboundMessage>,
     pub(crate) inbound_message: Point<InboundMessage>,
@@ -214,6 +248,51 @@ impl Hooks {
     /// As [`Hooks::iq_get`].
     pub fn iq_set(&mut self, namespace: &'static str, name: &'static str, scope: Scope, handler: Arc<dyn IqHandler>) {
         self.add_iq(namespace, IqEntry { kind: IqType::Set, name, scope, handler });
+    }
+
+    /// Responds to all IQ requests in `namespace` that are addressed to an account.
+    pub fn iq_namespace(&mut self, namespace: &'static str, responder: Arc<dyn IqResponder>) {
+        self.responders.push((namespace, responder));
+    }
+
+    /// Answers an administrator's requests in `namespace` to the host or to one of its accounts, as `vesta ctl` sends them.
+    pub fn admin(&mut self, namespace: &'static str, handler: Arc<dyn IqHandler>) {
+        self.admin_handlers.push((namespace, handler));
+    }
+
+    /// Answers IQ requests in `namespace` to the domain of another module's service.
+    pub fn extend_service(&mut self, domain: String, namespace: &'static str, handler: Arc<dyn IqResponder>) {
+        self.service_extensions.push((domain, namespace, handler));
+    }
+
+    /// The namespaces that [`Hooks::extend_service`] has added to a service, for its disco features.
+    pub fn service_features(&self, domain: &str) -> impl Iterator<Item = &'static str> {
+        self.service_extensions.iter().filter(move |(its, ..)| its == domain).map(|(_, namespace, _)| *namespace)
+    }
+
+    /// Receives the signals of this name ([`Context::signal`]).
+    pub fn signal(&mut self, name: &'static str, handler: Arc<dyn Hook<Signal>>) {
+        self.signals.push((name, handler));
+    }
+
+    /// Watches the messages of some accounts.
+    pub fn watcher(&mut self, watcher: Arc<dyn Watcher>) {
+        self.watchers.push(watcher);
+    }
+
+    /// Supplies the groups whose members are in each other's rosters.
+    pub fn groups(&mut self, source: Arc<dyn GroupSource>) {
+        self.groups = Some(source);
+    }
+
+    /// A client sends available presence, broadcast or directed. Handlers may change the stanza.
+    pub fn outbound_presence(&mut self, order: Order, handler: Arc<dyn Hook<OutboundPresence>>) {
+        self.outbound_presence.add(order, handler);
+    }
+
+    /// A subscription stanza has arrived, and has not changed the roster yet.
+    pub fn inbound_subscription(&mut self, order: Order, handler: Arc<dyn Hook<InboundSubscription>>) {
+        self.inbound_subscription.add(order, handler);
     }
 
     fn add_iq(&mut self, namespace: &'static str, entry: IqEntry) {

@@ -8,10 +8,11 @@ use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
 use super::priority;
 use crate::hooks::{Context, Direction, SessionAvailable, SessionUnavailable};
 use crate::ports::Sessions;
-use crate::roster::{Roster, subscribing};
+use crate::roster::{Roster, groups, subscribing};
 use crate::routing::deliver;
 use crate::routing::offline;
 use crate::session::Available;
+use crate::store::StoreError;
 use crate::{DeliveryClass, Session, SessionChange};
 
 /// Initial presence (§4.2), or a new presence of an available resource (§4.4).
@@ -23,7 +24,7 @@ pub(super) async fn available(
     let ports = context.ports;
     let priority = priority::of(&stanza)?;
     // Loaded before anything is shown: where it can't be, nothing has happened.
-    context.account.roster(ports).await?;
+    load_contacts(context).await?;
     let presence = Available { priority, stanza: stanza.clone(), since: ports.now() };
     let change = SessionChange::Presence(Some(presence));
     let Some(session_now) = ports.change(&context.account.jid, session.key, change).await? else { return Ok(()) };
@@ -67,18 +68,21 @@ pub(crate) async fn refresh(context: &mut Context<'_>, session: &Arc<Session>) {
 }
 
 async fn tell_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
-    let ports = context.ports;
     for other in available_sessions(context).iter().filter(|other| other.key != session.key) {
         if let Some(available) = &other.available {
             deliver(context, std::slice::from_ref(session), available.stanza.clone());
         }
     }
-    context.account.roster(ports).await?;
+    load_contacts(context).await?;
     for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscriptions) {
         // From the full JID, so that the answers reach the resource that needs them and no other.
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(session.jid.clone());
         send(context, probe.with_to(contact.clone()));
     }
+    // `REPEATED`: a member who has just left the group must not answer with a denial.
+    let probe =
+        Envelope { flags: Flags::BULK | Flags::REPEATED, ..Envelope::new(StanzaType::Presence(PresenceType::Probe)) };
+    context.fan_out(probe.with_from(session.jid.clone()), &mates_beside(context, Roster::we_see));
     Ok(())
 }
 
@@ -89,7 +93,7 @@ pub(super) async fn unavailable(
     stanza: Arc<Envelope>,
 ) -> Result<(), StanzaError> {
     let ports = context.ports;
-    context.account.roster(ports).await?;
+    load_contacts(context).await?;
     // First: once the shard has agreed, no other leader knows who they are.
     tell_directed(context, session, &stanza);
     ports.change(&context.account.jid, session.key, SessionChange::Presence(None)).await?;
@@ -104,7 +108,7 @@ pub(crate) async fn ended(context: &mut Context<'_>, session: &Arc<Session>) {
     if session.available.is_none() && session.directed.is_empty() {
         return;
     }
-    if let Err(error) = context.account.roster(context.ports).await {
+    if let Err(error) = load_contacts(context).await {
         tracing::warn!(session = %session.jid, %error, "cannot load the roster; sending unavailable presence to the cached contacts");
     }
     let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
@@ -156,6 +160,26 @@ fn tell_contacts(context: &Context<'_>, stanza: &Envelope) {
     for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscribers) {
         send(context, stanza.clone().with_to(contact.clone()));
     }
+    let mates = mates_beside(context, Roster::sees_us);
+    if !mates.is_empty() {
+        context.fan_out(Envelope { flags: stanza.flags | Flags::BULK, ..stanza.clone() }, &mates);
+    }
+}
+
+/// The members of the account's groups, without those whom its roster already covers.
+pub(super) fn mates_beside(context: &Context<'_>, covers: fn(&Roster, &Jid) -> bool) -> Vec<Jid> {
+    let mut mates = groups::cached(context).mates(&context.account.jid);
+    mates.retain(|mate| !context.account.last_known_roster().is_some_and(|roster| covers(roster, mate)));
+    mates
+}
+
+/// Loads the roster and the groups. When the last session has ended, the engine drops the groups again after the event.
+async fn load_contacts(context: &mut Context<'_>) -> Result<(), StoreError> {
+    context.account.roster(context.ports).await?;
+    if context.account.groups.is_none() {
+        context.account.groups = Some(groups::of(context, &context.account.jid).await?);
+    }
+    Ok(())
 }
 
 /// Sends presence that the server generates, unless the account's filters stop it. Without a route it is dropped silently.

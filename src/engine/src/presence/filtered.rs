@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vesta_xmpp::{Envelope, PresenceType, StanzaType};
 
-use super::broadcast::{available_sessions, send, send_unfiltered};
+use super::broadcast::{available_sessions, mates_beside, send, send_unfiltered};
 use crate::hooks::{Context, Direction, RuleSet};
 use crate::roster::Roster;
 use crate::routing::deliver;
@@ -18,8 +18,10 @@ pub(crate) fn reconcile(context: &Context<'_>, before: &RuleSet) {
     };
     let presence = |kind| Envelope::new(StanzaType::Presence(kind));
     let roster = account.last_known_roster();
+    let (seeing, seen) = (mates_beside(context, Roster::sees_us), mates_beside(context, Roster::we_see));
     for session in context.sessions() {
-        let subscribers = roster.filter(|_| session.available.is_some()).into_iter().flat_map(Roster::subscribers);
+        let subscribers =
+            roster.into_iter().flat_map(Roster::subscribers).chain(&seeing).filter(|_| session.available.is_some());
         let unavailable = presence(PresenceType::Unavailable).with_from(session.jid.clone());
         for (peer, is_subscriber) in
             subscribers.map(|it| (it, true)).chain(session.directed.iter().map(|it| (it, false)))
@@ -34,7 +36,7 @@ pub(crate) fn reconcile(context: &Context<'_>, before: &RuleSet) {
             }
         }
     }
-    for contact in roster.into_iter().flat_map(Roster::subscriptions) {
+    for contact in roster.into_iter().flat_map(Roster::subscriptions).chain(&seen) {
         let unavailable = presence(PresenceType::Unavailable).with_from(contact.clone());
         match change(Direction::Inbound, &unavailable) {
             (true, false) => deliver(context, &sessions, Arc::new(unavailable)),

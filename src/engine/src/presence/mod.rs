@@ -23,7 +23,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, PresenceType, StanzaError, StanzaType};
 
 use crate::Session;
-use crate::hooks::Context;
+use crate::hooks::{Context, Flow, OutboundPresence};
 use crate::roster::subscribing;
 use crate::routing::{bounce, forward};
 
@@ -36,8 +36,17 @@ pub(crate) use probe::answer as probe;
 const BYTES_MAX: usize = 16 * 1024;
 
 /// A presence stanza from a session's client.
-pub(crate) async fn outbound(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
+pub(crate) async fn outbound(context: &mut Context<'_>, session: &Arc<Session>, mut stanza: Arc<Envelope>) {
     let StanzaType::Presence(kind) = stanza.kind else { return };
+    let point = &context.hooks.outbound_presence;
+    if kind == PresenceType::Available && !point.is_empty() {
+        let mut event = OutboundPresence { stanza };
+        match point.run(context, &mut event).await {
+            Flow::Continue => stanza = event.stanza,
+            Flow::Handled => return,
+            Flow::Reject(error) => return bounce(context, &event.stanza, &error),
+        }
+    }
     let outcome = match (kind, &stanza.to) {
         (PresenceType::Available | PresenceType::Unavailable, _) if stanza.weight() > BYTES_MAX => {
             Err(StanzaError::new(Condition::PolicyViolation).with_text("A presence may have 16 KiB."))

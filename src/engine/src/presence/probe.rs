@@ -26,6 +26,13 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
         let denial = Envelope::new(StanzaType::Presence(PresenceType::Unsubscribed));
         return send(context, denial.with_from(account).with_to(from.to_bare()));
     }
+    if probe.flags.has(Flags::BULK) {
+        for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
+            let stanza = Envelope { flags: available.stanza.flags | Flags::BULK, ..Envelope::clone(&available.stanza) };
+            send(context, stanza.with_to(from.clone()));
+        }
+        return;
+    }
     let shown = match probe.to.as_ref().and_then(Jid::resource) {
         None => show_to(context, from),
         Some(resource) => {

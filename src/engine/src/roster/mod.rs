@@ -3,11 +3,14 @@
 //! | file | subject |
 //! |---|---|
 //! | this | the roster as the account's leader holds it |
+//! | `groups`, `contacts` | groups that are merged into the roster; both together, for modules |
 //! | `requests` | a client reads, changes and removes items (§2.1–2.6) |
 //! | `saving` | one item is changed: stored first, then pushed (§2.1.6) |
 //! | `state` | the tables of appendix A |
 //! | `subscribing` | subscription stanzas in both directions (§3) |
 
+mod contacts;
+pub(crate) mod groups;
 mod requests;
 mod saving;
 mod state;
@@ -24,6 +27,8 @@ use vesta_xmpp::payload::roster as payload;
 use crate::store::StoredRoster;
 use state::State;
 
+pub use contacts::Contacts;
+pub use groups::{Group, GroupSource};
 pub(crate) use requests::register;
 
 /// Who sees whose presence (RFC 6121 §2.1.2.5).
@@ -112,7 +117,7 @@ impl RosterItem {
 }
 
 /// A roster, cached with its account. Changed only through the engine, which stores each change first.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Roster {
     version: u64,
     items: BTreeMap<Jid, RosterItem>,

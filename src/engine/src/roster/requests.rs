@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::groups;
 use async_trait::async_trait;
 use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
 use vesta_xmpp::stanza_error::Condition;
@@ -51,14 +52,19 @@ impl IqHandler for RosterRequests {
 /// §2.2, §2.6.2: the roster, or an empty result for a client that has its current version.
 async fn get(context: &mut Context<'_>, query: Query) -> IqAnswer {
     let ports = context.ports;
-    let version = context.account.roster(ports).await?.version.to_string();
+    let groups = groups::current(context).await?;
+    let version = groups.version(context.account.roster(ports).await?.version);
     if let Some(session) = context.session.filter(|session| !session.interested) {
         ports.change(&context.account.jid, session.key, SessionChange::Interested).await?;
     }
     if query.version.as_ref() == Some(&version) {
         return Ok(None);
     }
-    let items = context.account.roster(ports).await?.items().filter_map(RosterItem::shown).collect();
+    let mates = groups.mates(&context.account.jid);
+    let roster = context.account.roster(ports).await?;
+    let personal = roster.items().filter_map(|item| groups.merge(&item.contact, item.shown()));
+    let shared = mates.iter().filter(|mate| roster.get(mate).is_none()).filter_map(|mate| groups.merge(mate, None));
+    let items = personal.chain(shared).collect();
     let result = Query { version: query.version.map(|_| version), items };
     Ok(Some(result.to_element()))
 }
@@ -69,7 +75,10 @@ async fn set(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAn
     let mut item = context.account.roster(context.ports).await?.item(&wanted.jid);
     check_room(context, &item).await?;
     item.name = wanted.name;
-    item.groups = wanted.groups;
+    // Clients send the shared groups back with every change.
+    let shared = groups::current(context).await?;
+    let is_own = |name: &String| item.groups.contains(name) || !shared.names_of(&wanted.jid).any(|it| it == name);
+    item.groups = wanted.groups.into_iter().filter(is_own).collect();
     item.listed = true;
     save(context, item).await?.or_again(context, &wanted.jid, stanza).send(context);
     Ok(None)
@@ -95,8 +104,13 @@ fn check(context: &Context<'_>, wanted: &Item) -> Result<(), StanzaError> {
 
 /// §2.5: takes an item away; the subscriptions end.
 async fn remove(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAnswer {
+    let is_shared = groups::current(context).await?.contains(&wanted.jid);
     let roster = context.account.roster(context.ports).await?;
     let Some(item) = roster.get(&wanted.jid).filter(|item| item.listed).cloned() else {
+        if is_shared {
+            return Err(StanzaError::new(Condition::NotAllowed)
+                .with_text("This contact is in a group that an administrator manages."));
+        }
         if !stanza.flags.has(Flags::REPEATED) {
             return Err(Condition::ItemNotFound.into());
         }

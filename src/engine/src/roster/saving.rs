@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use super::groups;
 use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
+use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
 
 use super::RosterItem;
 use crate::hooks::Context;
@@ -14,13 +15,14 @@ use crate::store::{Change, StoreError};
 
 /// A change that the interested resources are to be told of, if it is one that they can see.
 #[must_use]
-pub(super) struct Push(Option<Element>);
+pub(super) struct Push(Option<Jid>);
 
 /// Saves an item. A blank one is taken away.
 ///
 /// # Errors
 /// The store's; nothing is changed then.
 pub(super) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<Push, StoreError> {
+    groups::load(context).await?;
     let (ports, account) = (context.ports, context.account.jid.clone());
     let roster = context.account.roster(ports).await?;
     let before = roster.get(&item.contact);
@@ -28,8 +30,7 @@ pub(super) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<
     if unchanged {
         return Ok(Push::NONE);
     }
-    let (shown_before, shown) = (before.and_then(RosterItem::shown), item.shown());
-    let visible = shown_before != shown;
+    let visible = before.and_then(RosterItem::shown) != item.shown();
     let version = roster.version + u64::from(visible);
     let change = if item.is_blank() {
         Change::RosterRemove { version, contact: item.contact.clone() }
@@ -47,8 +48,7 @@ pub(super) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<
     } else {
         roster.items.insert(contact.clone(), item);
     }
-    let push = || query(version, shown.unwrap_or_else(|| removed(contact)));
-    Ok(Push(visible.then(push)))
+    Ok(Push(visible.then_some(contact)))
 }
 
 impl Push {
@@ -62,17 +62,31 @@ impl Push {
             let shown = roster.get(contact).and_then(RosterItem::shown);
             // No subscription stanza takes an item away.
             let is_request = matches!(cause.kind, StanzaType::Iq(_));
-            Some(query(roster.version, shown.or_else(|| is_request.then(|| removed(contact.clone())))?))
+            (shown.is_some() || is_request).then(|| contact.clone())
         };
         Self(self.0.or_else(again))
     }
 
     /// Tells the account's interested resources.
     pub(super) fn send(self, context: &Context<'_>) {
-        let Some(query) = self.0 else { return };
-        let interested = context.sessions().into_iter().filter(|session| session.interested);
+        push_items(context, self.0.as_slice(), Flags::default());
+    }
+}
+
+/// Pushes these contacts' current items to the interested resources.
+pub(super) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) {
+    let Some(roster) = context.account.last_known_roster().filter(|_| !contacts.is_empty()) else { return };
+    let interested: Sessions = context.sessions().into_iter().filter(|session| session.interested).collect();
+    let groups = groups::cached(context);
+    let version = groups.version(roster.version);
+    for (number, contact) in contacts.iter().enumerate() {
+        let item = groups.merge(contact, roster.get(contact).and_then(RosterItem::shown));
+        let item = item.unwrap_or_else(|| Item { subscription: Subscription::Remove, ..Item::new(contact.clone()) });
+        // A client that misses the later pushes must not hold the current version.
+        let version = if number + 1 < contacts.len() { format!("{version}-part{number}") } else { version.clone() };
+        let query = Query { version: Some(version), items: vec![item] }.to_element();
         let push = Envelope::iq(IqType::Set, &context.ports.random_id(), Some(&query));
-        deliver(context, &interested.collect::<Sessions>(), Arc::new(push));
+        deliver(context, &interested, Arc::new(Envelope { flags, ..push }));
     }
 }
 
@@ -85,12 +99,4 @@ pub(super) async fn check_room(context: &mut Context<'_>, item: &RosterItem) -> 
         );
     }
     Ok(())
-}
-
-fn query(version: u64, item: Item) -> Element {
-    Query { version: Some(version.to_string()), items: vec![item] }.to_element()
-}
-
-fn removed(contact: Jid) -> Item {
-    Item { subscription: Subscription::Remove, ..Item::new(contact) }
 }

@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use super::groups;
 use bytes::Bytes;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
@@ -15,7 +16,7 @@ use vesta_xmpp::{BareJid, Envelope, Flags, Jid, PresenceType, StanzaError, Stanz
 use super::saving::{Push, check_room, save};
 use super::state::{Pass, Request, State};
 use super::{Roster, RosterItem, sees_contact};
-use crate::hooks::Context;
+use crate::hooks::{Context, Flow, InboundSubscription};
 use crate::ports::Sessions;
 use crate::presence::{show_to, withdraw_from};
 use crate::routing::{Destination, bounce, deliver, destination};
@@ -94,10 +95,16 @@ fn decided(before: &RosterItem, request: Request, pass: Pass, next: State) -> Ro
 }
 
 /// From a contact to the user (§3.1.3, §3.1.6, §3.2.3, §3.3.3).
-pub(crate) async fn inbound(context: &mut Context<'_>, stanza: &Envelope) {
+pub(crate) async fn inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     let (Some(request), Some(contact)) = (Request::of(stanza.kind), stanza.from_bare()) else { return };
     if contact == context.account.jid {
         return;
+    }
+    let point = &context.hooks.inbound_subscription;
+    match point.run(context, &mut InboundSubscription { stanza: stanza.clone() }).await {
+        Flow::Continue => {}
+        Flow::Handled => return,
+        Flow::Reject(error) => return bounce(context, stanza, &error),
     }
     let outcome = match request {
         Request::Subscribe => asked(context, contact, stanza).await,
@@ -210,14 +217,14 @@ fn update_visibility(context: &Context<'_>, contact: &BareJid, before: State, no
         (false, true) => {
             show_to(context, contact);
         }
-        (true, false) => withdraw_from(context, contact),
+        (true, false) if !groups::cached(context).contains(contact) => withdraw_from(context, contact),
         _ => {}
     }
 }
 
 /// The same where nobody knows the state before. The contact may never have seen the user, and must not learn of resources now (T31).
 fn repeat_visibility(context: &Context<'_>, contact: &BareJid, now: State) {
-    if now.contact_sees_us() {
+    if now.contact_sees_us() || groups::cached(context).contains(contact) {
         show_to(context, contact);
     } else {
         on_behalf(context, Envelope::new(StanzaType::Presence(PresenceType::Unavailable)), contact);

@@ -32,9 +32,19 @@ pub(super) async fn delivered(context: &mut Context<'_>, stanza: Arc<Envelope>, 
 
 /// A message was stored offline. Sessions with a negative priority will not get it, but may want a copy (XEP-0280 §7).
 pub(super) async fn stored_offline(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    watch(context, &stanza).await;
     let (declining, targets): (Sessions, Sessions) =
         context.sessions().into_iter().partition(|session| session.declines_messages());
     if !declining.is_empty() {
         delivered(context, stanza, targets).await;
+    }
+}
+
+/// Shows a message that was delivered or stored offline to the watchers of the account.
+pub(super) async fn watch(context: &mut Context<'_>, stanza: &Envelope) {
+    if context.account.is_watched {
+        for watcher in &context.hooks.watchers {
+            watcher.message(context, stanza).await;
+        }
     }
 }

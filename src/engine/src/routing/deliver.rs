@@ -63,6 +63,7 @@ pub(super) async fn to_takers(context: &mut Context<'_>, stanza: &Arc<Envelope>)
     if !targets.is_empty() {
         deliver(context, &targets, stanza.clone());
         copy::delivered(context, stanza.clone(), targets).await;
+        copy::watch(context, stanza).await;
     }
     verdict
 }

@@ -1,6 +1,6 @@
 //! The first stage: applies the account's [filters](crate::hooks::Filter).
 
-use vesta_xmpp::{Envelope, StanzaType};
+use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType};
 
 use super::deliver::{bounce, reply};
 use crate::StoreError;
@@ -30,8 +30,10 @@ async fn load_for(context: &mut Context<'_>, stanza: &Envelope) -> bool {
         try_load(context).await;
         return true;
     }
-    // Without a session, presence reaches nobody.
-    if stanza.is_fleeting() && matches!(stanza.kind, StanzaType::Presence(_)) {
+    // Without a session, these reach nobody.
+    if let StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable)
+    | StanzaType::Message(MessageType::Headline) = stanza.kind
+    {
         return true;
     }
     match load(context).await {
@@ -59,6 +61,11 @@ pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
     for filter in &context.hooks.filters {
         all.extend(filter.load(context).await?);
     }
+    let mut is_watched = false;
+    for watcher in &context.hooks.watchers {
+        is_watched |= watcher.watches(context).await?;
+    }
+    context.account.is_watched = is_watched;
     context.account.rules = Some(RuleSet(all.into()));
     Ok(())
 }

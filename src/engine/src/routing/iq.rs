@@ -18,10 +18,29 @@ pub(crate) fn register(hooks: &mut Hooks) {
 
 /// Answers a request (type `get` or `set`): with what its handler says, or `service-unavailable` where there is none.
 pub(super) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) {
+    let responder =
+        context.hooks.responders.iter().find(|(namespace, _)| scope != Scope::Server && is_in(stanza, namespace));
+    if let (Some((_, responder)), Some(from)) = (responder, &stanza.from) {
+        return responder.respond(context, &IqRequest { stanza, from, scope }).await;
+    }
     match ask(context, stanza, scope).await {
         Ok(payload) => reply(context, stanza.result(payload.as_ref())),
         Err(error) => bounce(context, stanza, &error),
     }
+}
+
+/// Answers a request to a service's domain if a module extends the service with its namespace.
+pub(super) async fn answer_for_service(context: &mut Context<'_>, stanza: &Envelope) -> bool {
+    let mut extensions = context.hooks.service_extensions.iter();
+    let extension =
+        extensions.find(|(domain, namespace, _)| domain == context.account.jid.as_str() && is_in(stanza, namespace));
+    let (Some((.., handler)), Some(from)) = (extension, &stanza.from) else { return false };
+    handler.respond(context, &IqRequest { stanza, from, scope: Scope::Server }).await;
+    true
+}
+
+fn is_in(stanza: &Envelope, namespace: &str) -> bool {
+    stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace)
 }
 
 async fn ask(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) -> IqAnswer {

@@ -62,7 +62,10 @@ pub(super) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
         // Its room has stored and ordered it.
         return match verdict {
-            Verdict::ToResource => deliver(context, &targets, stanza),
+            Verdict::ToResource => {
+                deliver(context, &targets, stanza.clone());
+                copy::watch(context, &stanza).await;
+            }
             _ => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         };
     }

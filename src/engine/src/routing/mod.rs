@@ -36,16 +36,17 @@ use decide::situation;
 use deliver::with_stanza_id;
 use rules::{Situation, Verdict};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Jid, StanzaType};
+use vesta_xmpp::{Envelope, IqType, Jid, StanzaType};
 
 use crate::engine::Undelivered;
-use crate::hooks::{Context, Direction, Scope};
+use crate::hooks::{Context, Direction, Scope, receive_signal};
 use crate::roster::subscribing;
+use crate::service::Service;
 use crate::writes::{Step, Wait};
 use crate::{Session, StoreError, presence, service, timers};
 
 pub(crate) use decide::{Destination, destination};
-pub(crate) use deliver::{bounce, deliver};
+pub(crate) use deliver::{bounce, deliver, reply};
 pub(crate) use iq::register;
 
 /// A stanza from a session's client.
@@ -84,6 +85,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
 async fn to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match stanza.kind {
         StanzaType::Message(_) => message::inbound(context, stanza).await,
+        StanzaType::Iq(IqType::Result) if receive_signal(context, &stanza).await => {}
         _ if context.account.timers.awaits(&stanza) => Box::pin(timers::respond(context, stanza)).await,
         _ if store::must_wait(context, &stanza) => store::queue_behind(context, stanza),
         _ => at_account(context, stanza).await,
@@ -100,7 +102,7 @@ async fn at_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
             deliver(context, &targets, stanza);
         }
         Verdict::Answer => iq::answer(context, &stanza, scope(context, &stanza)).await,
-        Verdict::Subscription => subscribing::inbound(context, &stanza).await,
+        Verdict::Subscription => Box::pin(subscribing::inbound(context, &stanza)).await,
         Verdict::Probe => presence::probe(context, &stanza, &sessions).await,
         Verdict::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         Verdict::Keep | Verdict::AsBare | Verdict::Ignore => {}
@@ -114,7 +116,9 @@ pub(crate) async fn written(context: &mut Context<'_>, step: Step, outcome: Resu
     }
     match (step, outcome) {
         // A returned message was copied when it was first delivered.
-        (Step::Received { is_returned: true, .. }, Ok(())) if wait != Wait::No => {}
+        (Step::Received { stanza, is_returned: true, .. }, Ok(())) if wait != Wait::No => {
+            copy::watch(context, &stanza).await
+        }
         (Step::Received { stanza, entry, .. }, Ok(())) => {
             message::stored(context, stanza, entry, wait != Wait::No).await
         }
@@ -139,13 +143,25 @@ pub(crate) async fn written(context: &mut Context<'_>, step: Step, outcome: Resu
             _ => Box::pin(at_account(context, stanza)).await,
         },
         (Step::Again { stanza, marks }, outcome) => store::duplicate_resolved(context, &stanza, marks, outcome.is_ok()),
-        (Step::Waits { .. }, Ok(())) => {}
+        (Step::Waits { stanza }, Ok(())) => copy::watch(context, &stanza).await,
         (Step::Waits { stanza }, Err(error)) => offline::return_failed(context, &stanza, error),
         // The next leader gets the stanza again.
         (Step::Say { .. } | Step::Posted { .. }, Err(StoreError::Fenced)) => {}
         (Step::Say { outgoing, .. }, _) => service::say(context, &outgoing),
         (Step::Posted { outgoing, .. }, Ok(())) => service::say(context, &[outgoing]),
         (Step::Posted { asked, entry, .. }, Err(error)) => entity::post_failed(context, &asked, entry, error),
+    }
+}
+
+/// A stanza for a service or for one of its entities.
+pub(crate) async fn to_service(context: &mut Context<'_>, service: &dyn Service, stanza: Arc<Envelope>) {
+    let is_handled = match stanza.kind {
+        StanzaType::Iq(IqType::Result) => receive_signal(context, &stanza).await,
+        StanzaType::Iq(IqType::Get | IqType::Set) => iq::answer_for_service(context, &stanza).await,
+        _ => false,
+    };
+    if !is_handled {
+        service.inbound(context, stanza).await;
     }
 }
 

@@ -1,6 +1,7 @@
 //! The store, in memory. It can be made to fail, and tells what it was asked.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::ops::RangeInclusive;
 use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -10,7 +11,9 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
 use crate::log::{LogEntry, LogId, LogQuery, LogState, LoggedMessage, View};
-use crate::store::{AccountRecord, Change, Credentials, Fence, Store, StoreError, StoredRoster, Verifier};
+use crate::store::{
+    ALL_POSITIONS, AccountRecord, Change, Credentials, Fence, ItemEntry, Store, StoreError, StoredRoster, Verifier,
+};
 use crate::{Timestamp, roster::RosterItem};
 
 /// Durable data in memory.
@@ -68,6 +71,8 @@ struct Row {
     log: BTreeMap<LogId, LogEntry>,
     log_last: LogId,
     values: BTreeMap<String, Bytes>,
+    /// Keys and values by collection and position.
+    items: BTreeMap<(String, u64), (String, Bytes)>,
 }
 
 impl MemoryStore {
@@ -243,6 +248,13 @@ impl Row {
             Change::DataRemove { key } => {
                 self.values.remove(&key);
             }
+            Change::ItemPut { collection, key, position, value } => {
+                self.items.retain(|(its, _), (other, _)| *its != collection || *other != key);
+                self.items.insert((collection, position), (key, value));
+            }
+            Change::ItemsRemove { collection, positions } => {
+                self.items.retain(|(its, position), _| *its != collection || !positions.contains(position));
+            }
         }
         Ok(())
     }
@@ -409,6 +421,56 @@ impl Store for MemoryStore {
     async fn all_data(&self, account: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
         let data = self.open("all_data")?;
         Ok(data.accounts.get(account).map(|row| row.values.clone().into_iter().collect()).unwrap_or_default())
+    }
+
+    async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
+        Ok(self.open("data_keys")?.accounts.get(account).iter().flat_map(|row| row.values.keys().cloned()).collect())
+    }
+
+    async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
+        Ok(self.all_data(account).await?.into_iter().filter(|(key, _)| key.starts_with(prefix)).collect())
+    }
+
+    async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError> {
+        Ok(self.data_by_account(host, key, None, u32::MAX).await?.len() as u64)
+    }
+
+    async fn item_index(&self, account: &BareJid, collection: &str) -> Result<Vec<ItemEntry>, StoreError> {
+        Ok(self
+            .items(account, collection, ALL_POSITIONS, u32::MAX)
+            .await?
+            .into_iter()
+            .map(|(entry, _)| entry)
+            .collect())
+    }
+
+    async fn items(
+        &self,
+        account: &BareJid,
+        collection: &str,
+        positions: RangeInclusive<u64>,
+        limit: u32,
+    ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
+        let data = self.open("items")?;
+        let Some(row) = data.accounts.get(account) else { return Ok(Vec::new()) };
+        let found = row.items.iter().filter(|((its, position), _)| its == collection && positions.contains(position));
+        let mut items = Vec::new();
+        for ((_, position), (key, value)) in found.rev().take(limit as usize) {
+            items.push((ItemEntry { key: key.clone(), position: *position, bytes: value.len() as u64 }, value.clone()));
+        }
+        items.reverse();
+        Ok(items)
+    }
+
+    async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError> {
+        let data = self.open("item_bytes")?;
+        Ok(data
+            .accounts
+            .get(account)
+            .iter()
+            .flat_map(|row| row.items.values())
+            .map(|(_, value)| value.len() as u64)
+            .sum())
     }
 
     async fn data_by_account(

@@ -1,12 +1,12 @@
 //! The world, and the actors in it.
 
-use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
+use crate::hooks::Activity;
 use vesta_xmpp::sasl::{Answer, Question};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, FullJid};
@@ -31,9 +31,7 @@ const EVENTS_MAX: usize = 10_000;
 
 /// Accounts of `example.com` and `example.net`, with the stanzas between them.
 pub struct World {
-    engine: Engine,
     ports: WorldPorts,
-    accounts: RefCell<HashMap<BareJid, Account>>,
 }
 
 /// A connected resource.
@@ -58,8 +56,15 @@ impl World {
             recent: Recent::default(),
             archive_ids: ArchiveIds::new([7; 16]).into(),
             state: Arc::new(Mutex::new(State { routes: engine.routes(), ..State::default() })),
+            engine,
+            accounts: Mutex::default(),
         };
-        Self { engine, ports, accounts: RefCell::default() }
+        Self { ports }
+    }
+
+    /// How often a module has counted an event, named as `module event`.
+    pub fn count(&self, name: &str) -> u64 {
+        self.ports.state().counts.get(name).copied().unwrap_or_default()
     }
 
     /// The store behind it.
@@ -72,7 +77,7 @@ impl World {
         let jid = BareJid::parse(jid).expect("the test's JID");
         let nothing = Credentials { verifiers: BTreeMap::new() };
         if ready(self.ports.store.create_account(FENCE, &jid, &nothing, self.ports.now())) == Ok(true) {
-            self.accounts.borrow_mut().remove(&jid);
+            self.ports.accounts().remove(&jid);
         }
         jid
     }
@@ -120,7 +125,15 @@ impl World {
         let version = ready(self.ports.store.roster(&account)).expect("the store works").version + 1;
         let change = Change::RosterPut { version, item };
         ready(self.ports.store.write(FENCE, &account, vec![change])).expect("the store works");
-        self.accounts.borrow_mut().remove(&account);
+        self.ports.accounts().remove(&account);
+    }
+
+    /// Copies an account's values from another world, as if the server had been restarted with other modules.
+    pub fn copy_values(&self, from: &Self, account: &str) {
+        let account = self.account(account);
+        let values = ready(from.ports.store.all_data(&account)).expect("the store works");
+        let changes = values.into_iter().map(|(key, value)| Change::DataPut { key, value }).collect();
+        ready(self.ports.store.write(FENCE, &account, changes)).expect("the store works");
     }
 
     /// Makes a domain reachable that is served elsewhere.
@@ -170,7 +183,7 @@ impl World {
 
     /// Forgets what the engine has cached of every account, as if their shards had got another leader.
     pub fn forget_caches(&self) {
-        self.accounts.borrow_mut().clear();
+        self.ports.accounts().clear();
         // Nothing is remembered for longer than two of them.
         self.ports.recent.turn();
         self.ports.recent.turn();
@@ -236,7 +249,7 @@ impl World {
 
     /// [`Engine::prune`] on this host: how many messages it took.
     pub fn prune(&self, host: &str, limit: u32) -> u64 {
-        ready(self.engine.prune(host, self.store(), self.ports.now(), limit)).expect("the store works")
+        ready(self.ports.engine.prune(host, self.store(), self.ports.now(), limit)).expect("the store works")
     }
 
     /// An administrator's command.
@@ -266,16 +279,18 @@ impl World {
 
     /// A step of SASL.
     pub fn authenticate(&self, question: Question) -> Answer {
-        ready(self.engine.authenticate(question, &self.ports))
+        ready(self.ports.engine.authenticate(question, &self.ports))
     }
 
     /// Registration before authentication; `account` is the one that the request names.
     pub fn register(&self, account: &str, host: &str, request: &str) -> Envelope {
         let account = BareJid::parse(account).expect("the test's JID");
         let host = BareJid::parse(host).expect("the test's JID");
-        self.with_account(&account, |engine, account, ports| {
+        let response = self.with_account(&account, |engine, account, ports| {
             ready(engine.register(account, &host, &stanza(request), ports))
-        })
+        });
+        self.settle();
+        response
     }
 
     /// How often keys were derived off the threads that serve events, since the world began.
@@ -285,13 +300,13 @@ impl World {
 
     /// The engine of this world.
     pub fn engine(&self) -> &Engine {
-        &self.engine
+        &self.ports.engine
     }
 
     fn with_account<T>(&self, jid: &BareJid, event: impl FnOnce(&Engine, &mut Account, &WorldPorts) -> T) -> T {
-        let mut account = self.accounts.borrow_mut().remove(jid).unwrap_or_else(|| Account::new(jid.clone()));
-        let result = event(&self.engine, &mut account, &self.ports);
-        self.accounts.borrow_mut().insert(jid.clone(), account);
+        let mut account = self.ports.accounts().remove(jid).unwrap_or_else(|| Account::new(jid.clone()));
+        let result = event(&self.ports.engine, &mut account, &self.ports);
+        self.ports.accounts().insert(jid.clone(), account);
         result
     }
 
@@ -308,7 +323,7 @@ impl World {
             self.ports.state().ingress = None;
             match event {
                 Event::Inbound(stanza, ingress) => {
-                    let to = stanza.to.as_ref().expect("a routed stanza has an address").to_bare();
+                    let to = self.ports.engine.recipient(&stanza).expect("a routed stanza has an address").to_bare();
                     self.ports.state().ingress = ingress;
                     self.with_account(&to, |engine, account, ports| ready(engine.inbound(account, stanza, ports)));
                 }
@@ -317,13 +332,6 @@ impl World {
                     self.with_account(&account, |engine, account, ports| {
                         ready(engine.logged(account, logged, outcome, ports));
                     });
-                }
-                Event::Administer(entity, payload) => {
-                    let command = AdminCommand::Ask { is_set: true, payload };
-                    self.with_account(&entity, |engine, account, ports| {
-                        ready(engine.administer(account, command, ports))
-                    })
-                    .expect("the entity accepts the request");
                 }
                 Event::Ended(session) => {
                     let account = session.jid.to_bare();
@@ -338,6 +346,17 @@ impl World {
 }
 
 impl Actor<'_> {
+    /// The session is detached or resumed, or its client changes its state.
+    pub fn becomes(&self, activity: Activity) {
+        let session = self.session().expect("a bound session");
+        let state = if activity == Activity::Resumed { Activity::Active } else { activity };
+        self.world.ports.state().activities.insert(self.key, state);
+        self.world.with_account(&session.jid.to_bare(), |engine, account, ports| {
+            ready(engine.activity(account, session, activity, ports))
+        });
+        self.world.settle();
+    }
+
     /// Sends a stanza. `from` is stamped.
     ///
     /// # Panics

@@ -1,21 +1,26 @@
 //! The ports onto a [`World`](super::World).
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, Postmark, StreamError};
 
 use super::memory::MemoryStore;
 use crate::archive_ids::ArchiveIds;
+use crate::engine::{AdminCommand, AdminError};
+use crate::hooks::Activity;
 use crate::log::{LogId, Mark};
 use crate::ports::{ClockPorts, OfflinePorts, RoutingPorts, SessionPorts, Sessions, StorePorts, Undecided};
 use crate::recent::{Recent, before_a_turn};
 use crate::service::RecordChange;
 use crate::store::{Change, Fence, Store, StoreError};
-use crate::{DeliveryClass, DomainKind, Logged, RouteTable, Session, SessionChange, SessionKey, Timestamp};
+use crate::{
+    Account, DeliveryClass, DomainKind, Engine, Logged, RouteTable, Session, SessionChange, SessionKey, Timestamp,
+};
 
 /// The one leader there is.
 pub(super) const FENCE: Fence = Fence { shard: 0, generation: 1, term: 1 };
@@ -37,7 +42,6 @@ pub(super) struct Bound {
 pub(super) enum Event {
     Inbound(Arc<Envelope>, Option<Mark>),
     Ended(Arc<Session>),
-    Administer(BareJid, Element),
     Logged(BareJid, Logged, Option<Mark>, Result<(), StoreError>),
 }
 
@@ -45,6 +49,8 @@ pub(super) enum Event {
 pub(super) struct State {
     pub(super) now: Timestamp,
     pub(super) ids: u64,
+    pub(super) counts: BTreeMap<String, u64>,
+    pub(super) activities: BTreeMap<SessionKey, Activity>,
     pub(super) timers: BTreeSet<(Timestamp, BareJid, u64)>,
     pub(super) bound: Vec<Bound>,
     pub(super) ended: Vec<Bound>,
@@ -94,6 +100,8 @@ impl State {
 }
 
 pub(super) struct WorldPorts {
+    pub(super) engine: Engine,
+    pub(super) accounts: Mutex<HashMap<BareJid, Account>>,
     pub(super) store: MemoryStore,
     pub(super) recent: Recent,
     pub(super) archive_ids: OnceLock<ArchiveIds>,
@@ -105,6 +113,10 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
 }
 
 impl WorldPorts {
+    pub(super) fn accounts(&self) -> MutexGuard<'_, HashMap<BareJid, Account>> {
+        self.accounts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
         lock(&self.state)
     }
@@ -112,6 +124,10 @@ impl WorldPorts {
 
 #[async_trait]
 impl ClockPorts for WorldPorts {
+    fn count(&self, module: &'static str, event: &'static str, times: u64) {
+        *self.state().counts.entry(format!("{module} {event}")).or_default() += times;
+    }
+
     fn now(&self) -> Timestamp {
         self.state().now
     }
@@ -139,6 +155,20 @@ impl SessionPorts for WorldPorts {
     fn sessions(&self, account: &BareJid) -> Sessions {
         let of_account = |bound: &&Bound| bound.session.jid.bare_str() == account.as_str();
         self.state().bound.iter().filter(of_account).map(|bound| bound.session.clone()).collect()
+    }
+
+    fn activity(&self, session: SessionKey) -> Activity {
+        self.state().activities.get(&session).copied().unwrap_or(Activity::Active)
+    }
+
+    fn unacked(&self, session: SessionKey) -> Vec<Arc<Envelope>> {
+        let state = self.state();
+        state
+            .bound
+            .iter()
+            .filter(|it| it.session.key == session)
+            .flat_map(|it| it.inbox.iter().cloned().map(Arc::new))
+            .collect()
     }
 
     fn session_count(&self, account: &BareJid) -> usize {
@@ -233,14 +263,24 @@ impl RoutingPorts for WorldPorts {
         to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
     }
 
-    /// Nothing can wait here, so the entity processes the request after the current event.
-    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
-        let mut state = self.state();
-        if state.undecided {
+    fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]) {
+        let is_reached = |to: &&Jid| {
+            self.domain_kind(to.domain()) == Some(DomainKind::Remote) || self.session_count(&to.to_bare()) > 0
+        };
+        self.send(DeliveryClass::StateUpdate, &stanza, &to.iter().filter(is_reached).cloned().collect::<Vec<_>>());
+    }
+
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, Undecided> {
+        if self.state().undecided {
             return Err(Undecided);
         }
-        state.events.push_back(Event::Administer(entity.clone(), payload));
-        Ok(())
+        let mut account = self.accounts().remove(entity).unwrap_or_else(|| Account::new(entity.clone()));
+        let outcome = self.engine.administer(&mut account, AdminCommand::Ask { is_set: true, payload }, self).await;
+        self.accounts().insert(entity.clone(), account);
+        match outcome {
+            Err(AdminError::Refused(error)) if error.condition == Condition::ItemNotFound => Ok(None),
+            outcome => outcome.map_err(|_| Undecided),
+        }
     }
 
     fn ingress(&self) -> Option<Mark> {

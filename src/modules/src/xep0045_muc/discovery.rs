@@ -48,7 +48,11 @@ pub(super) async fn of_service(context: &mut Context<'_>, stanza: &Arc<Envelope>
             Some(
                 Info {
                     identities: vec![Identity::new("conference", "text").with_name("Rooms")],
-                    features: features.map(str::to_owned).into(),
+                    features: features
+                        .into_iter()
+                        .chain(context.hooks.service_features(context.account.jid.domain()))
+                        .map(str::to_owned)
+                        .collect(),
                     ..Info::default()
                 }
                 .to_element(),

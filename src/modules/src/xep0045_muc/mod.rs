@@ -12,6 +12,7 @@
 //! | `commands` | what administrators ask of the service (XEP-0050) |
 //! | `settings` | the configuration |
 //! | `discovery` | what the service and its rooms tell of themselves (§6) |
+//! | `directory` | the public rooms, for searches |
 //! | `removal` | revokes a removed account's affiliations |
 //! | `relay` | requests between occupants, who know each other by their nicks only (§17.4) |
 //!
@@ -20,6 +21,7 @@
 //! (332): rooms outlive the process that leads them, and a single process ends all sessions with them.
 
 mod commands;
+mod directory;
 mod discovery;
 mod relay;
 mod removal;
@@ -37,6 +39,7 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::BareJid;
 
 use crate::xep0313_archive::{self, pages::Pages};
+pub(crate) use directory::{Channel, channels};
 pub use settings::{Config, Creation, Limits};
 
 /// What is fulfilled.

@@ -88,6 +88,7 @@ pub struct RouterMetrics {
     copies: Counter,
     bounced: Counter,
     dropped: Counter,
+    module_events: Family<[(&'static str, &'static str); 2], Counter>,
     overflowed: Counter,
     recognised: Counter,
     refused: Family<Reason, Counter>,
@@ -113,6 +114,8 @@ pub struct RouterMetrics {
 impl RouterMetrics {
     /// Adds all metrics to a registry.
     pub fn register(&self, registry: &mut Registry) {
+        let help = "Events of protocol modules, such as published items, push notifications and spam reports";
+        registry.register("vesta_module_events", help, self.module_events.clone());
         raft::register(registry);
         self.sampled.register(registry);
         self.create_series();
@@ -242,6 +245,11 @@ impl RouterMetrics {
     /// A stanza came back as an error.
     pub fn bounced(&self) {
         self.bounced.inc();
+    }
+
+    /// Counts a module's event.
+    pub fn module_event(&self, module: &'static str, event: &'static str, times: u64) {
+        self.module_events.get_or_create(&[("module", module), ("event", event)]).inc_by(times);
     }
 
     /// Counts a best-effort stanza that was dropped.

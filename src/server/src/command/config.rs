@@ -37,6 +37,9 @@ impl ConfigAction {
                 secrets::storage(&settings)?;
                 secrets::redis(&settings)?;
                 secrets::otlp_headers(&settings)?;
+                for host in &settings.hosts {
+                    secrets::complete_modules(&mut crate::config::load::modules_of(&settings.modules, host)?)?;
+                }
                 for warning in crate::telemetry::Export::resolve(&settings.telemetry, environment())?.warnings {
                     eprintln!("vesta: warning: {warning}");
                 }

@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, Jid, Secret};
 
 use super::ban::Ban;
 use super::smoke_test::SmokeTest;
-use super::{DEFAULT_DATA, Failure, cluster, output, recover, room, runtime};
+use super::{DEFAULT_DATA, Failure, cluster, group, invite, output, pubsub, recover, report, room, runtime};
 
 /// `vesta ctl`.
 #[derive(Debug, Args)]
@@ -50,6 +50,18 @@ enum Subject {
     /// Manage rooms.
     #[command(subcommand)]
     Room(room::Action),
+    /// Manage groups, whose members are in each other's rosters.
+    #[command(subcommand)]
+    Group(group::Action),
+    /// Manage the nodes of a publish-subscribe service.
+    #[command(subcommand)]
+    Pubsub(pubsub::Action),
+    /// Manage invitations to register.
+    #[command(subcommand)]
+    Invite(invite::Action),
+    /// Read users' reports of spam and abuse.
+    #[command(subcommand)]
+    Report(report::Action),
     /// Inspect and resize the cluster.
     #[command(subcommand)]
     Cluster(cluster::Action),
@@ -114,6 +126,10 @@ impl Ctl {
                 Subject::User(action) => user(&self, action).await,
                 Subject::Session(action) => session(&self.connect().await?, action).await,
                 Subject::Room(action) => room::run(&self.connect().await?, action).await,
+                Subject::Group(action) => group::run(&self.connect().await?, action).await,
+                Subject::Pubsub(action) => pubsub::run(&self.connect().await?, action).await,
+                Subject::Invite(action) => invite::run(&self.connect().await?, action).await,
+                Subject::Report(action) => report::run(&self.connect().await?, action).await,
                 Subject::Cluster(cluster::Action::Recover { config }) => {
                     recover::run(config.as_deref(), &self.data).await
                 }

@@ -5,8 +5,13 @@ mod certificates;
 mod cluster;
 mod config;
 mod ctl;
+mod group;
+mod invite;
 mod output;
+mod pubsub;
 mod recover;
+mod report;
+mod request;
 mod room;
 mod serve;
 mod smoke_test;
@@ -36,7 +41,7 @@ enum Action {
     ConnectionManager(RunArguments),
     /// Run a cluster's session router, which routes stanzas and uses the database.
     SessionRouter(RunArguments),
-    /// Administer a running server: accounts, sessions, rooms, the cluster and bans.
+    /// Administer a running server: accounts, groups, sessions, rooms, pubsub nodes, the cluster and bans.
     Ctl(ctl::Ctl),
     /// Print or check the configuration.
     #[command(subcommand)]

@@ -23,3 +23,10 @@ fn write(text: std::fmt::Arguments<'_>) {
         }
     }
 }
+
+/// Prints tab-separated columns. Control characters in users' text are escaped, so that they cannot break the row or act on a terminal.
+pub fn row<'a>(columns: impl IntoIterator<Item = &'a str>) {
+    let escape =
+        |letter: char| if letter.is_control() { letter.escape_default().collect() } else { String::from(letter) };
+    line(columns.into_iter().map(|column| column.chars().map(escape).collect()).collect::<Vec<String>>().join("\t"));
+}

@@ -1,18 +1,17 @@
 //! `vesta ctl room …`: rooms (XEP-0045), asked in the service's own name by what clients ask them with.
 
-use std::collections::BTreeMap;
-
 use clap::Subcommand;
-use vesta_wire::administration::{AccountAction, AccountCommand, Administration, AdministrationError, Outcome};
+use vesta_wire::administration::AdministrationError;
 use vesta_wire::grpc::AdministrationClient;
-use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
+use vesta_xmpp::payload::data_form::{Field, Form};
 use vesta_xmpp::payload::disco::Items;
 use vesta_xmpp::payload::muc::owner::{Destroy, Query};
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin};
-use vesta_xmpp::payload::{PayloadError, rsm};
-use vesta_xmpp::{BareJid, Element, Jid, ns};
+use vesta_xmpp::payload::rsm;
+use vesta_xmpp::{BareJid, Jid, ns};
 
-use super::ctl::{account_of, patiently};
+use super::ctl::account_of;
+use super::request::{self, address, answered, ask, unreadable};
 use super::{Failure, output};
 
 /// What may be done with rooms.
@@ -188,50 +187,16 @@ async fn change(server: &AdministrationClient, room: &BareJid, item: Item) -> Re
     ask(server, room, true, admin::Query { items: vec![item] }.to_element()).await.map(drop)
 }
 
-async fn ask(
-    server: &AdministrationClient,
-    address: &BareJid,
-    is_set: bool,
-    payload: Element,
-) -> Result<Outcome, Failure> {
-    let command = AccountCommand { account: address.clone(), action: AccountAction::Ask { is_set, payload } };
-    Ok(patiently(server.administer(command)).await?)
-}
-
-fn answered(outcome: Outcome) -> Result<Element, Failure> {
-    match outcome {
-        Outcome::Answered(answer) => Ok(answer),
-        Outcome::Done => Err(Failure::Unreachable("the server has answered nothing: it may be an older one".into())),
-    }
-}
-
-fn unreadable(error: PayloadError) -> Failure {
-    Failure::Unreachable(format!("the answer of the server can't be read: {error}"))
-}
-
 fn room_of(text: &str) -> Result<BareJid, Failure> {
     let room = Some(address(text)?).filter(|room| room.local().is_some());
     room.ok_or_else(|| Failure::Usage(format!("{text:?} is not a room: write it as room@domain")))
 }
 
-fn address(text: &str) -> Result<BareJid, Failure> {
-    BareJid::parse(text).map_err(|error| Failure::Usage(format!("{text:?} is no address: {error}")))
-}
-
 /// What stands before the names of most settings.
 const PREFIX: &str = "muc#roomconfig_";
 
-/// The form that says these settings. Several values of one name are given one by one.
 fn form(settings: &[String]) -> Result<Form, Failure> {
-    let mut fields = BTreeMap::<String, Vec<String>>::new();
-    for setting in settings {
-        let (name, value) =
-            setting.split_once('=').ok_or_else(|| Failure::Usage(format!("{setting:?} is not written NAME=VALUE")))?;
-        let name = if name.contains('#') { name.to_owned() } else { [PREFIX, name].concat() };
-        fields.entry(name).or_default().push(value.to_owned());
-    }
-    let form = Form::of_type(FormKind::Submit, ns::MUC_CONFIGURATION_FORM);
-    Ok(fields.iter().fold(form, |form, (name, values)| form.with(Field::new(name, values.iter().map(String::as_str)))))
+    request::form(ns::MUC_CONFIGURATION_FORM, PREFIX, settings)
 }
 
 #[cfg(test)]

@@ -26,7 +26,11 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Config {
     config.require_tls = clients.require_tls;
     // Whether a host offers it is decided where the request is answered; the feature is the listener's.
     config.registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
-    config.features = engine.stream_features(&settings.hosts[0].domain);
+    for host in &settings.hosts {
+        let offer = config.host_offers.entry(host.domain.clone()).or_default();
+        offer.features = engine.stream_features(&host.domain);
+        offer.invitations = engine.takes_invitations(&host.domain);
+    }
     config.tls = TlsConfig { certificates: host_certificates(settings), ..config.tls };
     config.tls.reload_every = clients.certificate_reload_interval.0.max(Duration::from_secs(1));
     config.limits = limits(settings);

@@ -34,13 +34,19 @@ pub struct RouterParts {
     pub administration: Arc<RouterAdministration>,
 }
 
-/// The engine of all virtual hosts.
-pub fn engine(settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
+/// The engine, with each host's modules. A connection manager only reads its features, and has no access to the modules' secrets.
+///
+/// # Errors
+/// A host's modules are misconfigured.
+pub fn engine(settings: &Settings, has_secrets: bool) -> Result<Arc<Engine>, ComposeError> {
     let started_at = clock::now();
     let mut hosts = Vec::new();
     for host in &settings.hosts {
-        let modules = vesta_modules::all(&load::modules_of(&settings.modules, host)?, started_at);
-        hosts.push((Host { domain: host.domain.clone() }, modules));
+        let mut config = load::modules_of(&settings.modules, host)?;
+        if has_secrets {
+            secrets::complete_modules(&mut config)?;
+        }
+        hosts.push((Host { domain: host.domain.clone() }, vesta_modules::all(&config, started_at)));
     }
     let engine = vesta_engine::engine::Settings {
         roster_items_max: settings.limits.roster_items,

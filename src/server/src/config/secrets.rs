@@ -54,6 +54,27 @@ pub fn otlp_headers(settings: &Settings) -> Result<Headers, ConfigError> {
     settings.telemetry.headers.with_lines(&lines).map_err(|reason| ConfigError::Invalid { key: KEY, reason })
 }
 
+/// Puts the content of the modules' secret files into their configuration.
+///
+/// # Errors
+/// A file cannot be read or is empty, or a TURN server has no secret.
+pub fn complete_modules(modules: &mut vesta_modules::Config) -> Result<(), ConfigError> {
+    const KEY: &str = "modules.external_services.secret_file";
+    let turn = &mut modules.external_services;
+    if let Some(secret) =
+        read(KEY, Some(Path::new(&turn.secret_file)).filter(|_| turn.needs_secret() && !turn.secret_file.is_empty()))?
+    {
+        turn.secret = secret;
+    }
+    if turn.needs_secret() && turn.secret.is_empty() {
+        return Err(ConfigError::Invalid {
+            key: KEY,
+            reason: "a TURN server needs its shared secret: set this key, or `secret`".into(),
+        });
+    }
+    Ok(())
+}
+
 /// A file's text without a byte order mark and without line breaks at its end.
 fn read(key: &'static str, path: Option<&Path>) -> Result<Option<String>, ConfigError> {
     let Some(path) = path else { return Ok(None) };

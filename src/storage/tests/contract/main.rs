@@ -4,6 +4,7 @@
 //! schema of its own there. Without the variable, those tests fail.
 
 mod absence;
+mod collections;
 mod kill;
 mod log;
 mod place;
@@ -49,6 +50,8 @@ promises! {
     promises::everything_is_there_after_a_restart,
     promises::stores_may_be_opened_at_once,
     promises::the_durability_is_told,
+    collections::items_are_ordered_replaced_by_key_and_removed_by_position,
+    collections::values_are_found_by_prefix_and_counted_by_host,
     log::an_entry_comes_back_as_it_was_appended,
     log::an_entry_is_replaced_where_it_is,
     log::a_new_leader_learns_the_last_id_what_waits_and_the_newest_marks,

@@ -221,10 +221,11 @@ fn foreign_flags(namespace: &str, name: &[u8]) -> Flags {
 
 /// [`Flags::CONTENT`].
 fn is_content(namespace: &str) -> bool {
-    const CONTENT: [&str; 8] = [
+    const CONTENT: [&str; 9] = [
         ns::CORRECTION,
         ns::DIRECT_INVITATION,
         ns::ENCRYPTION,
+        ns::JINGLE_MESSAGE,
         ns::OMEMO,
         ns::OMEMO_LEGACY,
         ns::OPENPGP,

@@ -49,7 +49,7 @@ use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, Jid};
 
 use super::Limits;
 
-use config::RoomConfig;
+pub(crate) use config::RoomConfig;
 use hats::Hat;
 pub(super) use history::HISTORY_MAX;
 use history::History;

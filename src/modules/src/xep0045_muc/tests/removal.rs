@@ -69,9 +69,8 @@ fn a_name_cannot_be_registered_until_an_interrupted_removal_is_finished() {
     world.set_undecided(true);
     assert!(matches!(register(&world, CRONE), Err(AdminError::Undecided(_))));
     world.set_undecided(false);
-    // In this world the room answers only after the first attempt has ended.
-    let attempts = [(); 2].map(|()| world.administer(CRONE, AdminCommand::FinishRemoval).is_ok());
-    assert_eq!((attempts, world.is_removal_pending(CRONE)), ([false, true], false));
+    assert_eq!(world.administer(CRONE, AdminCommand::FinishRemoval), Ok(()));
+    assert!(!world.is_removal_pending(CRONE));
     assert_eq!(register(&world, CRONE), Ok(()));
     assert_is_stranger(&world, CRONE);
 }

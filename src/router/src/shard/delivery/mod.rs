@@ -215,6 +215,16 @@ impl Delivery {
         self.with(key.number, Epoch(key.epoch), has_had).unwrap_or(false)
     }
 
+    pub fn is_inactive(&self, key: SessionKey) -> bool {
+        self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.csi_buffer.is_some()).unwrap_or(false)
+    }
+
+    /// The stanzas that a session's client has not confirmed, oldest first.
+    pub fn unacked(&self, key: SessionKey) -> Vec<Arc<Envelope>> {
+        self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.outbox.behind(Sequence(0)).cloned().collect())
+            .unwrap_or_default()
+    }
+
     /// Whether a stanza would go to the session's manager at once.
     pub fn is_prompt(&self, key: SessionKey) -> bool {
         self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.link.is_some() && !mailbox.lagging).unwrap_or(false)

@@ -60,10 +60,12 @@ pub fn is_for_all(stanza: &Envelope) -> bool {
     outlives_session(stanza) && stanza.to.as_ref().is_some_and(|to| to.resource().is_none())
 }
 
-/// Whether a stanza arrives in large bursts: offline messages, and the occupant lists of many group chats.
+/// Whether a stanza arrives in large bursts: offline messages, a group's presence, or the occupant lists of many group chats.
 fn comes_in_bulk(stanza: &Envelope) -> bool {
     let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
-    stanza.flags.has(Flags::DELAY) || (is_presence && stanza.flags.has(Flags::MUC_USER))
+    stanza.flags.has(Flags::DELAY)
+        || stanza.flags.has(Flags::BULK)
+        || (is_presence && stanza.flags.has(Flags::MUC_USER))
 }
 
 /// The size of an outbox's stanzas.

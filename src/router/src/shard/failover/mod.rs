@@ -107,6 +107,15 @@ impl Failover {
         self.advance_window(now);
     }
 
+    /// Whether a session is detached, inactive or active.
+    pub fn activity(&self, key: SessionKey) -> Activity {
+        match self.state.is_taken_for_lost(key) {
+            true => Activity::Detached,
+            false if self.delivery.is_inactive(key) => Activity::Inactive,
+            false => Activity::Active,
+        }
+    }
+
     /// Tells the modules, if any wants to know.
     pub fn report_activity(&self, key: SessionKey, activity: Activity) {
         if self.router.engine.observes_activity() {

@@ -9,11 +9,12 @@
 
 use std::sync::Arc;
 
-use smallvec::SmallVec;
-use vesta_engine::SessionKey;
+use smallvec::{SmallVec, smallvec};
+use vesta_engine::hooks::Activity;
+use vesta_engine::{Session, SessionKey};
 use vesta_wire::Term;
 use vesta_wire::ids::shard_of;
-use vesta_xmpp::{Envelope, Flags, Jid, StanzaType};
+use vesta_xmpp::{Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
 use super::queues::Phase;
 use super::{ShardLeader, Work};
@@ -23,6 +24,15 @@ use crate::shard::state::ShardState;
 /// The leadership has ended or is suspended. The next leader gets the broadcast, which some sessions may have already.
 #[derive(Debug)]
 pub struct NotNow;
+
+/// Where a broadcast goes for one recipient.
+enum Targets {
+    /// The recipient is a bare JID without a session.
+    None,
+    Sessions(SmallVec<[SessionKey; 2]>),
+    /// The engine decides.
+    Account,
+}
 
 impl ShardLeader {
     pub fn broadcast(self: &Arc<Self>, broadcast: &Broadcast) -> Result<(), NotNow> {
@@ -52,12 +62,11 @@ impl ShardLeader {
     fn show(self: &Arc<Self>, stanza: &Arc<Envelope>, recipients: &[Jid], guard: &AckGuard) -> Result<(), NotNow> {
         let mut straight: SmallVec<[SessionKey; 16]> = SmallVec::new();
         let mut behind: SmallVec<[&Jid; 4]> = SmallVec::new();
-        for (recipient, key) in recipients.iter().zip(self.sessions_of(recipients)) {
-            match key.filter(|_| {
-                self.queues.may_bypass(recipient.bare_str(), |it| self.router.engine.admits_broadcast(it, stanza))
-            }) {
-                Some(key) => straight.push(key),
-                None => behind.push(recipient),
+        for (recipient, targets) in recipients.iter().zip(self.targets(stanza, recipients)) {
+            match targets {
+                Targets::None => {}
+                Targets::Sessions(keys) if self.may_bypass(recipient, &keys, stanza) => straight.extend(keys),
+                Targets::Sessions(_) | Targets::Account => behind.push(recipient),
             }
         }
         if !self.deliver(&straight, stanza, guard) {
@@ -71,6 +80,35 @@ impl ShardLeader {
         Ok(())
     }
 
+    fn targets(&self, stanza: &Envelope, recipients: &[Jid]) -> Vec<Targets> {
+        let takes: Option<fn(&Session) -> bool> = match stanza.kind {
+            StanzaType::Message(MessageType::Headline) => Some(Session::takes_messages),
+            StanzaType::Presence(_) if stanza.is_fleeting() => Some(|session| session.available.is_some()),
+            _ => None,
+        };
+        let targets = |state: &ShardState, recipient: &Jid| match (recipient.as_bare(), takes) {
+            (None, _) => {
+                state.with_jid(recipient).map_or(Targets::Account, |it| Targets::Sessions(smallvec![it.session.key]))
+            }
+            (Some(account), _) if !state.is_connected(&account) => Targets::None,
+            (Some(account), Some(takes)) => Targets::Sessions(
+                state.records(&account).filter(|it| takes(&it.session)).map(|it| it.session.key).collect(),
+            ),
+            (Some(_), None) => Targets::Account,
+        };
+        self.state.read(|state| recipients.iter().map(|recipient| targets(state, recipient)).collect())
+    }
+
+    /// Whether a stanza may go straight to an account's sessions: it overtakes nothing, and no module has to see it.
+    fn may_bypass(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
+        let (engine, mut is_watched) = (&self.router.engine, false);
+        let is_admitted = self.queues.may_bypass(recipient.bare_str(), |account| {
+            is_watched = engine.watches_broadcast(account, stanza);
+            engine.admits_broadcast(account, stanza)
+        });
+        is_admitted && (!is_watched || sessions.iter().all(|key| self.failover.activity(*key) == Activity::Active))
+    }
+
     fn sessions_of(&self, recipients: &[Jid]) -> Vec<Option<SessionKey>> {
         let key = |state: &ShardState, jid| state.with_jid(jid).map(|record| record.session.key);
         self.state.read(|state| recipients.iter().map(|jid| key(state, jid)).collect())
@@ -79,7 +117,8 @@ impl ShardLeader {
     /// The sender of a presence or join sequence that comes from an earlier leader of its source, and may be out of
     /// date (P3).
     fn out_of_date<'a>(&self, stanza: &'a Envelope, term: Term) -> Option<&'a Jid> {
-        let may_be = matches!(stanza.kind, StanzaType::Presence(_)) || stanza.flags.has(Flags::WELCOME);
+        let is_presence = matches!(stanza.kind, StanzaType::Presence(kind) if kind != PresenceType::Probe);
+        let may_be = is_presence || stanza.flags.has(Flags::WELCOME);
         let sender = stanza.from.as_ref().filter(|_| may_be)?;
         let source = || shard_of(sender.bare_str(), self.router.shards());
         (term < self.router.leader(source()).term).then_some(sender)

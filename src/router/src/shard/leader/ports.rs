@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::archive_ids::ArchiveIds;
+use vesta_engine::hooks::Activity;
 use vesta_engine::log::{LogId, Mark};
 use vesta_engine::ports::{ClockPorts, OfflinePorts, RoutingPorts, SessionPorts, Sessions, StorePorts, Undecided};
 use vesta_engine::recent::{Recent, before_a_turn};
@@ -14,7 +15,7 @@ use vesta_engine::service::RecordChange;
 use vesta_engine::store::{Change, Fence, Store, StoreError};
 use vesta_engine::{DeliveryClass, DomainKind, Logged, Session, SessionChange, SessionKey, Timestamp};
 use vesta_wire::Epoch;
-use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError};
+use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, Outcome as AdminOutcome};
 use vesta_wire::forward::IngressId;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, Postmark, StreamError};
 
@@ -130,6 +131,10 @@ impl ClockPorts for ShardPorts<'_> {
         self.leader.failover.window.now()
     }
 
+    fn count(&self, module: &'static str, event: &'static str, times: u64) {
+        self.leader.router.metrics.module_event(module, event, times);
+    }
+
     fn random_id(&self) -> String {
         clock::random_id()
     }
@@ -192,6 +197,14 @@ impl SessionPorts for ShardPorts<'_> {
         }
     }
 
+    fn activity(&self, session: SessionKey) -> Activity {
+        self.leader.failover.activity(session)
+    }
+
+    fn unacked(&self, session: SessionKey) -> Vec<Arc<Envelope>> {
+        self.leader.delivery.unacked(session)
+    }
+
     async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError) {
         self.leader.submit_or_refuse(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
     }
@@ -235,10 +248,17 @@ impl RoutingPorts for ShardPorts<'_> {
         to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
     }
 
-    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<(), Undecided> {
+    fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]) {
+        if !self.has_successor.load(Ordering::Relaxed) {
+            self.leader.router.broadcast(&stanza, to, self.leader.state.term(), self.guard.for_another());
+        }
+    }
+
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, Undecided> {
         let command = AccountCommand { account: entity.clone(), action: AccountAction::Ask { is_set: true, payload } };
         match self.leader.state.over.run_until_cancelled(self.leader.router.administer(command)).await {
-            Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(()),
+            Some(Ok(AdminOutcome::Answered(answer))) => Ok(Some(answer)),
+            Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(None),
             Some(Err(error)) => {
                 tracing::warn!(%entity, %error, "an internal request to an entity failed; will retry");
                 Err(Undecided)

@@ -192,7 +192,7 @@ impl Inner {
     /// Removes an idle account without sessions, or lets it linger in place of the oldest one.
     fn let_linger(&mut self, jid: &BareJid) {
         let Some(slot) = self.slots.get_mut(jid) else { return };
-        if !slot.account.as_ref().is_some_and(|account| account.knows_log()) {
+        if !slot.account.as_ref().is_some_and(|account| account.is_worth_keeping()) {
             self.slots.remove(jid);
             return;
         }

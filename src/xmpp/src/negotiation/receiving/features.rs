@@ -34,7 +34,7 @@ impl Offer {
     }
 
     /// Appends the features of a stream before authentication.
-    pub(super) fn write_unauthenticated(&self, out: &mut Vec<u8>, tls: Option<&ChannelBindings>) {
+    pub(super) fn write_unauthenticated(&self, out: &mut Vec<u8>, tls: Option<&ChannelBindings>, invitations: bool) {
         out.extend_from_slice(b"<stream:features>");
         if tls.is_none() && self.starttls {
             let starttls = Element::new(ns::TLS, "starttls");
@@ -50,13 +50,16 @@ impl Offer {
         }
         if self.registers(tls) {
             Element::new(ns::REGISTER_FEATURE, "register").write(out, ns::CLIENT);
+            if invitations {
+                Element::new(ns::REGISTER_TOKEN_FEATURE, "register").write(out, ns::CLIENT);
+            }
         }
         limits(self.stanza_bytes.0, None).write(out, ns::CLIENT);
         out.extend_from_slice(b"</stream:features>");
     }
 
     /// Appends the features of an authenticated stream.
-    pub(super) fn write_authenticated(&self, out: &mut Vec<u8>) {
+    pub(super) fn write_authenticated(&self, out: &mut Vec<u8>, of_host: &[u8]) {
         out.extend_from_slice(b"<stream:features>");
         Element::new(ns::BIND, "bind").write(out, ns::CLIENT);
         Element::new(ns::SESSION, "session").with_child(Element::new(ns::SESSION, "optional")).write(out, ns::CLIENT);
@@ -64,6 +67,7 @@ impl Offer {
         management::feature().write(out, ns::CLIENT);
         client_state::feature().write(out, ns::CLIENT);
         out.extend_from_slice(&self.features);
+        out.extend_from_slice(of_host);
         out.extend_from_slice(b"</stream:features>");
     }
 }

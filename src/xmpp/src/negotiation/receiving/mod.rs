@@ -9,6 +9,7 @@
 
 mod features;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -113,10 +114,21 @@ pub struct Offer {
     pub features: Bytes,
 }
 
+/// What one virtual host offers beyond the listener's [`Offer`].
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct HostOffer {
+    /// Features advertised after authentication, as XML. They follow [`Offer::features`].
+    pub features: Bytes,
+    /// Whether an account can be registered with an invitation (XEP-0445). Needs [`Offer::registration`].
+    pub invitations: bool,
+}
+
 /// The machine. See the module's documentation.
 #[derive(Debug)]
 pub struct Receiving {
     offer: Arc<Offer>,
+    host_offers: Option<Arc<BTreeMap<String, HostOffer>>>,
     /// The virtual host of the first header: each later one must name it too (T22).
     host: Option<BareJid>,
     /// What the channel can be bound by; `None` in clear.
@@ -153,7 +165,21 @@ enum State {
 impl Receiving {
     /// A machine at the start of a connection in clear. With direct TLS, [`Event::TlsEstablished`] comes first.
     pub fn new(offer: Arc<Offer>) -> Self {
-        Self { offer, host: None, tls: None, failures: 0, state: State::Header { account: None } }
+        Self { offer, host_offers: None, host: None, tls: None, failures: 0, state: State::Header { account: None } }
+    }
+
+    /// Adds what each virtual host offers, by domain.
+    #[must_use]
+    pub fn with_host_offers(self, offers: Arc<BTreeMap<String, HostOffer>>) -> Self {
+        Self { host_offers: Some(offers), ..self }
+    }
+
+    fn host_offer(&self) -> Option<&HostOffer> {
+        self.host_offers.as_ref()?.get(self.host.as_ref()?.as_str())
+    }
+
+    fn takes_invitations(&self) -> bool {
+        self.host_offer().is_some_and(|offer| offer.invitations)
     }
 
     /// Takes a step. `random` fills a slice with unpredictable bytes (stream ids, nonces).
@@ -213,11 +239,11 @@ impl Receiving {
         self.host = Some(host);
         self.state = match account {
             Some(account) => {
-                self.offer.write_authenticated(&mut out);
+                self.offer.write_authenticated(&mut out, self.host_offer().map_or(&[], |offer| &offer.features));
                 State::Authenticated { account }
             }
             None => {
-                self.offer.write_unauthenticated(&mut out, self.tls.as_ref());
+                self.offer.write_unauthenticated(&mut out, self.tls.as_ref(), self.takes_invitations());
                 State::Unauthenticated
             }
         };
@@ -293,7 +319,9 @@ impl Receiving {
         let to_host = stanza.to.as_ref().is_none_or(|to| self.host.as_ref().is_some_and(|host| *to == **host));
         to_host
             && matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set))
-            && stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::REGISTER, "query"))
+            && stanza.payload.as_ref().is_some_and(|payload| {
+                payload.is(ns::REGISTER, "query") || (payload.is(ns::PREAUTH, "preauth") && self.takes_invitations())
+            })
             && self.offer.registers(self.tls.as_ref())
     }
 

@@ -1,0 +1,123 @@
+//! `pubsub`: one subscriber of each node publishes stored items, and the notifications at all subscribers are counted.
+
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+use clap::Args;
+use vesta_client::Stream;
+use vesta_xmpp::{Element, Envelope, IqType, Jid, PresenceType, StanzaType, ns};
+
+use super::Common;
+use super::audience::{Participant, answer, count, talk};
+use crate::crew::{Gate, Run, Scenario, Worker};
+use crate::error::Error;
+use crate::for_each::for_each;
+use crate::login::log_in;
+use crate::probe::Writer;
+use crate::process::Processes;
+use crate::recorder::Recorder;
+use crate::report::Report;
+use crate::tally::Tally;
+
+/// Concurrent logins.
+const AT_ONCE: usize = 8;
+
+#[derive(Debug, Args)]
+pub struct Pubsub {
+    #[command(flatten)]
+    common: Common,
+    /// Number of nodes.
+    #[arg(long, default_value_t = 1)]
+    nodes: usize,
+    /// Subscribers per node. Each takes an account, and subscribes its bare JID.
+    #[arg(long, default_value = "1000")]
+    subscribers: NonZeroUsize,
+    /// Items in flight per node.
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..))]
+    window: u64,
+    /// Items published to each node during the measurement.
+    #[arg(long, default_value_t = 300)]
+    items: u64,
+    /// Items published before the measurement.
+    #[arg(long, default_value_t = 30)]
+    warm_up: u64,
+    /// Size of a publish request, in bytes.
+    #[arg(long, default_value_t = 400)]
+    bytes: usize,
+    /// The service's domain. Default: `pubsub.` and the server's domain.
+    #[arg(long, value_name = "DOMAIN")]
+    service: Option<String>,
+}
+
+async fn request(stream: &mut Stream, service: &Jid, verb: Element) -> Result<(), Error> {
+    let pubsub = Element::new(ns::PUBSUB, "pubsub").with_child(verb);
+    stream.send(&Envelope::iq(IqType::Set, "pubsub", Some(&pubsub)).with_to(service.clone())).await?;
+    answer(stream, "a pubsub result", |stanza| stanza.kind == StanzaType::Iq(IqType::Result)).await
+}
+
+impl Scenario for Pubsub {
+    const NAME: &'static str = "pubsub";
+
+    fn processes(&self) -> &Processes {
+        &self.common.processes
+    }
+
+    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let ((target, accounts), size) = (self.common.open()?, self.subscribers.get());
+        if self.nodes.saturating_mul(size) > accounts.len() {
+            return Err(Error::Usage(format!("{} nodes with {size} subscribers need as many accounts", self.nodes)));
+        }
+        let service = self.service.clone().unwrap_or_else(|| format!("pubsub.{}", target.domain()));
+        let service = Jid::parse(&service).map_err(|error| Error::Usage(format!("{service}: {error}")))?;
+        let (progress, recorder) = (worker.progress.clone(), Arc::new(Recorder::default()));
+        worker.meet(Gate::Start).await?;
+        let (nodes, mut subscribers) = (worker.share.range(self.nodes), Vec::new());
+        progress.begin("subscribing", (nodes.len() * size) as u64);
+        for number in nodes {
+            let node = format!("load{}-{number}", std::process::id());
+            let subscribe = async |place: usize| {
+                let account = &accounts[number * size + place];
+                let (mut stream, jid) = log_in(&target, account, self.common.mechanism, "pubsub").await?;
+                stream.send(&Envelope::new(StanzaType::Presence(PresenceType::Available))).await?;
+                if place == 0 {
+                    request(&mut stream, &service, Element::new(ns::PUBSUB, "create").with("node", &node)).await?;
+                }
+                request(
+                    &mut stream,
+                    &service,
+                    Element::new(ns::PUBSUB, "subscribe").with("node", &node).with("jid", jid.bare_str()),
+                )
+                .await?;
+                let writer = Writer::to_node(service.as_str(), &node, self.bytes);
+                Ok::<_, Error>(Participant::new(stream, (place, 1), self.window, writer, recorder.clone()))
+            };
+            subscribers.push(Box::pin(subscribe(0)).await?);
+            subscribers.extend(for_each(1..size, AT_ONCE, &progress, subscribe).await?);
+        }
+        worker.meet(Gate::Connected).await?;
+        let subscribers = talk(subscribers, self.warm_up, "warming up", &progress).await?;
+        worker.meet(Gate::Begin).await?;
+        recorder.begin();
+        let subscribers = talk(subscribers, self.items, "publishing", &progress).await?;
+        worker.meet(Gate::End).await?;
+        recorder.end();
+        let mut tally = recorder.tally();
+        subscribers.chunks(size).for_each(|node| count(node, &mut tally));
+        Ok(tally)
+    }
+
+    fn report(&self, run: &Run) -> Result<Report, Error> {
+        let report = Report::new(Self::NAME)
+            .with("security", self.common.target.security_name())
+            .with("nodes", self.nodes)
+            .with("subscribers", self.subscribers.get())
+            .with("window", self.window)
+            .with("bytes", self.bytes)
+            .with_cost("deliveries", run.tally.events(), &run.cost())
+            .with_latencies(&run.tally.latencies)
+            .with_timeline(&run.tally);
+        Ok(["lost", "doubled", "overtaken", "disordered"]
+            .into_iter()
+            .fold(report, |report, name| report.with(name, run.tally.count(name))))
+    }
+}

@@ -1,0 +1,134 @@
+//! Groups whose members are in each other's rosters, with a mutual subscription.
+//!
+//! A membership is stored once, by the [`GroupSource`], and a group's members are shared in memory. The engine merges them into the
+//! roster when it is read or pushed, and sends presence to them by fan-out, which skips those who are offline.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_xmpp::payload::roster::{Item, Subscription};
+use vesta_xmpp::{BareJid, Envelope, Flags, Jid, PresenceType, StanzaType};
+
+use super::saving::push_items;
+use crate::hooks::Context;
+use crate::store::StoreError;
+
+/// A group.
+#[derive(Debug)]
+pub struct Group {
+    /// The roster group that its members are shown in.
+    pub name: String,
+    /// Changes whenever the name or the members change.
+    pub version: String,
+    /// Bare JIDs.
+    pub members: BTreeSet<Jid>,
+}
+
+/// Finds an account's groups. After a change, the module calls [`Context::groups_changed`] in each member with a session.
+#[async_trait]
+pub trait GroupSource: Send + Sync {
+    /// The groups that `account` is a member of, as they are now.
+    async fn groups_of(&self, context: &Context<'_>, account: &BareJid) -> Result<Vec<Arc<Group>>, StoreError>;
+}
+
+/// One account's groups.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Groups(Box<[Arc<Group>]>);
+
+impl Groups {
+    pub(crate) fn contains(&self, entity: &Jid) -> bool {
+        self.names_of(entity).next().is_some()
+    }
+
+    /// The names of the groups that `entity` is in too.
+    pub(crate) fn names_of(&self, entity: &Jid) -> impl Iterator<Item = &String> {
+        self.0.iter().filter(move |group| group.members.contains(entity.bare_str())).map(|group| &group.name)
+    }
+
+    /// The other members, each once.
+    pub(crate) fn mates(&self, account: &BareJid) -> Vec<Jid> {
+        let mut mates: Vec<_> = self
+            .0
+            .iter()
+            .flat_map(|group| &group.members)
+            .filter(|it| it.as_str() != account.as_str())
+            .cloned()
+            .collect();
+        mates.sort();
+        mates.dedup();
+        mates
+    }
+
+    /// The version of the merged roster.
+    pub(super) fn version(&self, personal: u64) -> String {
+        self.0.iter().fold(personal.to_string(), |version, group| format!("{version}-{}", group.version))
+    }
+
+    /// A contact as the client sees it, given the user's own item for it.
+    pub(super) fn merge(&self, contact: &Jid, personal: Option<Item>) -> Option<Item> {
+        if contact.is_full() || !self.contains(contact) {
+            return personal;
+        }
+        let mut item = personal.unwrap_or_else(|| Item::new(contact.clone()));
+        for name in self.names_of(contact) {
+            if !item.groups.contains(name) {
+                item.groups.push(name.clone());
+            }
+        }
+        Some(Item { subscription: Subscription::Both, ask: false, approved: false, ..item })
+    }
+}
+
+/// The account's groups as they were last loaded.
+pub(crate) fn cached(context: &Context<'_>) -> Groups {
+    context.account.groups.clone().unwrap_or_default()
+}
+
+/// Caches the account's groups, if it has sessions.
+pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
+    if context.account.groups.is_none() && context.session_count() > 0 {
+        context.account.groups = Some(of(context, &context.account.jid).await?);
+    }
+    Ok(())
+}
+
+/// The account's groups, whether or not it has sessions.
+pub(crate) async fn current(context: &mut Context<'_>) -> Result<Groups, StoreError> {
+    load(context).await?;
+    match &context.account.groups {
+        Some(groups) => Ok(groups.clone()),
+        None => of(context, &context.account.jid).await,
+    }
+}
+
+/// Any local account's groups, from the store.
+pub(crate) async fn of(context: &Context<'_>, account: &BareJid) -> Result<Groups, StoreError> {
+    match &context.hooks.groups {
+        Some(source) => Ok(Groups(source.groups_of(context, account).await?.into())),
+        None => Ok(Groups::default()),
+    }
+}
+
+impl Context<'_> {
+    /// Loads the account's groups again, pushes the roster items of the `affected` contacts, and shows or withdraws its presence.
+    pub async fn groups_changed(&mut self, mut affected: Vec<Jid>) -> Result<(), StoreError> {
+        self.account.groups = None;
+        self.account.roster(self.ports).await?;
+        let groups = current(self).await?;
+        affected.retain(|contact| contact.as_str() != self.account.jid.as_str());
+        push_items(self, &affected, Flags::BULK);
+        affected.retain(|contact| !self.account.last_known_roster().is_some_and(|roster| roster.sees_us(contact)));
+        let (joined, left): (Vec<_>, Vec<_>) = affected.into_iter().partition(|contact| groups.contains(contact));
+        for session in self.sessions() {
+            let Some(available) = &session.available else { continue };
+            let unavailable =
+                Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
+            for (mut stanza, to) in [(Envelope::clone(&available.stanza), &joined), (unavailable, &left)] {
+                stanza.flags.set(Flags::BULK);
+                self.fan_out(stanza, to);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,83 @@
+//! Helpers that several modules share: addresses of entities, stored values, and parts of stanzas.
+
+use vesta_engine::StoreError;
+use vesta_engine::hooks::Context;
+use vesta_xmpp::envelope::Name;
+use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
+
+/// Lower-case hexadecimal.
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// A localpart or key for any name: 128 bits of its SHA-256.
+pub(crate) fn hashed(name: &str) -> String {
+    hex(&Hash::Sha256.of(name.as_bytes())[..16])
+}
+
+/// The address of a service, or of one of its entities.
+pub(crate) fn address(local: Option<&str>, subdomain: &str, host: &str) -> Option<BareJid> {
+    Jid::from_parts(local, &format!("{subdomain}.{host}"), None).ok()?.as_bare()
+}
+
+/// Every value that the accounts or entities of a domain have under a key, in the order of their addresses.
+pub(crate) async fn scan(
+    context: &Context<'_>,
+    domain: &str,
+    key: &str,
+) -> Result<Vec<(BareJid, bytes::Bytes)>, StoreError> {
+    const PAGE: u32 = 1_000;
+    let mut all: Vec<(BareJid, bytes::Bytes)> = Vec::new();
+    loop {
+        let page = context.store().data_by_account(domain, key, all.last().map(|(last, _)| last), PAGE).await?;
+        let is_last = page.len() < PAGE as usize;
+        all.extend(page);
+        if is_last {
+            return Ok(all);
+        }
+    }
+}
+
+/// Parses XML that a module has stored.
+pub(crate) fn stored(value: &[u8]) -> Result<Element, StoreError> {
+    Element::parse(value).map_err(|error| StoreError::Broken(format!("a stored value is not XML: {error}")))
+}
+
+/// A required attribute that holds a JID.
+pub(crate) fn jid_of(element: &Element, name: &str) -> Result<Jid, StanzaError> {
+    let missing = || {
+        StanzaError::new(Condition::BadRequest).with_text(format!("<{}/> needs the attribute {name}.", element.name()))
+    };
+    Jid::parse(element.attribute(name).ok_or_else(missing)?)
+        .map_err(|error| StanzaError::new(Condition::JidMalformed).with_text(error.to_string()))
+}
+
+/// An XML Schema boolean.
+pub(crate) fn boolean(text: &str) -> Option<bool> {
+    match text.trim() {
+        "1" | "true" => Some(true),
+        "0" | "false" => Some(false),
+        _ => None,
+    }
+}
+
+/// Removes a child from a stanza, and returns it.
+pub(crate) fn without_child(stanza: &mut Envelope, namespace: &str, name: &str) -> Option<Element> {
+    let mut element = stanza.to_element().ok()?;
+    let child = element.take_child(namespace, name)?;
+    let mut content = Vec::new();
+    element.children().for_each(|other| other.write(&mut content, ns::CLIENT));
+    stanza.content = content.into();
+    stanza.payload =
+        element.children().find(|it| it.namespace() != ns::CLIENT).map(|it| Name::new(it.namespace(), it.name()));
+    Some(child)
+}
+
+/// Whose invitation a room is passing on, if the stanza is one (XEP-0045 §7.8.2).
+pub(crate) fn inviter(stanza: &Envelope) -> Option<Jid> {
+    let is_candidate = stanza.kind == StanzaType::Message(MessageType::Normal) && stanza.flags.has(Flags::MUC_USER);
+    let message = is_candidate.then(|| stanza.to_element().ok())??;
+    Jid::parse(message.child(ns::MUC_USER, "x")?.child(ns::MUC_USER, "invite")?.attribute("from")?).ok()
+}

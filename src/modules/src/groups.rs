@@ -1,0 +1,382 @@
+//! Groups that an administrator manages, whose members are in each other's rosters. The engine does the merging
+//! ([`GroupSource`]).
+//!
+//! A group is an entity of the service `roster-groups.HOST`, with one value per member. A change is stored, and then signalled to the
+//! members who are online. Each router keeps one copy of a group's members for all its accounts.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::StoreError;
+use vesta_engine::hooks::{AccountError, Context, Flow, Hook, Hooks, IqAnswer, Signal};
+use vesta_engine::module::{Module, Spec};
+use vesta_engine::roster::{Group, GroupSource};
+use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::store::Change;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
+
+use crate::entity::{address, hashed, jid_of, scan, stored};
+use crate::refusal::respond;
+
+/// The namespace of administrators' requests: `list` to the service; `create`, `show`, `add`, `remove` and `delete` to a group.
+pub const NAMESPACE: &str = "urn:vesta:groups";
+const SUBDOMAIN: &str = "roster-groups";
+const GROUP: &str = "group";
+const MEMBER: &str = "group:member:";
+const CHANGED: &str = "group";
+const NAME_BYTES_MAX: usize = 255;
+const GROUPS_PER_ACCOUNT_MAX: u32 = 64;
+/// Groups in a router's cache, which is emptied when it is full.
+const CACHED_MAX: usize = 4_096;
+
+/// Key `groups`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables the module. While it is off, groups are not shown in rosters.
+    pub enabled: bool,
+    /// Most members per group. A client can be sent about 10,000 presences at once, from all its groups and rooms.
+    pub members_max: usize,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: true, members_max: 8_000 }
+    }
+}
+
+/// The address of a host's group, or without a name that of the service.
+pub fn group_address(host: &str, name: Option<&str>) -> Option<BareJid> {
+    address(name.map(hashed).as_deref(), SUBDOMAIN, host)
+}
+
+/// The module.
+pub struct Groups {
+    members_max: usize,
+    cache: Mutex<HashMap<BareJid, Arc<Group>>>,
+}
+
+impl Module for Groups {
+    fn name(&self) -> &'static str {
+        "groups"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        if let Some(service) = group_address(&hooks.host().domain, None) {
+            hooks.service(service.domain().to_owned(), self.clone());
+            hooks.signal(CHANGED, self.clone());
+            hooks.groups(self);
+        }
+    }
+}
+
+fn member_key(member: &Jid) -> String {
+    [MEMBER, member.as_str()].concat()
+}
+
+fn member_list<'a>(name: &str, members: impl IntoIterator<Item = &'a Jid>) -> Element {
+    Element::new(NAMESPACE, name)
+        .with_children(members.into_iter().map(|it| Element::new(NAMESPACE, "member").with("jid", it.as_str())))
+}
+
+fn members_of(list: &Element) -> Result<BTreeSet<Jid>, StanzaError> {
+    list.children().map(|member| Ok(jid_of(member, "jid")?.to_bare().into())).collect()
+}
+
+fn refusal(condition: Condition, text: String) -> StanzaError {
+    StanzaError::new(condition).with_text(text)
+}
+
+impl Groups {
+    /// With `config`.
+    pub fn new(config: &Config) -> Self {
+        Self { members_max: config.members_max, cache: Mutex::default() }
+    }
+
+    fn cache(&self) -> MutexGuard<'_, HashMap<BareJid, Arc<Group>>> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn cached(&self, entity: &BareJid, version: &str) -> Option<Arc<Group>> {
+        self.cache().get(entity).filter(|group| group.version == version).cloned()
+    }
+
+    /// Caches a group, unless another account has just loaded the same version.
+    fn share(&self, entity: &BareJid, group: Group) -> Arc<Group> {
+        let group = self.cached(entity, &group.version).unwrap_or_else(|| Arc::new(group));
+        let mut cache = self.cache();
+        if cache.len() >= CACHED_MAX {
+            cache.clear();
+        }
+        cache.insert(entity.clone(), group.clone());
+        group
+    }
+
+    async fn load(&self, context: &Context<'_>, entity: &BareJid) -> Result<Option<Arc<Group>>, StoreError> {
+        let Some(value) = context.store().data(entity, GROUP).await? else { return Ok(None) };
+        let head = stored(&value)?;
+        let [name, version] =
+            ["name", "version"].map(|attribute| head.attribute(attribute).unwrap_or_default().to_owned());
+        if let Some(group) = self.cached(entity, &version) {
+            return Ok(Some(group));
+        }
+        let rows = context.store().data_with_prefix(entity, MEMBER).await?;
+        let members = rows.iter().map(|(key, _)| Jid::from_prepared(&key[MEMBER.len()..])).collect::<Result<_, _>>();
+        let members = members.map_err(|error| StoreError::Broken(format!("a member of the group {name}: {error}")))?;
+        Ok(Some(self.share(entity, Group { name, version, members })))
+    }
+
+    async fn create(&self, context: &mut Context<'_>, name: &str) -> IqAnswer {
+        if name.trim() != name || name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
+            return Err(refusal(
+                Condition::BadRequest,
+                "a group's name has 1 to 255 bytes, no control characters, and no spaces at its ends".into(),
+            ));
+        }
+        if group_address(&context.host.domain, Some(name)).as_ref() != Some(&context.account.jid) {
+            return Err(Condition::BadRequest.into());
+        }
+        context.create_entity().await?;
+        context.write(vec![head(name, &new_version(context))]).await?;
+        Ok(None)
+    }
+
+    async fn check_additions(
+        &self,
+        context: &Context<'_>,
+        group: &Group,
+        added: &BTreeSet<Jid>,
+    ) -> Result<(), StanzaError> {
+        let (store, new): (_, Vec<_>) = (context.store(), added.difference(&group.members).collect());
+        if !new.is_empty() && group.members.len() + new.len() > self.members_max {
+            return Err(refusal(
+                Condition::PolicyViolation,
+                format!("a group can have {} members (modules.groups.members_max)", self.members_max),
+            ));
+        }
+        for member in new {
+            if member.domain() != context.host.domain || !store.account_exists(&member.to_bare()).await? {
+                return Err(refusal(
+                    Condition::NotAcceptable,
+                    format!("{member} is not an account of {}", context.host.domain),
+                ));
+            }
+            if store.data_count(context.account.jid.domain(), &member_key(member)).await?
+                >= GROUPS_PER_ACCOUNT_MAX.into()
+            {
+                return Err(refusal(
+                    Condition::PolicyViolation,
+                    format!("{member} is in {GROUPS_PER_ACCOUNT_MAX} groups already"),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Stores a change and signals it. A repeated command signals again, in case the first was interrupted.
+    async fn change(&self, context: &mut Context<'_>, group: &Group, verb: &str, members: &BTreeSet<Jid>) -> IqAnswer {
+        let version = new_version(context);
+        let change = |member| match verb {
+            "add" => Change::DataPut { key: member_key(member), value: Default::default() },
+            _ => Change::DataRemove { key: member_key(member) },
+        };
+        match verb {
+            "delete" => context.remove_entity().await?,
+            _ => context.write(members.iter().map(change).chain([head(&group.name, &version)]).collect()).await?,
+        }
+        let before = Some(&group.version).filter(|_| !group.members.is_empty());
+        let signal = member_list(verb, members).with("name", &group.name).with_optional("before", before);
+        context.signal_online(
+            CHANGED,
+            &version,
+            signal.to_bytes(""),
+            &group.members.union(members).cloned().collect::<Vec<_>>(),
+        );
+        Ok(None)
+    }
+
+    /// A member has got the signal of a change.
+    async fn changed(&self, context: &mut Context<'_>, signal: &Signal) -> Result<(), StanzaError> {
+        let change = stored(&signal.body)?;
+        let mut affected = members_of(&change)?;
+        // The new version is derived from the cached one. Otherwise thousands of members would each read it at the same time.
+        if self.cached(&signal.from, &signal.topic).is_none()
+            && let Some(before) = change
+                .attribute("before")
+                .map_or(Some(BTreeSet::new()), |version| Some(self.cached(&signal.from, version)?.members.clone()))
+        {
+            let members = if change.name() == "add" { &before | &affected } else { &before - &affected };
+            self.share(
+                &signal.from,
+                Group {
+                    name: change.attribute("name").unwrap_or_default().to_owned(),
+                    version: signal.topic.to_string(),
+                    members,
+                },
+            );
+        }
+        if affected.contains(context.account.jid.as_str()) {
+            affected
+                .extend(self.load(context, &signal.from).await?.iter().flat_map(|group| group.members.iter().cloned()));
+        }
+        Ok(context.groups_changed(affected.into_iter().collect()).await?)
+    }
+}
+
+fn new_version(context: &Context<'_>) -> String {
+    hashed(&context.random_id())[..12].to_owned()
+}
+
+fn head(name: &str, version: &str) -> Change {
+    Change::DataPut {
+        key: GROUP.into(),
+        value: Element::new("", "group").with("name", name).with("version", version).to_bytes(""),
+    }
+}
+
+#[async_trait]
+impl GroupSource for Groups {
+    async fn groups_of(&self, context: &Context<'_>, account: &BareJid) -> Result<Vec<Arc<Group>>, StoreError> {
+        let (domain, mut groups) = (format!("{SUBDOMAIN}.{}", account.domain()), Vec::new());
+        for (entity, _) in
+            context.store().data_by_account(&domain, &member_key(account), None, GROUPS_PER_ACCOUNT_MAX).await?
+        {
+            groups.extend(self.load(context, &entity).await?.filter(|group| group.members.contains(account.as_str())));
+        }
+        Ok(groups)
+    }
+}
+
+#[async_trait]
+impl Hook<Signal> for Groups {
+    async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
+        if let Err(error) = self.changed(context, signal).await {
+            tracing::warn!(account = %context.account.jid, ?error, "cannot push a group's change; the client sees it with its next login. Check the database");
+        }
+        Flow::Continue
+    }
+}
+
+#[async_trait]
+impl Service for Groups {
+    async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
+        respond(context, &stanza, Err(Condition::ServiceUnavailable.into()));
+    }
+
+    async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
+        let payload = request
+            .payload_element()
+            .ok()
+            .flatten()
+            .filter(|it| it.namespace() == NAMESPACE)
+            .ok_or(Condition::BadRequest)?;
+        if is_service_itself(&context.account.jid) {
+            let mut list = Element::new(NAMESPACE, "list");
+            for (_, value) in scan(context, context.account.jid.domain(), GROUP).await? {
+                list.push(Element::new(NAMESPACE, "group").with_optional("name", stored(&value)?.attribute("name")));
+            }
+            return Ok(Some(list));
+        }
+        context.fence_off().await?;
+        let members = members_of(&payload)?;
+        match (payload.name(), self.load(context, &context.account.jid).await?) {
+            ("create", None) => self.create(context, payload.attribute("name").unwrap_or_default()).await,
+            ("create", Some(_)) => Err(refusal(Condition::Conflict, "the group exists already".into())),
+            (_, None) => Err(Condition::ItemNotFound.into()),
+            ("show", Some(group)) => Ok(Some(member_list("group", &group.members))),
+            ("add", Some(group)) => {
+                self.check_additions(context, &group, &members).await?;
+                self.change(context, &group, "add", &members).await
+            }
+            ("remove", Some(group)) => self.change(context, &group, "remove", &members).await,
+            ("delete", Some(group)) => self.change(context, &group, "delete", &group.members).await,
+            _ => Err(Condition::BadRequest.into()),
+        }
+    }
+
+    async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
+        let account: &Jid = &context.account.jid;
+        for (group, _) in scan(context, domain, &member_key(account)).await? {
+            context.administer(&group, member_list("remove", [account])).await?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_engine::engine::{AdminCommand, AdminError};
+    use vesta_engine::testing::World;
+
+    use super::*;
+    use crate::transcript::{asks, gets, iq, users, world};
+
+    const ROSTER: &str = "<query xmlns='jabber:iq:roster' ver=''/>";
+
+    fn command(world: &World, verb: &str, names: &[&str]) -> Result<Option<Element>, AdminError> {
+        let members: String = names.iter().map(|name| format!("<member jid='{name}@example.com'/>")).collect();
+        let group = group_address("example.com", Some("Staff")).expect("an address");
+        world.ask(group.as_str(), true, &format!("<{verb} xmlns='{NAMESPACE}' name='Staff'>{members}</{verb}>"))
+    }
+
+    #[test]
+    fn members_see_each_other_at_once_and_until_they_leave() {
+        let world = world("");
+        let [juliet, romeo, other] = users(&world, ["juliet", "romeo", "tybalt"]);
+        command(&world, "create", &[]).unwrap();
+        command(&world, "add", &["juliet"]).unwrap();
+        command(&world, "add", &["romeo"]).unwrap();
+        gets(&juliet, &["'set' romeo@ 'both' <group>Staff", "<presence romeo@example.com/pc"]);
+        gets(&romeo, &["'set' juliet@ 'both'", "<presence juliet@example.com/pc"]);
+        romeo.disconnects();
+        gets(&juliet, &["unavailable"]);
+        let romeo = world.connect("romeo@example.com/pc");
+        asks(&romeo, "get", "", ROSTER, "juliet@ <group>Staff");
+        romeo.sends("<presence/>");
+        gets(&romeo, &["from='romeo@", "from='juliet@"]);
+        gets(&juliet, &["from='romeo@"]);
+        command(&world, "remove", &["romeo"]).unwrap();
+        gets(&juliet, &["'remove' romeo@", "unavailable"]);
+        gets(&romeo, &["'remove' juliet@", "unavailable"]);
+        other.receives_nothing();
+        assert!(world.store().roster_items(&world.account("juliet@example.com")).is_empty());
+    }
+
+    #[test]
+    fn own_roster_item_is_merged_and_outlasts_the_group() {
+        let world = world("");
+        let [juliet, _] = users(&world, ["juliet", "romeo"]);
+        command(&world, "create", &[]).unwrap();
+        command(&world, "add", &["juliet", "romeo"]).unwrap();
+        world.forget_received();
+        let set =
+            |item: &str| format!("<query xmlns='jabber:iq:roster'><item jid='romeo@example.com' {item}</item></query>");
+        asks(&juliet, "set", "", &set("subscription='remove'>"), "not-allowed");
+        iq(&juliet, "set", "", &set("name='Love'><group>Staff</group><group>Mine</group>"));
+        world.forget_received();
+        asks(&juliet, "get", "", ROSTER, "'Love' 'both' Staff Mine");
+        command(&world, "delete", &[]).unwrap();
+        gets(&juliet, &["'Love' !'both' !Staff Mine", "unavailable"]);
+    }
+
+    #[test]
+    fn only_existing_accounts_within_the_limit_are_members() {
+        let world = world("groups.members_max = 2");
+        users(&world, ["a", "b", "c"]);
+        command(&world, "create", &[]).unwrap();
+        let refusal = |names| command(&world, "add", names).unwrap_err().to_string();
+        assert!(refusal(&["a", "nobody"]).contains("nobody@example.com is not an account"));
+        assert!(refusal(&["a", "b", "c"]).contains("members_max"));
+        command(&world, "add", &["a", "b"]).unwrap();
+        world.administer("a@example.com", AdminCommand::Remove).unwrap();
+        assert_eq!(command(&world, "show", &[]).unwrap().unwrap().children().count(), 1);
+    }
+}

@@ -1,0 +1,66 @@
+//! A stanza error with an application-specific condition.
+
+use vesta_engine::StoreError;
+use vesta_engine::hooks::Context;
+use vesta_xmpp::payload::PayloadError;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, StanzaError};
+
+/// Why a request is refused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Refusal {
+    pub(crate) error: StanzaError,
+    pub(crate) detail: Option<Box<Element>>,
+}
+
+impl Refusal {
+    pub(crate) fn new(error: impl Into<StanzaError>, detail: Element) -> Self {
+        Self { error: error.into(), detail: Some(Box::new(detail)) }
+    }
+
+    pub(crate) fn with_text(self, text: impl Into<String>) -> Self {
+        Self { error: self.error.with_text(text), ..self }
+    }
+}
+
+impl From<StanzaError> for Refusal {
+    fn from(error: StanzaError) -> Self {
+        Self { error, detail: None }
+    }
+}
+
+impl From<Condition> for Refusal {
+    fn from(condition: Condition) -> Self {
+        StanzaError::from(condition).into()
+    }
+}
+
+impl From<StoreError> for Refusal {
+    fn from(error: StoreError) -> Self {
+        StanzaError::from(error).into()
+    }
+}
+
+impl From<PayloadError> for Refusal {
+    fn from(error: PayloadError) -> Self {
+        StanzaError::from(error).into()
+    }
+}
+
+impl From<Refusal> for StanzaError {
+    fn from(refusal: Refusal) -> Self {
+        refusal.error
+    }
+}
+
+/// Sends the result of a request, or its error.
+pub(crate) fn respond(context: &Context<'_>, request: &Envelope, outcome: Result<Option<Element>, Refusal>) {
+    let response = match outcome {
+        Ok(payload) => Some(request.result(payload.as_ref())),
+        Err(Refusal { error, detail: Some(detail) }) => request.error_with(&error, &detail),
+        Err(Refusal { error, detail: None }) => request.error(&error),
+    };
+    if let Some(response) = response {
+        context.respond(response);
+    }
+}

@@ -1,0 +1,139 @@
+//! An optional policy against messages from strangers.
+//!
+//! A sender is no stranger if it is in the recipient's roster or groups, has been sent directed presence, has an archived
+//! conversation with the recipient, or is at an allowed domain. Subscription requests still arrive, so that strangers can become contacts.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundMessage, Order, UndeliverableMessage};
+use vesta_engine::log::{LogQuery, View};
+use vesta_engine::module::{Module, Spec};
+use vesta_engine::{DomainKind, StoreError};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, Flags, Jid, StanzaError};
+
+use crate::entity::inviter;
+
+/// Key `strangers`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Refuses messages and room invitations from people whom the recipient does not know.
+    pub enabled: bool,
+    /// Domains whose users are never strangers. Add the host's own to apply the policy only to outsiders.
+    pub allowed_domains: Vec<String>,
+}
+
+/// The module.
+pub struct Strangers(pub Config);
+
+impl Module for Strangers {
+    fn name(&self) -> &'static str {
+        "strangers"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.inbound_message(Order::Filters, self.clone());
+        hooks.undeliverable_message(Order::Filters, self);
+    }
+}
+
+impl Strangers {
+    async fn is_known(&self, context: &mut Context<'_>, sender: &Jid) -> Result<bool, StoreError> {
+        let is_own_server =
+            sender.as_str() == context.host.domain || context.domain_kind(sender.domain()) == Some(DomainKind::Service);
+        let is_allowed = self.0.allowed_domains.iter().any(|domain| domain.eq_ignore_ascii_case(sender.domain()));
+        let is_directed =
+            || context.sessions().iter().flat_map(|it| &it.directed).any(|to| to.bare_str() == sender.bare_str());
+        if is_own_server
+            || is_allowed
+            || sender.bare_str() == context.account.jid.as_str()
+            || is_directed()
+            || context.contacts().await?.lists(sender)
+        {
+            return Ok(true);
+        }
+        // The user's own message may still be on its way to the store.
+        if context.account.has_pending_writes() {
+            context.write(Vec::new()).await?;
+        }
+        let query = LogQuery {
+            view: View::Archived,
+            peer: Some(sender.to_bare().into()),
+            after: None,
+            before: None,
+            ids: None,
+            limit: 1,
+            backwards: true,
+        };
+        Ok(!context.store().log_page(&context.account.jid, &query).await?.is_empty())
+    }
+
+    async fn judge(&self, context: &mut Context<'_>, stanza: &Envelope) -> Flow {
+        let Some(sender) = inviter(stanza).or_else(|| stanza.from.clone()).filter(|_| !stanza.kind.is_error()) else {
+            return Flow::Continue;
+        };
+        match self.is_known(context, &sender).await {
+            Ok(true) => Flow::Continue,
+            Ok(false) if stanza.flags.is_chat_state_alone() || stanza.flags.has(Flags::MUC_USER) => Flow::Handled,
+            Ok(false) => {
+                context.count("strangers", "refused", 1);
+                Flow::Reject(
+                    StanzaError::new(Condition::PolicyViolation)
+                        .with_text("This user takes messages only from contacts. Send a contact request first."),
+                )
+            }
+            Err(error) => Flow::Reject(error.into()),
+        }
+    }
+}
+
+#[async_trait]
+impl Hook<InboundMessage> for Strangers {
+    async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
+        self.judge(context, &event.stanza).await
+    }
+}
+
+/// A missing account answers like one that does not know the sender (T14).
+#[async_trait]
+impl Hook<UndeliverableMessage> for Strangers {
+    fn applies(&self, event: &UndeliverableMessage) -> bool {
+        !event.account_exists
+    }
+
+    async fn on(&self, context: &mut Context<'_>, event: &mut UndeliverableMessage) -> Flow {
+        self.judge(context, &event.stanza).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::transcript::{chat, gets, users, world};
+
+    #[test]
+    fn stranger_is_refused_until_the_user_has_written() {
+        let world = world("strangers = { enabled = true, allowed_domains = ['example.net'] }");
+        world.befriend("juliet@example.com", "nurse@example.com");
+        let ([juliet, romeo, nurse], allowed) =
+            (users(&world, ["juliet", "romeo", "nurse"]), world.online("friar@example.net/pc"));
+        for to in ["juliet@example.com", "juliet@example.com/pc", "nobody@example.com"] {
+            chat(&romeo, to);
+            gets(&romeo, &["policy-violation"]);
+        }
+        chat(&nurse, "juliet@example.com");
+        chat(&allowed, "juliet@example.com");
+        romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
+        gets(&juliet, &["nurse@", "friar@", "subscribe"]);
+        chat(&juliet, "romeo@example.com");
+        chat(&romeo, "juliet@example.com");
+        gets(&juliet, &["from='romeo@ words"]);
+    }
+}

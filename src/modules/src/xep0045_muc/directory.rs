@@ -1,0 +1,57 @@
+//! The public rooms, for searches.
+
+use vesta_engine::StoreError;
+use vesta_engine::hooks::Context;
+use vesta_xmpp::payload::data_form::Form;
+use vesta_xmpp::{BareJid, Element, ns};
+
+use super::room::{Listing, ROOM, RoomConfig};
+
+/// Rooms per query.
+const PAGE: u32 = 500;
+
+/// A public room.
+pub(crate) struct Channel {
+    pub(crate) address: BareJid,
+    pub(crate) name: String,
+    pub(crate) description: String,
+    pub(crate) language: String,
+    /// Whether anyone can join.
+    pub(crate) is_open: bool,
+    pub(crate) is_non_anonymous: bool,
+}
+
+fn channel(address: BareJid, value: &[u8], generation: u64) -> Option<Channel> {
+    Listing::parse(value).filter(|listing| listing.holds_in(generation))?;
+    let room = Element::parse(value).ok().filter(|room| room.attribute("locked").is_none())?;
+    let config = RoomConfig::default().changed_by(&Form::parse(room.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
+    let (is_open, is_non_anonymous) = (!config.is_members_only && !config.has_password, config.is_non_anonymous);
+    config.is_public.then_some(Channel {
+        address,
+        name: config.name,
+        description: config.description,
+        language: config.language,
+        is_open,
+        is_non_anonymous,
+    })
+}
+
+/// The matching public rooms of the context's service, in the order of their addresses.
+pub(crate) async fn channels(
+    context: &Context<'_>,
+    matches: impl Fn(&Channel) -> bool,
+) -> Result<Vec<Channel>, StoreError> {
+    let (mut found, mut after) = (Vec::new(), None);
+    loop {
+        let page = context.store().data_by_account(context.account.jid.domain(), ROOM, after.as_ref(), PAGE).await?;
+        after = page.last().filter(|_| page.len() == PAGE as usize).map(|(last, _)| last.clone());
+        found.extend(
+            page.into_iter()
+                .filter_map(|(address, value)| channel(address, &value, context.generation()))
+                .filter(&matches),
+        );
+        if after.is_none() {
+            return Ok(found);
+        }
+    }
+}

@@ -1,0 +1,294 @@
+//! XEP-0055: Jabber Search (version 1.3), at `search.HOST`, for the host's own users. Off by default, because it lists accounts.
+//!
+//! It searches user names and the vCard fields of [`FIELDS`], by substring and without regard to case. The service caches those fields,
+//! because vCards with their photos are expensive to read, and accounts signal their changes.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::StoreError;
+use vesta_engine::hooks::{AccountError, Context, DiscoItem, Flow, Hook, Hooks, IqAnswer, Signal};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::service::{Service, is_service_itself};
+use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
+use vesta_xmpp::payload::disco::{Identity, Info};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, StanzaError, StanzaType, ns};
+
+use crate::entity::{address, stored};
+use crate::paging;
+use crate::refusal::{Refusal, respond};
+use crate::xep0054_vcard::{self, Extension};
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 55,
+    title: "Jabber Search",
+    version: "1.3",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "off by default",
+};
+
+const NAMESPACE: &str = "jabber:iq:search";
+const SUBDOMAIN: &str = "search";
+const CHANGED: &str = "search";
+const VALUE_CHARS_MAX: usize = 128;
+/// The name, the label, and the path in a vCard. The last is the form's alone.
+const FIELDS: [(&str, &str, &[&str]); 5] = [
+    ("first", "Given name", &["N", "GIVEN"]),
+    ("last", "Family name", &["N", "FAMILY"]),
+    ("nick", "Nickname", &["NICKNAME"]),
+    ("email", "Email", &["EMAIL", "USERID"]),
+    ("fn", "Full name", &["FN"]),
+];
+
+/// Key `search`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables the user directory. Every user of the host can then find every other.
+    pub enabled: bool,
+    /// Most results of one search.
+    pub results_max: usize,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: false, results_max: 500 }
+    }
+}
+
+/// The module.
+pub struct UserSearch(pub Config);
+
+type Values = [String; 5];
+
+/// The searchable values of the accounts that have a vCard.
+struct Directory(HashMap<BareJid, Values>);
+
+impl Module for UserSearch {
+    fn name(&self) -> &'static str {
+        "search"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        if let Some(service) = address(None, SUBDOMAIN, &hooks.host().domain) {
+            hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("User search".into()) });
+            hooks.signal(CHANGED, self.clone());
+            hooks.service(service.domain().to_owned(), self);
+        }
+    }
+}
+
+fn values(card: &Element) -> Values {
+    let text =
+        |path: &[&str]| path.iter().try_fold(card, |parent, name| parent.child(ns::VCARD, name)).map(Element::text);
+    FIELDS.map(|(.., path)| text(path).unwrap_or_default().trim().chars().take(VALUE_CHARS_MAX).collect())
+}
+
+fn announce(context: &Context<'_>, values: &Values) {
+    let body =
+        Element::new("", "values").with_children(values.iter().map(|value| Element::new("", "value").with_text(value)));
+    context.signal(
+        CHANGED,
+        "",
+        body.to_bytes(""),
+        address(None, SUBDOMAIN, &context.host.domain).map(Into::into).as_slice(),
+    );
+}
+
+#[async_trait]
+impl Extension for UserSearch {
+    async fn saving(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
+        announce(context, &values(card));
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Hook<Signal> for UserSearch {
+    async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
+        if let (Ok(body), Some(mut directory)) = (stored(&signal.body), context.account.take_cached::<Directory>()) {
+            let mut texts = body.children().map(Element::text);
+            directory.0.insert(signal.from.clone(), FIELDS.map(|_| texts.next().unwrap_or_default()));
+            context.account.cache(directory);
+        }
+        Flow::Continue
+    }
+}
+
+async fn load(context: &mut Context<'_>) -> Result<Directory, StoreError> {
+    if let Some(directory) = context.account.take_cached() {
+        return Ok(directory);
+    }
+    let (mut directory, mut after) = (HashMap::new(), None);
+    loop {
+        let page =
+            context.store().data_by_account(&context.host.domain, xep0054_vcard::KEY, after.as_ref(), 100).await?;
+        let Some((last, _)) = page.last() else { return Ok(Directory(directory)) };
+        after = Some(last.clone());
+        directory.extend(page.into_iter().filter_map(|(account, card)| Some((account, values(&stored(&card).ok()?)))));
+    }
+}
+
+fn field(name: &str, kind: FieldKind, label: &str) -> Field {
+    Field { kind: Some(kind), label: Some(label.into()), ..Field::new(name, [""; 0]) }
+}
+
+fn text_fields() -> impl Iterator<Item = Field> {
+    FIELDS.into_iter().map(|(name, label, _)| field(name, FieldKind::TextSingle, label))
+}
+
+fn empty_query() -> Element {
+    let form =
+        Form::of_type(FormKind::Form, NAMESPACE).with(field("search", FieldKind::TextSingle, "User name or any field"));
+    let query = Element::new(NAMESPACE, "query")
+        .with_child(Element::new(NAMESPACE, "instructions").with_text("Fill in one or more fields."));
+    query
+        .with_children(FIELDS[..4].iter().map(|(name, ..)| Element::new(NAMESPACE, name)))
+        .with_child(text_fields().fold(form, Form::with).to_element())
+}
+
+impl UserSearch {
+    async fn search(&self, context: &mut Context<'_>, query: &Element) -> Result<Element, Refusal> {
+        let form = query.child(ns::DATA_FORMS, "x").map(Form::parse).transpose()?;
+        let term = |name: &str| {
+            let text = form.as_ref().map_or_else(
+                || query.child(NAMESPACE, name).map(Element::text),
+                |form| form.value(name).map(str::to_owned),
+            );
+            text.unwrap_or_default().trim().trim_matches('*').to_lowercase()
+        };
+        let (anywhere, terms) = (term("search"), FIELDS.map(|(name, ..)| term(name)));
+        if anywhere.is_empty() && terms.iter().all(String::is_empty) {
+            return Err(Refusal::from(Condition::BadRequest).with_text("Fill in at least one field."));
+        }
+        let matches = |account: &BareJid, values: &Values| {
+            let (name, values) =
+                (account.local().unwrap_or_default(), values.clone().map(|value| value.to_lowercase()));
+            // The user name counts as a nickname.
+            let in_field =
+                |at: usize| values[at].contains(&terms[at]) || (FIELDS[at].0 == "nick" && name.contains(&terms[at]));
+            (0..FIELDS.len()).all(in_field)
+                && (name.contains(&anywhere) || values.iter().any(|value| value.contains(&anywhere)))
+        };
+        let (directory, none) = (load(context).await?, Values::default());
+        let (mut found, mut after) = (Vec::new(), None);
+        while found.len() < self.0.results_max {
+            let page = context.store().accounts(&context.host.domain, after.as_ref(), 1_000).await?;
+            let Some(last) = page.last() else { break };
+            after = Some(last.account.clone());
+            let rows = page.into_iter().map(|row| (directory.0.get(&row.account).unwrap_or(&none), row.account));
+            found.extend(
+                rows.filter(|(values, account)| matches(account, values))
+                    .map(|(values, account)| (account, values.clone())),
+            );
+        }
+        context.account.cache(directory);
+        context.account.linger();
+        found.truncate(self.0.results_max);
+        let (range, set) = paging::page(query, &found, |(account, _)| (account.as_str(), 512))?;
+        Ok(results(&found[range], form.is_some()).with_children(set))
+    }
+
+    async fn answer(&self, context: &mut Context<'_>, stanza: &Envelope) -> Result<Element, Refusal> {
+        let payload = stanza
+            .payload_element()
+            .ok()
+            .flatten()
+            .filter(|_| is_service_itself(&context.account.jid))
+            .ok_or(Condition::ServiceUnavailable)?;
+        let is_local = stanza.from.as_ref().is_some_and(|from| from.domain() == context.host.domain);
+        match (payload.namespace(), stanza.kind) {
+            (ns::DISCO_INFO, StanzaType::Iq(IqType::Get)) => {
+                let (identities, features) = (
+                    vec![Identity::new("directory", "user").with_name("User search")],
+                    [ns::DISCO_INFO, ns::RSM, NAMESPACE],
+                );
+                Ok(Info { identities, features: features.map(str::to_owned).into(), ..Info::default() }.to_element())
+            }
+            (ns::DISCO_ITEMS, StanzaType::Iq(IqType::Get)) => Ok(Element::new(ns::DISCO_ITEMS, "query")),
+            (NAMESPACE, _) if !is_local => Err(Condition::Forbidden.into()),
+            (NAMESPACE, StanzaType::Iq(IqType::Get)) => Ok(empty_query()),
+            (NAMESPACE, StanzaType::Iq(IqType::Set)) => self.search(context, &payload).await,
+            _ => Err(Condition::ServiceUnavailable.into()),
+        }
+    }
+}
+
+fn results(found: &[(BareJid, Values)], as_form: bool) -> Element {
+    if !as_form {
+        let item = |(account, values): &(BareJid, Values)| {
+            let fields = FIELDS[..4]
+                .iter()
+                .zip(values)
+                .map(|((name, ..), value)| Element::new(NAMESPACE, name).with_text(value));
+            Element::new(NAMESPACE, "item").with("jid", account.as_str()).with_children(fields)
+        };
+        return Element::new(NAMESPACE, "query").with_children(found.iter().map(item));
+    }
+    let row = |(account, values): &(BareJid, Values)| {
+        let fields = FIELDS.iter().zip(values).map(|((name, ..), value)| Field::new(name, [value]));
+        [Field::new("jid", [account.as_str()])].into_iter().chain(fields).collect()
+    };
+    let reported = [field("jid", FieldKind::JidSingle, "Address")].into_iter().chain(text_fields()).collect();
+    Element::new(NAMESPACE, "query").with_child(
+        Form { reported, items: found.iter().map(row).collect(), ..Form::of_type(FormKind::Result, NAMESPACE) }
+            .to_element(),
+    )
+}
+
+#[async_trait]
+impl Service for UserSearch {
+    async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
+        if stanza.kind.may_be_answered() && !matches!(stanza.kind, StanzaType::Presence(_)) {
+            let outcome = self.answer(context, &stanza).await;
+            respond(context, &stanza, outcome.map(Some));
+        }
+    }
+
+    async fn administer(&self, _: &mut Context<'_>, _: &Arc<Envelope>) -> IqAnswer {
+        Err(Condition::ServiceUnavailable.into())
+    }
+
+    async fn account_removed(&self, context: &Context<'_>, _: &str) -> Result<(), AccountError> {
+        announce(context, &Values::default());
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::transcript::{asks, form, users, world};
+
+    #[test]
+    fn finds_user_names_and_current_vcards_only_when_enabled() {
+        let search = |actor: &_, fields: &str, pattern| {
+            asks(
+                actor,
+                "set",
+                "search.example.com",
+                &format!("<query xmlns='jabber:iq:search'>{fields}</query>"),
+                pattern,
+            )
+        };
+        let (off, world) = (world(""), world("search.enabled = true"));
+        search(&users(&off, ["juliet"])[0], "<nick>j</nick>", "'error'");
+        let [juliet, romeo] = users(&world, ["juliet", "romeo"]);
+        let card = |family| format!("<vCard xmlns='vcard-temp'><N><FAMILY>{family}</FAMILY></N></vCard>");
+        asks(&juliet, "set", "", &card("Capulet"), "result");
+        search(&romeo, "<last>CAPU*</last>", "jid='juliet@example.com' !jid='romeo");
+        asks(&juliet, "set", "", &card("Montague"), "result");
+        search(&romeo, "<last>capu</last>", "result !<item");
+        search(&juliet, &form("", "search=rom"), "<reported <value>romeo@example.com");
+        search(&juliet, "<last>*</last>", "bad-request");
+    }
+}

@@ -1,0 +1,386 @@
+//! Publishing, retracting, purging and retrieving items (§6.5, §7, §8.5).
+//!
+//! An item's position in its node's collection is its time of publication in microseconds, made unique.
+
+use std::ops::RangeInclusive;
+
+use vesta_engine::hooks::Context;
+use vesta_engine::store::{ALL_POSITIONS, Change, ItemEntry};
+use vesta_engine::{StoreError, Timestamp};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Jid, ns};
+
+use super::access::{self, Writing};
+use super::errors::{bad_request, error, quota, unsupported};
+use super::node::{Node, collection};
+use super::options::Preset;
+use super::transaction::{NAME_BYTES_MAX, Request, Transaction, form, wrap};
+use crate::entity::{boolean, hashed, stored};
+use crate::paging;
+use crate::refusal::Refusal;
+
+/// How many items one request may name.
+const IDS_MAX: usize = 100;
+
+/// A published item.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Item {
+    pub(crate) id: String,
+    pub(crate) payload: Option<Element>,
+    pub(super) publisher: String,
+    pub(super) published: Timestamp,
+}
+
+impl Item {
+    fn parse((entry, value): (ItemEntry, bytes::Bytes)) -> Result<Self, StoreError> {
+        let element = stored(&value)?;
+        let (payload, publisher) =
+            (element.children().next().cloned(), element.attribute("publisher").unwrap_or_default().to_owned());
+        Ok(Self { id: entry.key, payload, publisher, published: Timestamp(entry.position / 1_000) })
+    }
+
+    pub(super) fn into_element(self, namespace: &str, node: &Node) -> Element {
+        let publisher = Some(self.publisher).filter(|_| node.options.get("itemreply") == "publisher");
+        let payload = self.payload.filter(|_| namespace == ns::PUBSUB || node.options.is_on("deliver_payloads"));
+        Element::new(namespace, "item").with("id", self.id).with_optional("publisher", publisher).with_children(payload)
+    }
+}
+
+/// The positions of the items that have not expired.
+fn live(node: &Node, now: Timestamp) -> RangeInclusive<u64> {
+    let lifetime = node.options.count("item_expire", u64::MAX).saturating_mul(1_000);
+    now.0.checked_sub(lifetime).map_or(0, |oldest| (oldest + 1) * 1_000)..=*ALL_POSITIONS.end()
+}
+
+fn ids<'a>(request: &Request<'a>) -> Result<Vec<&'a str>, Refusal> {
+    let items = request.verb.children().filter(|child| child.is(ns::PUBSUB, "item"));
+    let ids: Option<Vec<_>> = items.map(|item| item.attribute("id")).collect();
+    let ids = ids.ok_or_else(|| error(Condition::BadRequest, "item-required"))?;
+    if ids.len() > IDS_MAX { Err(bad_request("A request can name 100 items.")) } else { Ok(ids) }
+}
+
+impl Transaction<'_> {
+    pub(super) async fn publish(
+        &mut self,
+        context: &mut Context<'_>,
+        request: &Request<'_>,
+    ) -> Result<Option<Element>, Refusal> {
+        let (name, conditions) = (request.node()?, form(request.pubsub.child(ns::PUBSUB, "publish-options"))?);
+        if self.node(name).is_err() {
+            let options = self.initial_options(name, conditions.as_ref())?;
+            self.add_node(context, name, request.from, options)?;
+        }
+        let (node, rights) = (self.node(name)?, self.rights(context, request)?);
+        conditions.map_or(Ok(()), |form| node.options.meet(&form, &self.profile.limits))?;
+        let Some(item) = self.checked_item(request, node)? else {
+            self.announce(context, name, Element::new(ns::PUBSUB_EVENT, "items").with("node", name)).await?;
+            return Ok(None);
+        };
+        // The same id if the request is retransmitted to another leader.
+        let id = item
+            .attribute("id")
+            .filter(|id| !id.is_empty())
+            .map_or_else(|| hashed(&context.stanza_key()), str::to_owned);
+        self.check_ownership(context, request, rights, &id).await?;
+        self.put(context, name, &id, item.children().next().cloned(), request.from).await?;
+        Ok(wrap(
+            Element::new(ns::PUBSUB, "publish")
+                .with("node", name)
+                .with_child(Element::new(ns::PUBSUB, "item").with("id", id)),
+        ))
+    }
+
+    /// §7.1.3.4 to §7.1.3.6.
+    fn checked_item<'r>(&self, request: &Request<'r>, node: &Node) -> Result<Option<&'r Element>, Refusal> {
+        let (has_payloads, is_persistent) =
+            (node.options.is_on("deliver_payloads"), node.options.is_on("persist_items"));
+        let refuse = |name| Err(error(Condition::BadRequest, name));
+        let item = match request.verb.children().collect::<Vec<_>>()[..] {
+            [] if is_persistent => return refuse("item-required"),
+            [] if has_payloads => return refuse("payload-required"),
+            [] => return Ok(None),
+            [_] if !is_persistent && !has_payloads => return refuse("item-forbidden"),
+            [item] if item.is(ns::PUBSUB, "item") => item,
+            _ => return Err(bad_request("A request publishes one <item/>.")),
+        };
+        let limit = node.options.count("max_payload_size", self.profile.limits.item_bytes_max);
+        match item.children().collect::<Vec<_>>()[..] {
+            _ if item.attribute("id").is_some_and(|id| id.len() > NAME_BYTES_MAX) => {
+                Err(bad_request("The item's id is longer than 1023 bytes."))
+            }
+            [] if has_payloads => refuse("payload-required"),
+            [payload] if payload.to_bytes("").len() as u64 > limit => {
+                Err(error(Condition::NotAcceptable, "payload-too-big")
+                    .with_text(format!("A payload can have {limit} bytes.")))
+            }
+            [] | [_] => Ok(Some(item)),
+            _ => refuse("invalid-payload"),
+        }
+    }
+
+    fn rights(&self, context: &Context<'_>, request: &Request<'_>) -> Result<Writing, Refusal> {
+        let node = self.node(request.node()?)?;
+        match access::writing(
+            self.affiliation(node, request.from),
+            node.options.get("publish_model"),
+            node.is_subscribed(request.from, context.now()),
+        ) {
+            Writing::Nothing => Err(Condition::Forbidden.into()),
+            rights => Ok(rights),
+        }
+    }
+
+    async fn check_ownership(
+        &mut self,
+        context: &Context<'_>,
+        request: &Request<'_>,
+        rights: Writing,
+        id: &str,
+    ) -> Result<(), Refusal> {
+        let item = if rights < Writing::AllItems { self.item(context, request.node()?, id).await? } else { None };
+        if item.is_some_and(|item| item.publisher != request.from.bare_str()) {
+            Err(Condition::Forbidden.into())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Creates a personal node with these options, unless it exists.
+    pub(crate) fn ensure(&mut self, context: &Context<'_>, name: &str, preset: Preset) -> Result<(), Refusal> {
+        if self.node(name).is_ok() {
+            return Ok(());
+        }
+        self.add_node(context, name, &self.address.clone(), self.profile.defaults(name).with(preset))
+    }
+
+    /// Stores an item as the node's newest, within the quotas, and announces it.
+    pub(crate) async fn put(
+        &mut self,
+        context: &mut Context<'_>,
+        name: &str,
+        id: &str,
+        payload: Option<Element>,
+        publisher: &Jid,
+    ) -> Result<(), Refusal> {
+        let item =
+            Item { id: id.to_owned(), payload, publisher: publisher.bare_str().to_owned(), published: context.now() };
+        if self.node(name)?.options.is_on("persist_items") {
+            self.store(context, name, &item).await?;
+        }
+        context.count(if self.profile.is_personal { "pep" } else { "pubsub" }, "published", 1);
+        let event = Element::new(ns::PUBSUB_EVENT, "items")
+            .with("node", name)
+            .with_child(item.into_element(ns::PUBSUB_EVENT, self.node(name)?));
+        self.announce(context, name, event).await
+    }
+
+    async fn store(&mut self, context: &Context<'_>, name: &str, item: &Item) -> Result<(), Refusal> {
+        let limits = self.profile.limits;
+        let value = Element::new("", "item")
+            .with("publisher", &item.publisher)
+            .with_children(item.payload.clone())
+            .to_bytes("");
+        if self.state.bytes.is_none() {
+            self.state.bytes = Some(context.store().item_bytes(&context.account.jid).await?);
+        }
+        let index = self.load_index(context, name).await?;
+        let position = index.last().map_or(0, |last| last.position + 1).max(item.published.0 * 1_000);
+        let replaced = index.iter().position(|entry| entry.key == item.id).map(|at| index.remove(at).bytes);
+        let (bytes, count) = (value.len() as u64, index.len() as u64 + 1);
+        index.push(ItemEntry { key: item.id.clone(), position, bytes });
+        let node = self.node(name)?;
+        let (kept, live) = (node.options.count("max_items", limits.items_max), live(node, context.now()));
+        // A personal node with `max` holds data such as bookmarks, of which none may be dropped silently.
+        let is_full =
+            self.profile.is_personal && node.options.get("max_items") == "max" && replaced.is_none() && count > kept;
+        let unexpired = node.index.iter().flatten().filter(|entry| live.contains(&entry.position)).count() as u64;
+        self.changes.push(Change::ItemPut { collection: collection(name), key: item.id.clone(), position, value });
+        self.touched.insert(name.to_owned());
+        let before = self.state.bytes;
+        self.state.bytes = before.map(|all| (all + bytes).saturating_sub(replaced.unwrap_or(0)));
+        self.keep_newest(name, kept.min(unexpired))?;
+        if is_full {
+            return Err(error(Condition::Conflict, "node-full").with_text(format!("A node can hold {kept} items.")));
+        }
+        match self.state.bytes {
+            Some(all) if all > limits.bytes_max && Some(all) > before => {
+                Err(quota(format!("The items can have {} bytes in total.", limits.bytes_max)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) async fn load_index(
+        &mut self,
+        context: &Context<'_>,
+        name: &str,
+    ) -> Result<&mut Vec<ItemEntry>, Refusal> {
+        let node = self.node_mut(name)?;
+        if node.index.is_none() {
+            node.index = Some(context.store().item_index(&context.account.jid, &collection(name)).await?);
+        }
+        Ok(node.index.get_or_insert_default())
+    }
+
+    /// Removes all but the newest `count` items. The index must be loaded.
+    pub(super) fn keep_newest(&mut self, name: &str, count: u64) -> Result<(), Refusal> {
+        let excess = self.node(name)?.index.as_ref().map_or(0, Vec::len).saturating_sub(count as usize);
+        self.remove_entries(name, 0..excess)
+    }
+
+    fn remove_entries(&mut self, name: &str, range: std::ops::Range<usize>) -> Result<(), Refusal> {
+        let removed: Vec<_> =
+            self.node_mut(name)?.index.iter_mut().flat_map(|index| index.drain(range.clone())).collect();
+        if let (Some(first), Some(last)) = (removed.first(), removed.last()) {
+            self.state.bytes =
+                self.state.bytes.map(|all| all.saturating_sub(removed.iter().map(|entry| entry.bytes).sum()));
+            self.changes
+                .push(Change::ItemsRemove { collection: collection(name), positions: first.position..=last.position });
+            self.touched.insert(name.to_owned());
+        }
+        Ok(())
+    }
+
+    /// Removes all items.
+    pub(super) fn clear(&mut self, name: &str) -> Result<(), Refusal> {
+        self.node_mut(name)?.index = Some(Vec::new());
+        self.state.bytes = None;
+        self.changes.push(Change::ItemsRemove { collection: collection(name), positions: ALL_POSITIONS });
+        self.touched.insert(name.to_owned());
+        Ok(())
+    }
+
+    pub(super) async fn retract(
+        &mut self,
+        context: &mut Context<'_>,
+        request: &Request<'_>,
+    ) -> Result<Option<Element>, Refusal> {
+        let (name, rights, ids) = (request.node()?, self.rights(context, request)?, ids(request)?);
+        let options = &self.node(name)?.options;
+        if !options.is_on("persist_items") {
+            return Err(unsupported("persistent-items"));
+        }
+        if ids.is_empty() {
+            return Err(error(Condition::BadRequest, "item-required"));
+        }
+        let notifies = request.verb.attribute("notify").and_then(boolean).unwrap_or(options.is_on("notify_retract"));
+        for id in ids {
+            self.check_ownership(context, request, rights, id).await?;
+            if !request.is_repeated && !self.load_index(context, name).await?.iter().any(|entry| entry.key == id) {
+                return Err(Condition::ItemNotFound.into());
+            }
+            self.remove(context, name, id, notifies).await?;
+        }
+        Ok(None)
+    }
+
+    pub(crate) async fn remove(
+        &mut self,
+        context: &mut Context<'_>,
+        name: &str,
+        id: &str,
+        notifies: bool,
+    ) -> Result<(), Refusal> {
+        if let Some(at) = self.load_index(context, name).await?.iter().position(|entry| entry.key == id) {
+            self.remove_entries(name, at..at + 1)?;
+        }
+        let event = Element::new(ns::PUBSUB_EVENT, "items")
+            .with("node", name)
+            .with_child(Element::new(ns::PUBSUB_EVENT, "retract").with("id", id));
+        if notifies { self.announce(context, name, event).await } else { Ok(()) }
+    }
+
+    pub(super) async fn purge(
+        &mut self,
+        context: &mut Context<'_>,
+        request: &Request<'_>,
+    ) -> Result<Option<Element>, Refusal> {
+        let name = request.node()?;
+        if self.rights(context, request)? < Writing::AllItems {
+            return Err(Condition::Forbidden.into());
+        }
+        if !self.node(name)?.options.is_on("persist_items") {
+            return Err(unsupported("persistent-items"));
+        }
+        self.clear(name)?;
+        self.announce(context, name, Element::new(ns::PUBSUB_EVENT, "purge").with("node", name)).await.map(|()| None)
+    }
+
+    pub(super) async fn retrieve(
+        &mut self,
+        context: &mut Context<'_>,
+        request: &Request<'_>,
+    ) -> Result<Option<Element>, Refusal> {
+        let (name, ids) = (request.node()?, ids(request)?);
+        self.check_access(context, name, request.from).await?;
+        let newest = request.verb.attribute("max_items").map(str::parse::<usize>).transpose();
+        let newest = newest.map_err(|_| bad_request("max_items must be a number."))?;
+        let mut entries = self.entries(context, name).await?;
+        entries.retain(|entry| ids.is_empty() || ids.contains(&entry.key.as_str()));
+        entries.drain(..newest.map_or(0, |count| entries.len().saturating_sub(count)));
+        let (range, set) = paging::page(request.pubsub, &entries, |entry| (&entry.key, entry.bytes))?;
+        let mut items = Vec::new();
+        // Named items need not be neighbours.
+        for run in entries[range].chunks(if ids.is_empty() { usize::MAX } else { 1 }) {
+            if let (Some(first), Some(last)) = (run.first(), run.last()) {
+                items.extend(read(context, name, first.position..=last.position, run.len() as u32).await?);
+            }
+        }
+        let node = self.node(name)?;
+        let items = Element::new(ns::PUBSUB, "items")
+            .with("node", name)
+            .with_children(items.into_iter().map(|item| item.into_element(ns::PUBSUB, node)));
+        Ok(wrap(items).map(|pubsub| pubsub.with_children(set)))
+    }
+
+    /// The entries of the items that have not expired, oldest first.
+    pub(super) async fn entries(&mut self, context: &Context<'_>, name: &str) -> Result<Vec<ItemEntry>, Refusal> {
+        let live = live(self.node(name)?, context.now());
+        Ok(self
+            .load_index(context, name)
+            .await?
+            .iter()
+            .filter(|entry| live.contains(&entry.position))
+            .cloned()
+            .collect())
+    }
+
+    /// The id of a node's newest item.
+    pub(crate) async fn last_id(&mut self, context: &Context<'_>, name: &str) -> Result<Option<String>, Refusal> {
+        if self.node(name).is_err() {
+            return Ok(None);
+        }
+        Ok(self.entries(context, name).await?.pop().map(|entry| entry.key))
+    }
+
+    /// A committed item.
+    pub(crate) async fn item(&mut self, context: &Context<'_>, name: &str, id: &str) -> Result<Option<Item>, Refusal> {
+        let Some(entry) = self.entries(context, name).await?.into_iter().find(|entry| entry.key == id) else {
+            return Ok(None);
+        };
+        Ok(read(context, name, entry.position..=entry.position, 1).await?.pop())
+    }
+
+    /// A node's newest committed items, oldest first. A missing node has none.
+    pub(crate) async fn newest(&self, context: &Context<'_>, name: &str, count: u32) -> Result<Vec<Item>, StoreError> {
+        match self.state.nodes.get(name) {
+            Some(node) => read(context, name, live(node, context.now()), count).await,
+            None => Ok(Vec::new()),
+        }
+    }
+}
+
+async fn read(
+    context: &Context<'_>,
+    name: &str,
+    positions: RangeInclusive<u64>,
+    count: u32,
+) -> Result<Vec<Item>, StoreError> {
+    context
+        .store()
+        .items(&context.account.jid, &collection(name), positions, count)
+        .await?
+        .into_iter()
+        .map(Item::parse)
+        .collect()
+}

@@ -1,0 +1,156 @@
+//! Creating, configuring and deleting nodes (§8.1 to §8.4).
+
+use std::collections::BTreeMap;
+
+use vesta_engine::hooks::Context;
+use vesta_engine::store::Change;
+use vesta_xmpp::payload::data_form::{Form, FormKind};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Jid, ns};
+
+use super::access::Affiliation;
+use super::errors::{bad_request, error, unsupported};
+use super::node::{Node, creator_key};
+use super::options::Options;
+use super::transaction::{Request, Transaction, form, wrap};
+use crate::entity::hashed;
+use crate::refusal::Refusal;
+
+/// Marks a `<create/>` whose node name the service has chosen, and which the result must therefore name.
+pub(super) const INSTANT: &str = "instant";
+
+pub(super) fn too_many_nodes(limit: u64, whose: &str) -> Refusal {
+    error(Condition::NotAllowed, "max-nodes-exceeded").with_text(format!("{whose} can have {limit} nodes."))
+}
+
+impl Transaction<'_> {
+    pub(super) fn create(&mut self, context: &Context<'_>, request: &Request<'_>) -> Result<Option<Element>, Refusal> {
+        let is_named = request.verb.attribute("node").is_some_and(|name| !name.is_empty());
+        let name = if is_named { request.node()?.to_owned() } else { hashed(&context.stanza_key()) };
+        let configuration = form(request.pubsub.child(ns::PUBSUB, "configure"))?;
+        if configuration.as_ref().is_some_and(|form| form.value("pubsub#node_type") == Some("collection")) {
+            return Err(unsupported("collections"));
+        }
+        match self.state.nodes.get(&name) {
+            Some(node) if request.is_repeated && node.creator.as_str() == request.from.bare_str() => {}
+            Some(_) if !self.profile.is_personal || self.is_master(request.from) => {
+                return Err(Condition::Conflict.into());
+            }
+            _ => {
+                let options = self.initial_options(&name, configuration.as_ref())?;
+                self.add_node(context, &name, request.from, options)?;
+            }
+        }
+        let is_instant = !is_named || request.verb.attribute(INSTANT).is_some();
+        Ok(wrap(Element::new(ns::PUBSUB, "create").with("node", name)).filter(|_| is_instant))
+    }
+
+    pub(super) fn initial_options(&self, name: &str, form: Option<&Form>) -> Result<Options, Refusal> {
+        let defaults = self.profile.defaults(name);
+        form.map_or(Ok(defaults.clone()), |form| defaults.changed_by(form)?.within(&self.profile.limits))
+    }
+
+    /// The service has checked its own quotas before.
+    pub(super) fn add_node(
+        &mut self,
+        context: &Context<'_>,
+        name: &str,
+        creator: &Jid,
+        options: Options,
+    ) -> Result<(), Refusal> {
+        let limit = self.profile.limits.nodes_per_account;
+        if self.profile.is_personal && !self.is_master(creator) {
+            return Err(Condition::Forbidden.into());
+        }
+        if self.profile.is_personal && self.state.nodes.len() as u64 >= limit {
+            return Err(too_many_nodes(limit, "An account"));
+        }
+        let node = Node {
+            options,
+            creator: creator.to_bare(),
+            created: context.now(),
+            members: BTreeMap::new(),
+            index: Some(Vec::new()),
+        };
+        self.state.nodes.insert(name.to_owned(), node);
+        self.nodes_changed = true;
+        if creator.bare_str() != self.address.as_str() {
+            self.changes.push(Change::DataPut { key: creator_key(creator), value: Default::default() });
+            self.change_member(name, creator, |member| member.affiliation = Affiliation::Owner)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn default_configuration(&self) -> Option<Element> {
+        wrap(
+            Element::new(ns::PUBSUB_OWNER, "default")
+                .with_child(self.profile.defaults("").to_form(FormKind::Form).to_element()),
+        )
+    }
+
+    pub(super) async fn configure(
+        &mut self,
+        context: &mut Context<'_>,
+        request: &Request<'_>,
+        is_set: bool,
+    ) -> Result<Option<Element>, Refusal> {
+        let (name, node) = self.owned(request)?;
+        if !is_set {
+            let form = node.options.to_form(FormKind::Form).to_element();
+            return Ok(wrap(Element::new(ns::PUBSUB_OWNER, "configure").with("node", name).with_child(form)));
+        }
+        if request.verb.child(ns::DATA_FORMS, "x").is_none() {
+            return Err(bad_request("The request has no form."));
+        }
+        let Some(form) = form(Some(request.verb))? else { return Ok(None) };
+        let options = node.options.changed_by(&form)?.within(&self.profile.limits)?;
+        let kept =
+            if options.is_on("persist_items") { options.count("max_items", self.profile.limits.items_max) } else { 0 };
+        let values = options.is_on("deliver_payloads").then(|| options.to_form(FormKind::Result).to_element());
+        let is_announced = options.is_on("notify_config");
+        self.load_index(context, name).await?;
+        self.nodes_changed = true;
+        self.node_mut(name)?.options = options;
+        self.keep_newest(name, kept)?;
+        if is_announced {
+            let event = Element::new(ns::PUBSUB_EVENT, "configuration").with("node", name).with_children(values);
+            self.announce(context, name, event).await?;
+        }
+        Ok(None)
+    }
+
+    pub(super) async fn delete(
+        &mut self,
+        context: &mut Context<'_>,
+        request: &Request<'_>,
+    ) -> Result<Option<Element>, Refusal> {
+        if request.is_repeated && self.node(request.node()?).is_err() {
+            return Ok(None);
+        }
+        let (name, _) = self.owned(request)?;
+        let uri = request.verb.child(ns::PUBSUB_OWNER, "redirect").and_then(|redirect| redirect.attribute("uri"));
+        self.remove_node(context, name, uri).await.map(|()| None)
+    }
+
+    pub(super) async fn remove_node(
+        &mut self,
+        context: &mut Context<'_>,
+        name: &str,
+        redirect: Option<&str>,
+    ) -> Result<(), Refusal> {
+        if self.node(name)?.options.is_on("notify_delete") {
+            let redirect = redirect.map(|uri| Element::new(ns::PUBSUB_EVENT, "redirect").with("uri", uri));
+            self.announce(
+                context,
+                name,
+                Element::new(ns::PUBSUB_EVENT, "delete").with("node", name).with_children(redirect),
+            )
+            .await?;
+        }
+        self.clear(name)?;
+        self.members_changed
+            .extend(self.state.nodes.remove(name).into_iter().flat_map(|node| node.members.into_keys()));
+        self.nodes_changed = true;
+        Ok(())
+    }
+}

@@ -1,0 +1,203 @@
+//! An owner's requests about subscriptions and affiliations (§8.6 to §8.9).
+
+use vesta_engine::hooks::Context;
+use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, ns};
+
+use super::access::{self, Access, Affiliation};
+use super::errors::bad_request;
+use super::node::Subscription;
+use super::transaction::{Request, Transaction, wrap};
+use crate::entity::{boolean, jid_of};
+use crate::refusal::Refusal;
+
+const AUTHORIZATION: &str = "http://jabber.org/protocol/pubsub#subscribe_authorization";
+
+/// The form in a message that answers a subscription request.
+pub(crate) fn authorization(stanza: &Envelope) -> Option<Form> {
+    stanza.payload.as_ref().filter(|payload| payload.is(ns::DATA_FORMS, "x") && !stanza.kind.is_error())?;
+    let form = Form::parse(&stanza.payload_element().ok()??).ok()?;
+    (form.kind == FormKind::Submit && form.form_type() == Some(AUTHORIZATION)).then_some(form)
+}
+
+impl Transaction<'_> {
+    /// §8.6: asks the owners to approve a subscription.
+    pub(super) fn ask_owners(&mut self, name: &str, subscriber: &Jid) -> Result<(), Refusal> {
+        let field = |name, kind, label: &str, value: &str| Field {
+            kind: Some(kind),
+            label: Some(label.into()),
+            ..Field::new(name, [value])
+        };
+        let form = Form { title: Some("Subscription request".into()), ..Form::of_type(FormKind::Form, AUTHORIZATION) }
+            .with(field("pubsub#node", FieldKind::TextSingle, "Node", name))
+            .with(field("pubsub#subscriber_jid", FieldKind::JidSingle, "Subscriber", subscriber.as_str()))
+            .with(field("pubsub#allow", FieldKind::Boolean, "Allow this subscription?", "false"));
+        let owners = self.node(name)?.owners().chain(self.profile.is_personal.then_some(&self.address));
+        let owners = owners.cloned().map(Jid::from).collect();
+        self.notify(name, MessageType::Normal, &[form.to_element()], owners);
+        Ok(())
+    }
+
+    /// §8.6: an owner's answer.
+    pub(crate) async fn authorize(
+        &mut self,
+        context: &mut Context<'_>,
+        from: &Jid,
+        form: &Form,
+    ) -> Result<(), Refusal> {
+        let subscriber = form.value("pubsub#subscriber_jid").and_then(|jid| Jid::parse(jid).ok());
+        let (Some(name), Some(jid), Some(allows)) =
+            (form.value("pubsub#node"), subscriber, form.value("pubsub#allow").and_then(boolean))
+        else {
+            return Err(bad_request("The form needs pubsub#node, pubsub#subscriber_jid and pubsub#allow."));
+        };
+        let node = self.node(name)?;
+        if self.affiliation(node, from) != Affiliation::Owner {
+            return Err(Condition::Forbidden.into());
+        }
+        // Another owner may have answered already.
+        if node.subscription(&jid, context.now()).is_some_and(|it| it.is_pending) {
+            self.set_subscription(context, name, &jid, allows).await?;
+        }
+        Ok(())
+    }
+
+    /// Changes a subscription for an owner, and tells the subscriber (§8.8.4).
+    async fn set_subscription(
+        &mut self,
+        context: &mut Context<'_>,
+        name: &str,
+        jid: &Jid,
+        is_subscribed: bool,
+    ) -> Result<(), Refusal> {
+        let node = self.node(name)?;
+        let before = node.subscription(jid, context.now()).cloned();
+        if before.as_ref().map_or(!is_subscribed, |it| is_subscribed && !it.is_pending) {
+            return Ok(());
+        }
+        if is_subscribed {
+            let subscription = before.unwrap_or_else(|| Subscription::new(jid.clone(), false));
+            self.save_subscription(context, name, Subscription { is_pending: false, ..subscription })?;
+            match self.access(context, name, jid).await? {
+                Access::Granted => {}
+                Access::Forbidden => {
+                    return Err(Refusal::from(Condition::NotAcceptable)
+                        .with_text(format!("The affiliation of {jid} forbids a subscription.")));
+                }
+                _ => self.change_member(name, jid, |member| member.affiliation = Affiliation::Member)?,
+            }
+        } else {
+            self.change_member(name, jid, |member| member.subscriptions.retain(|it| it.jid != *jid))?;
+        }
+        let state = if is_subscribed { "subscribed" } else { "none" };
+        let change = Element::new(ns::PUBSUB_EVENT, "subscription")
+            .with("node", name)
+            .with("jid", jid.as_str())
+            .with("subscription", state);
+        self.notify(
+            name,
+            MessageType::Headline,
+            &[Element::new(ns::PUBSUB_EVENT, "event").with_child(change)],
+            vec![jid.clone()],
+        );
+        if is_subscribed { self.send_last_item(context, name, jid).await } else { Ok(()) }
+    }
+
+    pub(super) async fn manage_subscriptions(
+        &mut self,
+        context: &mut Context<'_>,
+        request: &Request<'_>,
+        is_set: bool,
+    ) -> Result<Option<Element>, Refusal> {
+        let (name, node) = self.owned(request)?;
+        if !is_set {
+            let all = node
+                .members
+                .values()
+                .flat_map(|member| &member.subscriptions)
+                .filter(|it| !it.has_expired(context.now()));
+            let list = Element::new(ns::PUBSUB_OWNER, "subscriptions").with("node", name);
+            return Ok(wrap(list.with_children(all.map(|it| it.to_element(ns::PUBSUB_OWNER, None)))));
+        }
+        for change in request.verb.children() {
+            match (jid_of(change, "jid")?, change.attribute("subscription")) {
+                (jid, Some(state @ ("subscribed" | "none"))) => {
+                    self.set_subscription(context, name, &jid, state == "subscribed").await?
+                }
+                (_, None) => {}
+                _ => {
+                    return Err(Refusal::from(Condition::NotAcceptable)
+                        .with_text("A subscription can be set to subscribed or none."));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    pub(super) fn manage_affiliations(
+        &mut self,
+        request: &Request<'_>,
+        is_set: bool,
+    ) -> Result<Option<Element>, Refusal> {
+        let (name, node) = self.owned(request)?;
+        let (model, had_owner) = (node.options.model(), node.owners().next().is_some());
+        if !is_set {
+            let members = node
+                .members
+                .keys()
+                .filter(|jid| **jid != self.address)
+                .chain(self.profile.is_personal.then_some(&self.address));
+            let members =
+                members.map(|jid| (jid, self.affiliation(node, jid))).filter(|(_, it)| *it != Affiliation::None);
+            let entry = |(jid, it): (&BareJid, Affiliation)| {
+                Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", jid.as_str()).with("affiliation", it.name())
+            };
+            return Ok(wrap(
+                Element::new(ns::PUBSUB_OWNER, "affiliations").with("node", name).with_children(members.map(entry)),
+            ));
+        }
+        let refuse = |text| Err(Refusal::from(Condition::NotAcceptable).with_text(text));
+        for change in request.verb.children() {
+            let (jid, Some(wanted)) = (jid_of(change, "jid")?, change.attribute("affiliation")) else { continue };
+            let affiliation =
+                Affiliation::from_name(wanted).ok_or_else(|| bad_request("There is no such affiliation."))?;
+            match (self.profile.is_personal, self.is_master(&jid), affiliation == Affiliation::Owner) {
+                (true, true, true) => continue,
+                (true, true, false) | (true, false, true) => {
+                    return refuse("A personal node's only owner is its account.");
+                }
+                _ => {}
+            }
+            self.change_member(name, &jid, |member| {
+                member.affiliation = affiliation;
+                if access::reading(affiliation, model, true) != Access::Granted {
+                    member.subscriptions.clear();
+                }
+            })?;
+        }
+        if had_owner && self.node(name)?.owners().next().is_none() {
+            refuse("A node needs an owner.")
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// Removes a deleted account from the nodes, and deletes those that it alone owned.
+    pub(super) async fn forget(&mut self, context: &mut Context<'_>, account: &BareJid) -> Result<(), Refusal> {
+        for name in self.state.nodes.keys().cloned().collect::<Vec<_>>() {
+            if self.node(&name)?.owners().eq([account]) {
+                self.remove_node(context, &name, None).await?;
+                continue;
+            }
+            self.changes.push(vesta_engine::store::Change::DataRemove { key: super::node::creator_key(account) });
+            self.change_member(&name, account, |member| {
+                member.subscriptions.clear();
+                if member.affiliation != Affiliation::Outcast {
+                    member.affiliation = Affiliation::None;
+                }
+            })?;
+        }
+        Ok(())
+    }
+}

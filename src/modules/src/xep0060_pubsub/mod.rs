@@ -1,0 +1,105 @@
+//! XEP-0060: Publish-Subscribe (version 1.30.0), for a service and for [PEP](crate::xep0163_pep).
+//!
+//! Nodes belong to an account (PEP) or to an entity of the service. The service has one entity per node, named by the hash of the
+//! node's name, so its nodes spread over the shards. A request is one [`Transaction`]: its changes are durable before it is answered,
+//! and its notifications are state updates.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `settings`, `errors` | the configuration; the error conditions |
+//! | `options`, `access`, `node` | a node's configuration; who may do what; its members, and how it is stored |
+//! | `transaction` | loads nodes, dispatches a request, and commits |
+//! | `lifecycle`, `items`, `subscriptions`, `management` | the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6 to §8.9) |
+//! | `notifications`, `discovery` | who is told what; disco for nodes |
+//! | `service` | the service's domain |
+//!
+//! There are no collection nodes, and a JID has at most one subscription per node.
+
+mod access;
+mod discovery;
+mod errors;
+mod items;
+mod lifecycle;
+mod management;
+mod node;
+mod notifications;
+mod options;
+mod service;
+mod settings;
+mod subscriptions;
+#[cfg(test)]
+mod tests;
+mod transaction;
+
+use std::sync::Arc;
+
+use vesta_engine::hooks::{DiscoItem, Hooks};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_xmpp::{BareJid, Jid};
+
+use crate::entity;
+
+pub(crate) use discovery::FEATURES;
+pub(crate) use errors::stranger;
+pub(crate) use items::Item;
+pub(crate) use management::authorization;
+pub(crate) use notifications::Notification;
+pub(crate) use options::Preset;
+pub use settings::{Config, Creation, Limits};
+pub(crate) use transaction::{Profile, Transaction, verb};
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 60,
+    title: "Publish-Subscribe",
+    version: "1.30.0",
+    status: Status::Partial,
+    since: "0.1.1",
+    note: "leaf nodes, with one subscription per JID",
+};
+
+/// The module.
+pub struct Pubsub {
+    config: Config,
+    profile: Profile,
+}
+
+impl Pubsub {
+    /// With `config`.
+    pub fn new(config: &Config) -> Self {
+        let administrators = config.administrators.iter().map(|it| it.0.clone()).collect();
+        Self {
+            config: config.clone(),
+            profile: Profile { limits: config.limits, is_personal: false, administrators, presets: Vec::new() },
+        }
+    }
+}
+
+/// The entity that holds a service's node, for administrators' requests.
+pub fn node_address(service: &BareJid, node: &str) -> Option<BareJid> {
+    Jid::from_parts(Some(&entity::hashed(node)), service.domain(), None).ok()?.as_bare()
+}
+
+impl Module for Pubsub {
+    fn name(&self) -> &'static str {
+        "pubsub"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        let Some(address) = entity::address(None, &self.config.subdomain, &hooks.host().domain) else {
+            return tracing::error!(
+                "the pubsub service is disabled because modules.pubsub.subdomain does not form a valid domain; correct it"
+            );
+        };
+        hooks.server.item(DiscoItem {
+            jid: address.clone().into(),
+            node: None,
+            name: Some("Publish-subscribe".into()),
+        });
+        hooks.service(address.domain().to_owned(), self);
+    }
+}

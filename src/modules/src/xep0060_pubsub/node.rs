@@ -1,0 +1,154 @@
+//! A node, its members, and their stored form.
+//!
+//! | key in the account or entity | value |
+//! |---|---|
+//! | [`NODES`] | its nodes, with their options |
+//! | `pubsub:member:{bare JID}` | that JID's affiliations and subscriptions, so that the service finds them by key |
+//! | `pubsub:creator:{bare JID}` | nothing; counts a JID's nodes in the service |
+//! | collection `pubsub:{node}` | the items |
+
+use std::collections::BTreeMap;
+
+use vesta_engine::store::ItemEntry;
+use vesta_engine::{StoreError, Timestamp};
+use vesta_xmpp::payload::data_form::Form;
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::{BareJid, Element, Jid, ns};
+
+use super::access::Affiliation;
+use super::options::Options;
+
+pub(super) const NODES: &str = "pubsub";
+pub(super) const MEMBER: &str = "pubsub:member:";
+
+pub(super) fn member_key(jid: &Jid) -> String {
+    [MEMBER, jid.bare_str()].concat()
+}
+
+pub(super) fn creator_key(jid: &Jid) -> String {
+    format!("pubsub:creator:{}", jid.bare_str())
+}
+
+pub(super) fn collection(node: &str) -> String {
+    format!("pubsub:{node}")
+}
+
+#[derive(Debug)]
+pub(super) struct Node {
+    pub(super) options: Options,
+    pub(super) creator: BareJid,
+    pub(super) created: Timestamp,
+    pub(super) members: BTreeMap<BareJid, Member>,
+    /// The stored items, oldest first. `None` until they are needed.
+    pub(super) index: Option<Vec<ItemEntry>>,
+}
+
+/// A bare JID's relation to one node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Member {
+    pub(super) affiliation: Affiliation,
+    pub(super) subscriptions: Vec<Subscription>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Subscription {
+    pub(super) jid: Jid,
+    pub(super) is_pending: bool,
+    /// The option `pubsub#deliver`.
+    pub(super) delivers: bool,
+    /// The option `pubsub#expire`.
+    pub(super) expires: Option<DateTime>,
+}
+
+impl Subscription {
+    pub(super) fn new(jid: Jid, is_pending: bool) -> Self {
+        Self { jid, is_pending, delivers: true, expires: None }
+    }
+
+    pub(super) fn has_expired(&self, now: Timestamp) -> bool {
+        self.expires.is_some_and(|expires| expires <= DateTime::from_unix_ms(now.0))
+    }
+
+    pub(super) fn is_active(&self, now: Timestamp) -> bool {
+        !self.is_pending && !self.has_expired(now)
+    }
+
+    pub(super) fn to_element(&self, namespace: &str, node: Option<&str>) -> Element {
+        let state = if self.is_pending { "pending" } else { "subscribed" };
+        let element =
+            Element::new(namespace, "subscription").with_optional("node", node).with("jid", self.jid.as_str());
+        element.with("subscription", state).with_optional("expiry", self.expires.map(|it| it.to_string()))
+    }
+}
+
+impl Member {
+    pub(super) fn to_element(&self, node: &str) -> Element {
+        let subscription =
+            |it: &Subscription| it.to_element("", None).with_optional("muted", (!it.delivers).then_some("true"));
+        let element = Element::new("", "node").with("name", node).with("affiliation", self.affiliation.name());
+        element.with_children(self.subscriptions.iter().map(subscription))
+    }
+
+    /// The node's name and the member, from one child of a member record.
+    pub(super) fn parse(element: &Element) -> Result<(String, Self), StoreError> {
+        let subscription = |it: &Element| {
+            let subscription =
+                Subscription::new(Jid::parse(it.attribute("jid")?).ok()?, it.attribute("subscription")? == "pending");
+            Some(Subscription {
+                delivers: it.attribute("muted").is_none(),
+                expires: it.attribute("expiry").and_then(DateTime::parse),
+                ..subscription
+            })
+        };
+        let member = || {
+            let affiliation = Affiliation::from_name(element.attribute("affiliation")?)?;
+            Some((
+                element.attribute("name")?.to_owned(),
+                Self { affiliation, subscriptions: element.children().map(subscription).collect::<Option<_>>()? },
+            ))
+        };
+        member().ok_or_else(|| StoreError::Broken("a stored pubsub member is invalid".into()))
+    }
+}
+
+impl Node {
+    pub(super) fn is_subscribed(&self, jid: &Jid, now: Timestamp) -> bool {
+        self.members.get(jid.bare_str()).is_some_and(|member| member.subscriptions.iter().any(|it| it.is_active(now)))
+    }
+
+    pub(super) fn subscription(&self, jid: &Jid, now: Timestamp) -> Option<&Subscription> {
+        self.members.get(jid.bare_str())?.subscriptions.iter().find(|it| it.jid == *jid && !it.has_expired(now))
+    }
+
+    /// The owners that are stored as members. A personal node has none.
+    pub(super) fn owners(&self) -> impl Iterator<Item = &BareJid> {
+        self.members.iter().filter(|(_, member)| member.affiliation == Affiliation::Owner).map(|(jid, _)| jid)
+    }
+
+    pub(super) fn to_element(&self, name: &str) -> Element {
+        let element = Element::new("", "node")
+            .with("name", name)
+            .with("creator", self.creator.as_str())
+            .with("created", self.created.0.to_string());
+        element
+            .with_optional("members", (!self.members.is_empty()).then_some("true"))
+            .with_child(self.options.to_changes().to_element())
+    }
+
+    /// The name and the node, without its members.
+    pub(super) fn parse(element: &Element) -> Result<(String, Self), StoreError> {
+        let node = || {
+            let options =
+                Options::default().changed_by(&Form::parse(element.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
+            let (creator, created) = (
+                BareJid::parse(element.attribute("creator")?).ok()?,
+                Timestamp(element.attribute("created")?.parse().ok()?),
+            );
+            Some((
+                element.attribute("name")?.to_owned(),
+                Self { options, creator, created, members: BTreeMap::new(), index: None },
+            ))
+        };
+        node().ok_or_else(|| StoreError::Broken("a stored pubsub node is invalid".into()))
+    }
+}

@@ -1,0 +1,139 @@
+//! Who is notified of what. Notifications are collected during a transaction, and sent when it is durable.
+
+use bytes::Bytes;
+use vesta_engine::DeliveryClass;
+use vesta_engine::hooks::Context;
+use vesta_xmpp::envelope::Name;
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::payload::delay::Delay;
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
+
+use super::access::{Access, Model};
+use super::node::Node;
+use super::transaction::Transaction;
+use crate::refusal::Refusal;
+
+/// A message about a node.
+pub(crate) struct Notification {
+    pub(crate) node: String,
+    pub(crate) message: Envelope,
+    /// Explicit recipients.
+    to: Vec<Jid>,
+    /// For PEP: the accounts whose sessions get it if their capabilities ask for the node. May include the owner.
+    pub(crate) contacts: Vec<Jid>,
+}
+
+impl Notification {
+    /// The message that carries a notification's content.
+    pub(crate) fn message(from: BareJid, kind: MessageType, content: Bytes) -> Envelope {
+        let payload = Some(Name::new(ns::PUBSUB_EVENT, "event"));
+        Envelope { content, payload, flags: Flags::OTHER, ..Envelope::new(StanzaType::Message(kind)) }.with_from(from)
+    }
+
+    /// Sends it to its explicit recipients.
+    pub(crate) fn send(&self, context: &Context<'_>) {
+        let mut message = self.message.clone();
+        message.id = Some(context.random_id().into());
+        if message.kind == StanzaType::Message(MessageType::Headline) {
+            return context.fan_out(message, &self.to);
+        }
+        // A normal message is stored for those who are offline.
+        let to: Vec<_> = self.to.iter().filter(|to| context.may_send(&message, to)).cloned().collect();
+        context.send(DeliveryClass::Durable, message, &to);
+    }
+
+    pub(super) fn recipients(&self) -> usize {
+        self.to.len()
+    }
+}
+
+fn message_type(node: &Node) -> MessageType {
+    if node.options.get("notification_type") == "normal" { MessageType::Normal } else { MessageType::Headline }
+}
+
+impl Transaction<'_> {
+    pub(super) fn notify(
+        &mut self,
+        name: &str,
+        kind: MessageType,
+        children: &[Element],
+        to: Vec<Jid>,
+    ) -> &mut Notification {
+        let mut content = Vec::new();
+        children.iter().for_each(|child| child.write(&mut content, ns::CLIENT));
+        let mut message = Notification::message(self.address.clone(), kind, content.into());
+        message.payload = children.first().map(|child| Name::new(child.namespace(), child.name()));
+        self.notifications.push(Notification { node: name.to_owned(), message, to, contacts: Vec::new() });
+        self.notifications.last_mut().expect("it was just pushed")
+    }
+
+    /// Notifies the subscribers who still have access, and for PEP the contacts who have it.
+    pub(super) async fn announce(
+        &mut self,
+        context: &mut Context<'_>,
+        name: &str,
+        change: Element,
+    ) -> Result<(), Refusal> {
+        let (node, now) = (self.node(name)?, context.now());
+        if !node.options.is_on("deliver_notifications") {
+            return Ok(());
+        }
+        let subscriptions = node.members.values().flat_map(|member| &member.subscriptions);
+        let subscribers =
+            subscriptions.filter(|it| it.delivers && it.is_active(now)).map(|it| it.jid.clone()).collect();
+        // Under these models, only a change of affiliation can end access, and that ends the subscription too.
+        let is_settled = matches!(node.options.model(), Model::Open | Model::Authorize);
+        let subscribers = if is_settled { subscribers } else { self.with_access(context, node, subscribers).await? };
+        let mut contacts = Vec::new();
+        if self.profile.is_personal {
+            contacts = context.contacts().await?.subscribers();
+            contacts.push(self.address.clone().into());
+            contacts.retain(|contact| node.subscription(contact, now).is_none());
+            contacts = self.with_access(context, node, contacts).await?;
+        }
+        let (kind, event) = (message_type(node), Element::new(ns::PUBSUB_EVENT, "event").with_child(change));
+        self.notify(name, kind, &[event], subscribers).contacts = contacts;
+        Ok(())
+    }
+
+    async fn with_access(&self, context: &mut Context<'_>, node: &Node, jids: Vec<Jid>) -> Result<Vec<Jid>, Refusal> {
+        let accesses = self.accesses(context, node, &jids).await?;
+        Ok(jids
+            .into_iter()
+            .zip(accesses)
+            .filter(|(_, access)| *access == Access::Granted)
+            .map(|(jid, _)| jid)
+            .collect())
+    }
+
+    /// §6.1.7: sends the newest item, with its time of publication, unless the node never does that.
+    pub(super) async fn send_last_item(&mut self, context: &Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
+        let node = self.node(name)?;
+        let is_muted = node.subscription(to, context.now()).is_some_and(|it| !it.delivers);
+        if node.options.get("send_last_published_item") == "never"
+            || !node.options.is_on("deliver_notifications")
+            || is_muted
+        {
+            return Ok(());
+        }
+        let Some(item) = self.newest(context, name, 1).await?.pop() else { return Ok(()) };
+        let delay = Delay { from: None, stamp: DateTime::from_unix_ms(item.published.0), reason: None }.to_element();
+        let items = Element::new(ns::PUBSUB_EVENT, "items")
+            .with("node", name)
+            .with_child(item.into_element(ns::PUBSUB_EVENT, node));
+        let event = Element::new(ns::PUBSUB_EVENT, "event").with_child(items);
+        // A login brings one for each contact and node.
+        self.notify(name, MessageType::Headline, &[event, delay], vec![to.clone()]).message.flags.set(Flags::BULK);
+        Ok(())
+    }
+
+    /// A resource has become available: sends it a node's newest item, if the node does that and the resource has access.
+    pub(crate) async fn greet(&mut self, context: &mut Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
+        let greets =
+            self.options(name).is_some_and(|options| options.get("send_last_published_item") == "on_sub_and_presence");
+        if greets && self.access(context, name, to).await? == Access::Granted {
+            self.send_last_item(context, name, to).await?;
+        }
+        Ok(())
+    }
+}

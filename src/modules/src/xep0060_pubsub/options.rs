@@ -1,0 +1,197 @@
+//! A node's configuration (§16.4.4), as a table of form fields.
+
+use std::collections::BTreeMap;
+
+use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKind};
+use vesta_xmpp::stanza_error::Condition;
+
+use super::Limits;
+use super::access::Model;
+use super::errors::error;
+use crate::entity::boolean;
+use crate::refusal::Refusal;
+
+pub(super) const FORM_TYPE: &str = "http://jabber.org/protocol/pubsub#node_config";
+const PREFIX: &str = "pubsub#";
+const TEXT_BYTES_MAX: usize = 1_024;
+const GROUPS_MAX: usize = 64;
+
+#[derive(Clone, Copy)]
+enum Kind {
+    Text,
+    Texts,
+    Flag,
+    Choice(&'static [&'static str]),
+    /// A positive number, or `max`.
+    Count,
+}
+
+#[rustfmt::skip]
+const FIELDS: &[(&str, Kind, &str, &str)] = &[
+    // name                      kind         default  label
+    ("title",                    Kind::Text,  "",      "Title"),
+    ("description",              Kind::Text,  "",      "Description"),
+    ("type",                     Kind::Text,  "",      "Type of the payloads, such as their namespace"),
+    ("language",                 Kind::Text,  "",      "Language"),
+    ("access_model",             Kind::Choice(&["open", "presence", "roster", "authorize", "whitelist"]), "open", "Who may subscribe and retrieve items"),
+    ("roster_groups_allowed",    Kind::Texts, "",      "Roster groups with access"),
+    ("publish_model",            Kind::Choice(&["publishers", "subscribers", "open"]), "publishers", "Who may publish"),
+    ("subscribe",                Kind::Flag,  "1",     "Allow subscriptions"),
+    ("persist_items",            Kind::Flag,  "1",     "Store items"),
+    ("max_items",                Kind::Count, "100",   "Most items to store"),
+    ("item_expire",              Kind::Count, "max",   "Seconds after which an item expires"),
+    ("max_payload_size",         Kind::Count, "max",   "Largest payload in bytes"),
+    ("deliver_notifications",    Kind::Flag,  "1",     "Send notifications"),
+    ("deliver_payloads",         Kind::Flag,  "1",     "Include payloads in notifications"),
+    ("notify_config",            Kind::Flag,  "0",     "Notify of configuration changes"),
+    ("notify_delete",            Kind::Flag,  "1",     "Notify of the node's deletion"),
+    ("notify_retract",           Kind::Flag,  "1",     "Notify of removed items"),
+    ("notification_type",        Kind::Choice(&["headline", "normal"]), "headline", "Message type of notifications"),
+    ("send_last_published_item", Kind::Choice(&["never", "on_sub", "on_sub_and_presence"]), "on_sub", "When to send the last item"),
+    ("itemreply",                Kind::Choice(&["owner", "publisher"]), "owner", "Whom replies go to; publisher also reveals each item's publisher"),
+    ("node_type",                Kind::Choice(&["leaf"]), "leaf", "Node type"),
+];
+
+/// Options by name, without the prefix `pubsub#`.
+pub(crate) type Preset = &'static [(&'static str, &'static str)];
+
+/// The values that differ from the table's defaults. Stored nodes rely on those defaults, so they must not change.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Options(BTreeMap<&'static str, Vec<String>>);
+
+impl Options {
+    pub(crate) fn with(mut self, preset: Preset) -> Self {
+        self.0.extend(preset.iter().map(|(name, value)| (*name, vec![(*value).to_owned()])));
+        self
+    }
+
+    pub(crate) fn get(&self, name: &str) -> &str {
+        let default = || FIELDS.iter().find(|field| field.0 == name).map_or("", |field| field.2);
+        self.0.get(name).and_then(|values| values.first()).map_or_else(default, String::as_str)
+    }
+
+    pub(super) fn is_on(&self, name: &str) -> bool {
+        self.get(name) == "1"
+    }
+
+    /// A count, within `limit`.
+    pub(super) fn count(&self, name: &str, limit: u64) -> u64 {
+        self.get(name).parse().map_or(limit, |count: u64| count.min(limit))
+    }
+
+    pub(super) fn groups(&self) -> &[String] {
+        self.0.get("roster_groups_allowed").map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn model(&self) -> Model {
+        match self.get("access_model") {
+            "open" => Model::Open,
+            "presence" => Model::Presence,
+            "roster" => Model::Roster,
+            "authorize" => Model::Authorize,
+            _ => Model::Whitelist,
+        }
+    }
+
+    /// The options after a submitted form. Unknown fields are ignored.
+    pub(super) fn changed_by(&self, form: &Form) -> Result<Self, Refusal> {
+        let mut changed = self.clone();
+        for field in &form.fields {
+            let Some((name, kind, default, _)) = row(field) else { continue };
+            let invalid =
+                || Refusal::from(Condition::NotAcceptable).with_text(format!("{PREFIX}{name} has an invalid value."));
+            match normalize(*kind, &field.values).ok_or_else(invalid)? {
+                values if values.is_empty() || values == [*default] => changed.0.remove(name),
+                values => changed.0.insert(name, values),
+            };
+        }
+        Ok(changed)
+    }
+
+    /// Refuses counts above the quotas.
+    pub(super) fn within(self, limits: &Limits) -> Result<Self, Refusal> {
+        for (name, limit) in [("max_items", limits.items_max), ("max_payload_size", limits.item_bytes_max)] {
+            if self.0.contains_key(name) && self.get(name).parse().is_ok_and(|count: u64| count > limit) {
+                return Err(Refusal::from(Condition::NotAcceptable)
+                    .with_text(format!("{PREFIX}{name} can be at most {limit}.")));
+            }
+        }
+        Ok(self)
+    }
+
+    /// §7.1.5: each publish option must be known, and equal to the node's.
+    pub(super) fn meet(&self, form: &Form, limits: &Limits) -> Result<(), Refusal> {
+        let wanted = self.changed_by(form)?;
+        for field in form.fields.iter().filter(|field| field.name.as_deref().is_some_and(|name| name != "FORM_TYPE")) {
+            let is_met = row(field).is_some_and(|(name, kind, ..)| match (*name, kind) {
+                ("max_items", _) => self.count(name, limits.items_max) == wanted.count(name, limits.items_max),
+                (_, Kind::Texts) => self.groups() == wanted.groups(),
+                _ => self.get(name) == wanted.get(name),
+            });
+            if !is_met {
+                let text =
+                    format!("The node does not have this value for {}.", field.name.as_deref().unwrap_or_default());
+                return Err(error(Condition::Conflict, "precondition-not-met").with_text(text));
+            }
+        }
+        Ok(())
+    }
+
+    /// The form to fill in, or with `FormKind::Result` the current values.
+    pub(super) fn to_form(&self, kind: FormKind) -> Form {
+        let field = |(name, of, _, label): &(&str, Kind, &str, &str)| {
+            let (field_kind, choices) = match of {
+                Kind::Text | Kind::Count => (FieldKind::TextSingle, Vec::new()),
+                Kind::Texts => (FieldKind::ListMulti, self.groups().iter().map(String::as_str).collect()),
+                Kind::Flag => (FieldKind::Boolean, Vec::new()),
+                Kind::Choice(choices) => (FieldKind::ListSingle, choices.to_vec()),
+            };
+            let values = match of {
+                Kind::Texts => self.groups().to_vec(),
+                _ => Some(self.get(name).to_owned()).filter(|value| !value.is_empty()).into_iter().collect(),
+            };
+            let options = choices
+                .into_iter()
+                .filter(|_| kind == FormKind::Form)
+                .map(|it| FieldOption { label: None, value: it.into() });
+            Field {
+                kind: Some(field_kind),
+                label: Some((*label).into()),
+                options: options.collect(),
+                ..Field::new(&format!("{PREFIX}{name}"), values)
+            }
+        };
+        FIELDS.iter().map(field).fold(Form::of_type(kind, FORM_TYPE), Form::with)
+    }
+
+    /// Only the values that differ from the defaults, for the store.
+    pub(super) fn to_changes(&self) -> Form {
+        let fields = self.0.iter().map(|(name, values)| Field::new(&format!("{PREFIX}{name}"), values.clone()));
+        fields.fold(Form::new(FormKind::Submit), Form::with)
+    }
+}
+
+fn row(field: &Field) -> Option<&'static (&'static str, Kind, &'static str, &'static str)> {
+    let name = field.name.as_deref()?.strip_prefix(PREFIX)?;
+    FIELDS.iter().find(|row| row.0 == name)
+}
+
+/// `None`: the field cannot have these values. No value stands for the default.
+fn normalize(kind: Kind, values: &[String]) -> Option<Vec<String>> {
+    let values: Vec<&str> = values.iter().map(String::as_str).filter(|value| !value.is_empty()).collect();
+    if values.iter().any(|value| value.len() > TEXT_BYTES_MAX) {
+        return None;
+    }
+    let value = match (kind, &values[..]) {
+        (Kind::Texts, all) => {
+            return (all.len() <= GROUPS_MAX).then(|| all.iter().map(|it| (*it).to_owned()).collect());
+        }
+        (_, []) => return Some(Vec::new()),
+        (Kind::Text, [value]) | (Kind::Count, [value @ "max"]) => (*value).to_owned(),
+        (Kind::Flag, [value]) => u8::from(boolean(value)?).to_string(),
+        (Kind::Choice(choices), [value]) if choices.contains(value) => (*value).to_owned(),
+        (Kind::Count, [value]) => value.trim().parse::<std::num::NonZeroU64>().ok()?.to_string(),
+        _ => return None,
+    };
+    Some(vec![value])
+}

@@ -1,0 +1,306 @@
+//! The pubsub service: a request that names a node goes to that node's entity, and the service itself answers the rest.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{AccountError, Context, IqAnswer};
+use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::{DeliveryClass, StoreError};
+use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, PresenceType, StanzaType, ns};
+
+use super::access::{self, Access};
+use super::discovery::{FEATURES, title};
+use super::errors::error;
+use super::lifecycle::{INSTANT, too_many_nodes};
+use super::management::authorization;
+use super::node::{Member, NODES, Node, creator_key, member_key};
+use super::subscriptions::relations;
+use super::transaction::{Transaction, verb};
+use super::{Creation, Notification, Pubsub, node_address};
+use crate::entity::{hashed, jid_of, scan, stored};
+use crate::paging;
+use crate::refusal::{Refusal, respond};
+
+/// The namespace of requests between the service's own parts.
+const INTERNAL: &str = "urn:vesta:pubsub";
+
+/// The node that a stanza is about.
+fn node_of(stanza: &Envelope) -> Option<String> {
+    if let StanzaType::Message(_) = stanza.kind {
+        return authorization(stanza)?.value("pubsub#node").map(str::to_owned);
+    }
+    let payload = stanza.payload_element().ok()??;
+    let named = match payload.namespace() {
+        ns::PUBSUB | ns::PUBSUB_OWNER => verb(&payload)?,
+        ns::DISCO_INFO | ns::DISCO_ITEMS | INTERNAL => &payload,
+        _ => return None,
+    };
+    named.attribute("node").filter(|node| !node.is_empty()).map(str::to_owned)
+}
+
+#[async_trait]
+impl Service for Pubsub {
+    fn locate(&self, stanza: &Envelope) -> Option<String> {
+        node_of(stanza).map(|node| hashed(&node))
+    }
+
+    async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
+        let Some(from) = &stanza.from else { return };
+        let mut notifications = Vec::new();
+        let outcome = match stanza.kind {
+            // Entities have no address of their own.
+            _ if !stanza.to.as_ref().is_some_and(Jid::is_domain) => Err(Condition::ServiceUnavailable.into()),
+            StanzaType::Presence(PresenceType::Available) => {
+                self.greet(context, from, &stanza, &mut notifications).await.map(|()| None)
+            }
+            StanzaType::Presence(_) => return,
+            _ if !stanza.kind.may_be_answered() => return,
+            _ if is_service_itself(&context.account.jid) => match self.name_instant_node(context, &stanza) {
+                true => return,
+                false => self.at_service(context, from, &stanza).await,
+            },
+            _ => self.at_node(context, from, &stanza, &mut notifications).await,
+        };
+        if matches!((stanza.kind, &outcome), (StanzaType::Iq(_), _) | (StanzaType::Message(_), Err(_))) {
+            respond(context, &stanza, outcome);
+        }
+        send(context, &notifications);
+    }
+
+    async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
+        let (from, mut notifications) = (Jid::from(context.account.jid.to_domain()), Vec::new());
+        let payload = request.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
+        let answer = if payload.is(INTERNAL, "forget") {
+            self.forget(context, &jid_of(&payload, "jid")?.to_bare(), &mut notifications).await.map(|()| None)
+        } else if is_service_itself(&context.account.jid) {
+            self.at_service(context, &from, request).await
+        } else if node_of(request).and_then(|node| node_address(&context.account.jid, &node)).as_ref()
+            == Some(&context.account.jid)
+        {
+            self.at_node(context, &from, request, &mut notifications).await
+        } else {
+            Err(Condition::BadRequest.into())
+        };
+        send(context, &notifications);
+        Ok(answer?)
+    }
+
+    async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
+        let account = &context.account.jid;
+        for key in [member_key(account), creator_key(account)] {
+            for (entity, _) in scan(context, domain, &key).await? {
+                context.administer(&entity, Element::new(INTERNAL, "forget").with("jid", account.as_str())).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn send(context: &Context<'_>, notifications: &[Notification]) {
+    for notification in notifications {
+        context.count("pubsub", "notified", notification.recipients());
+        notification.send(context);
+    }
+}
+
+impl Pubsub {
+    fn is_administrator(&self, context: &Context<'_>, jid: &Jid) -> bool {
+        jid.as_str() == context.account.jid.domain()
+            || self.profile.administrators.iter().any(|it| it.as_str() == jid.bare_str())
+    }
+
+    /// §8.1.2: names an instant node, and routes the request on to its entity.
+    fn name_instant_node(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
+        let Some(mut pubsub) =
+            stanza.payload_element().ok().flatten().filter(|_| stanza.kind == StanzaType::Iq(IqType::Set))
+        else {
+            return false;
+        };
+        if !pubsub.is(ns::PUBSUB, "pubsub") || verb(&pubsub).is_none_or(|verb| verb.name() != "create") {
+            return false;
+        }
+        let create =
+            Element::new(ns::PUBSUB, "create").with("node", hashed(&context.stanza_key())).with(INSTANT, "true");
+        let pubsub = Element::new(ns::PUBSUB, "pubsub")
+            .with_child(create)
+            .with_children(pubsub.take_child(ns::PUBSUB, "configure"));
+        let request = Envelope { content: pubsub.to_bytes(ns::CLIENT), to: None, ..stanza.clone() };
+        context.send(DeliveryClass::Durable, request, &[context.account.jid.clone().into()]);
+        true
+    }
+
+    async fn at_node(
+        &self,
+        context: &mut Context<'_>,
+        from: &Jid,
+        stanza: &Envelope,
+        notifications: &mut Vec<Notification>,
+    ) -> Result<Option<Element>, Refusal> {
+        let mut nodes = Transaction::open(context, &self.profile).await?;
+        let (was_new, was_known) = (nodes.is_new(), nodes.knows(from));
+        let is_disco =
+            stanza.payload.as_ref().is_some_and(|it| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*it.namespace));
+        let mut outcome =
+            match (authorization(stanza), is_disco.then(|| stanza.payload_element().ok().flatten()).flatten()) {
+                (Some(form), _) => nodes.authorize(context, from, &form).await.map(|()| None),
+                (_, Some(query)) if stanza.kind == StanzaType::Iq(IqType::Get) => {
+                    nodes.discover(context, from, &query).await.map(Some)
+                }
+                _ => nodes.handle(context, from, stanza).await,
+            };
+        if outcome.is_ok() && was_new && !nodes.state.nodes.is_empty() {
+            outcome = self.check_creation(context, from).await.and(outcome);
+        } else if outcome.is_ok() && !was_known && nodes.knows(from) {
+            outcome = self.check_subscriptions(context, from).await.and(outcome);
+        }
+        match outcome {
+            Ok(_) => *notifications = nodes.commit(context).await?,
+            Err(_) => nodes.close(context),
+        }
+        outcome
+    }
+
+    /// Requests to other nodes run concurrently, so these quotas can be exceeded by the requests in progress.
+    async fn check_creation(&self, context: &Context<'_>, from: &Jid) -> Result<(), Refusal> {
+        let (store, domain) = (context.store(), context.account.jid.domain());
+        if self.is_administrator(context, from) {
+            return Ok(());
+        }
+        match self.config.creation {
+            Creation::Anyone => {}
+            Creation::Local if from.domain() == context.host.domain => {}
+            Creation::Local | Creation::Nobody => {
+                return Err(Refusal::from(Condition::Forbidden).with_text("You may not create nodes here."));
+            }
+        }
+        for (key, limit, whose) in [
+            (creator_key(from), self.config.limits.nodes_per_account, "An account"),
+            (NODES.into(), self.config.nodes_max, "The service"),
+        ] {
+            if store.data_count(domain, &key).await? >= limit {
+                return Err(too_many_nodes(limit, whose));
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_subscriptions(&self, context: &Context<'_>, from: &Jid) -> Result<(), Refusal> {
+        let limit = self.config.subscriptions_per_account;
+        if context.store().data_count(context.account.jid.domain(), &member_key(from)).await? < limit {
+            return Ok(());
+        }
+        Err(error(Condition::PolicyViolation, "too-many-subscriptions")
+            .with_text(format!("An account can be subscribed to {limit} nodes.")))
+    }
+
+    async fn at_service(
+        &self,
+        context: &mut Context<'_>,
+        from: &Jid,
+        stanza: &Envelope,
+    ) -> Result<Option<Element>, Refusal> {
+        let payload = stanza.payload_element().ok().flatten().ok_or(Condition::ServiceUnavailable)?;
+        let own_list = verb(&payload).filter(|verb| matches!(verb.name(), "subscriptions" | "affiliations"));
+        match (payload.namespace(), stanza.kind, own_list) {
+            (ns::DISCO_INFO, StanzaType::Iq(IqType::Get), _) => {
+                let features = FEATURES
+                    .iter()
+                    .chain(&[ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::RSM])
+                    .map(|it| (*it).to_owned());
+                let identities = vec![Identity::new("pubsub", "service").with_name("Publish-subscribe")];
+                Ok(Some(Info { identities, features: features.collect(), ..Info::default() }.to_element()))
+            }
+            (ns::DISCO_ITEMS, StanzaType::Iq(IqType::Get), _) => self.list(context, from, &payload).await.map(Some),
+            (ns::PING, StanzaType::Iq(IqType::Get), _) => Ok(None),
+            (ns::PUBSUB, StanzaType::Iq(IqType::Get), Some(verb)) => {
+                Ok(Some(relations(verb, &memberships(context, from).await?, context.now())))
+            }
+            // The service itself has no nodes, which gives the right answer to every other request without one.
+            (ns::PUBSUB | ns::PUBSUB_OWNER, StanzaType::Iq(_), _) => {
+                Transaction::open(context, &self.profile).await?.handle(context, from, stanza).await
+            }
+            _ => Err(Condition::ServiceUnavailable.into()),
+        }
+    }
+
+    /// §5.2: the nodes that are public or that the requester is a member of, by name.
+    async fn list(&self, context: &Context<'_>, from: &Jid, query: &Element) -> Result<Element, Refusal> {
+        let members: BTreeMap<_, _> = memberships(context, from).await?.into_iter().collect();
+        let mut nodes = Vec::new();
+        for (_, value) in scan(context, context.account.jid.domain(), NODES).await? {
+            for node in stored(&value)?.children().map(Node::parse) {
+                let (name, node) = node?;
+                let member = members.get(&name).cloned().unwrap_or_default();
+                let access =
+                    access::reading(member.affiliation, node.options.model(), !member.subscriptions.is_empty());
+                if matches!(access, Access::Granted | Access::NeedsApproval) || self.is_administrator(context, from) {
+                    nodes.push((name, title(&node)));
+                }
+            }
+        }
+        nodes.sort();
+        let (range, set) = paging::page(query, &nodes, |(name, title)| {
+            (name, (name.len() + title.as_ref().map_or(0, String::len)) as u64)
+        })?;
+        let items = nodes.drain(range).map(|(node, name)| Item {
+            jid: context.account.jid.clone().into(),
+            node: Some(node),
+            name,
+        });
+        Ok(Items { node: None, items: items.collect() }.to_element().with_children(set))
+    }
+
+    /// Directed presence: the service passes it to each node that its sender is subscribed to, and those send their last items.
+    async fn greet(
+        &self,
+        context: &mut Context<'_>,
+        from: &Jid,
+        stanza: &Envelope,
+        notifications: &mut Vec<Notification>,
+    ) -> Result<(), Refusal> {
+        if let Some(name) = node_of(stanza) {
+            let mut nodes = Transaction::open(context, &self.profile).await?;
+            if nodes.node(&name).is_ok_and(|node| node.is_subscribed(from, context.now())) {
+                nodes.greet(context, &name, from).await?;
+            }
+            *notifications = nodes.commit(context).await?;
+            return Ok(());
+        }
+        for (name, _) in memberships(context, from).await?.iter().filter(|(_, member)| !member.subscriptions.is_empty())
+        {
+            let marker = Envelope::iq(IqType::Get, "", Some(&Element::new(INTERNAL, "available").with("node", name)));
+            let presence =
+                Envelope { kind: stanza.kind, id: None, flags: Flags::OTHER, ..marker }.with_from(from.clone());
+            context.send(DeliveryClass::BestEffort, presence, &[context.account.jid.clone().into()]);
+        }
+        Ok(())
+    }
+
+    async fn forget(
+        &self,
+        context: &mut Context<'_>,
+        account: &BareJid,
+        notifications: &mut Vec<Notification>,
+    ) -> Result<(), Refusal> {
+        // A delayed request may arrive after the name has a new owner.
+        if context.store().is_removal_pending(account).await? {
+            let mut nodes = Transaction::open(context, &self.profile).await?;
+            nodes.forget(context, account).await?;
+            *notifications = nodes.commit(context).await?;
+        }
+        Ok(())
+    }
+}
+
+/// A JID's member records in all nodes of the service, by node name.
+async fn memberships(context: &Context<'_>, jid: &Jid) -> Result<Vec<(String, Member)>, StoreError> {
+    let mut members = Vec::new();
+    for (_, value) in scan(context, context.account.jid.domain(), &member_key(jid)).await? {
+        members.extend(stored(&value)?.children().map(Member::parse).collect::<Result<Vec<_>, _>>()?);
+    }
+    members.sort_by(|one, other| one.0.cmp(&other.0));
+    Ok(members)
+}

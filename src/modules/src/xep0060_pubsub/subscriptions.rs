@@ -1,0 +1,183 @@
+//! A subscriber's requests (§5.6, §5.7, §6.1 to §6.4).
+
+use vesta_engine::Timestamp;
+use vesta_engine::hooks::Context;
+use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Jid, ns};
+
+use super::access::{Access, Affiliation};
+use super::errors::{cancel, error, unsupported};
+use super::node::{Member, Subscription};
+use super::transaction::{Request, Transaction, form, wrap};
+use crate::entity::boolean;
+use crate::refusal::Refusal;
+
+/// How many resources of one account may be subscribed to a node.
+const RESOURCES_MAX: usize = 16;
+
+fn options_form(subscription: Option<&Subscription>) -> Element {
+    let field = |name, kind, label: &str, value: Option<String>| Field {
+        kind: Some(kind),
+        label: Some(label.into()),
+        ..Field::new(name, value)
+    };
+    let delivers = u8::from(subscription.is_none_or(|it| it.delivers)).to_string();
+    let expires = subscription.and_then(|it| it.expires).map(|it| it.to_string());
+    Form::of_type(FormKind::Form, "http://jabber.org/protocol/pubsub#subscribe_options")
+        .with(field("pubsub#deliver", FieldKind::Boolean, "Receive notifications", Some(delivers)))
+        .with(field("pubsub#expire", FieldKind::TextSingle, "Date and time at which the subscription ends", expires))
+        .to_element()
+}
+
+pub(super) fn default_options() -> Option<Element> {
+    wrap(Element::new(ns::PUBSUB, "default").with_child(options_form(None)))
+}
+
+fn with_options(mut subscription: Subscription, options: Option<&Element>) -> Result<Subscription, Refusal> {
+    let Some(form) = form(options)? else { return Ok(subscription) };
+    let invalid = || error(Condition::BadRequest, "invalid-options");
+    if let Some(value) = form.value("pubsub#deliver") {
+        subscription.delivers = boolean(value).ok_or_else(invalid)?;
+    }
+    if form.field("pubsub#expire").is_some() {
+        let value = form.value("pubsub#expire").filter(|value| !value.is_empty());
+        subscription.expires = value.map(|value| DateTime::parse(value).ok_or_else(invalid)).transpose()?;
+    }
+    Ok(subscription)
+}
+
+/// The answer to a request for one's own subscriptions or affiliations, from the member records by node name.
+pub(super) fn relations(verb: &Element, members: &[(String, Member)], now: Timestamp) -> Element {
+    let mut list = Element::new(ns::PUBSUB, verb.name()).with_optional("node", verb.attribute("node"));
+    for (node, member) in members.iter().filter(|(node, _)| verb.attribute("node").is_none_or(|asked| asked == node)) {
+        if verb.name() == "subscriptions" {
+            list = list.with_children(
+                member
+                    .subscriptions
+                    .iter()
+                    .filter(|it| !it.has_expired(now))
+                    .map(|it| it.to_element(ns::PUBSUB, Some(node))),
+            );
+        } else if member.affiliation != Affiliation::None {
+            list.push(
+                Element::new(ns::PUBSUB, "affiliation")
+                    .with("node", node)
+                    .with("affiliation", member.affiliation.name()),
+            );
+        }
+    }
+    Element::new(ns::PUBSUB, "pubsub").with_child(list)
+}
+
+impl Transaction<'_> {
+    pub(super) async fn subscribe(
+        &mut self,
+        context: &mut Context<'_>,
+        request: &Request<'_>,
+    ) -> Result<Option<Element>, Refusal> {
+        let jid = request
+            .verb
+            .attribute("jid")
+            .and_then(|jid| Jid::parse(jid).ok())
+            .filter(|jid| jid.bare_str() == request.from.bare_str());
+        let (name, jid) = (request.node()?, jid.ok_or_else(|| error(Condition::BadRequest, "invalid-jid"))?);
+        let is_pending = self.access(context, name, &jid).await? == Access::NeedsApproval;
+        if !is_pending {
+            self.check_access(context, name, &jid).await?;
+        }
+        let node = self.node(name)?;
+        let before = node.subscription(&jid, context.now());
+        if !node.options.is_on("subscribe") {
+            return Err(unsupported("subscribe"));
+        }
+        if is_pending && before.is_some() && !request.is_repeated {
+            return Err(error(Condition::NotAuthorized, "pending-subscription"));
+        }
+        let subscription =
+            Subscription { is_pending, ..before.cloned().unwrap_or_else(|| Subscription::new(jid.clone(), false)) };
+        let subscription = with_options(subscription, request.pubsub.child(ns::PUBSUB, "options"))?;
+        let result = subscription.to_element(ns::PUBSUB, Some(name));
+        self.save_subscription(context, name, subscription)?;
+        match is_pending {
+            true => self.ask_owners(name, &jid)?,
+            false => self.send_last_item(context, name, &jid).await?,
+        }
+        Ok(wrap(result))
+    }
+
+    pub(super) fn save_subscription(
+        &mut self,
+        context: &Context<'_>,
+        name: &str,
+        subscription: Subscription,
+    ) -> Result<(), Refusal> {
+        self.change_member(name, &subscription.jid.clone(), |member| {
+            member.subscriptions.retain(|it| it.jid != subscription.jid && !it.has_expired(context.now()));
+            // Resources are often random, so the oldest is probably gone.
+            if member.subscriptions.len() >= RESOURCES_MAX {
+                let oldest = member.subscriptions.iter().position(|it| it.jid.is_full());
+                member.subscriptions.remove(oldest.unwrap_or(0));
+            }
+            member.subscriptions.push(subscription);
+        })
+    }
+
+    /// The requester's subscription that a request names.
+    fn named_subscription(&self, context: &Context<'_>, request: &Request<'_>) -> Result<Subscription, Refusal> {
+        let jid = request.verb.attribute("jid").ok_or_else(|| error(Condition::BadRequest, "jid-required"))?;
+        let jid = Jid::parse(jid).map_err(|_| error(Condition::BadRequest, "invalid-jid"))?;
+        if jid.bare_str() != request.from.bare_str() {
+            return Err(Condition::Forbidden.into());
+        }
+        match self.node(request.node()?)?.subscription(&jid, context.now()) {
+            Some(_) if request.verb.attribute("subid").is_some() => {
+                Err(error(Condition::NotAcceptable, "invalid-subid"))
+            }
+            Some(subscription) => Ok(subscription.clone()),
+            None if request.is_repeated && request.verb.name() == "unsubscribe" => Ok(Subscription::new(jid, false)),
+            None => Err(cancel(Condition::UnexpectedRequest, "not-subscribed")),
+        }
+    }
+
+    pub(super) fn unsubscribe(
+        &mut self,
+        context: &Context<'_>,
+        request: &Request<'_>,
+    ) -> Result<Option<Element>, Refusal> {
+        let (name, jid) = (request.node()?, self.named_subscription(context, request)?.jid);
+        self.change_member(name, &jid, |member| member.subscriptions.retain(|it| it.jid != jid))?;
+        Ok(wrap(
+            Element::new(ns::PUBSUB, "subscription")
+                .with("node", name)
+                .with("jid", jid.as_str())
+                .with("subscription", "none"),
+        ))
+    }
+
+    pub(super) fn subscription_options(
+        &mut self,
+        context: &Context<'_>,
+        request: &Request<'_>,
+        is_set: bool,
+    ) -> Result<Option<Element>, Refusal> {
+        let (name, subscription) = (request.node()?, self.named_subscription(context, request)?);
+        if is_set {
+            return self
+                .save_subscription(context, name, with_options(subscription, Some(request.verb))?)
+                .map(|()| None);
+        }
+        let options = Element::new(ns::PUBSUB, "options").with("node", name).with("jid", subscription.jid.as_str());
+        Ok(wrap(options.with_child(options_form(Some(&subscription)))))
+    }
+
+    pub(super) fn own_relations(&self, context: &Context<'_>, request: &Request<'_>) -> Option<Element> {
+        let member = |node: &super::node::Node| {
+            let member = node.members.get(request.from.bare_str()).cloned().unwrap_or_default();
+            Member { affiliation: self.affiliation(node, request.from), ..member }
+        };
+        let members: Vec<_> = self.state.nodes.iter().map(|(name, node)| (name.clone(), member(node))).collect();
+        Some(relations(request.verb, &members, context.now()))
+    }
+}

@@ -1,0 +1,329 @@
+use vesta_engine::engine::AdminCommand;
+use vesta_engine::testing::{Actor, World};
+use vesta_xmpp::ns;
+
+use super::access::{self, Access, Affiliation, Model, Writing};
+use crate::transcript::{asks, between, form, gets, iq, received, users, world};
+
+const SERVICE: &str = "pubsub.example.com";
+const OK: &str = "'result'";
+
+/// Wraps a request. One that starts with `owner:` is in the owner's namespace.
+fn wrap(request: &str) -> String {
+    let (namespace, request) =
+        request.strip_prefix("owner:").map_or((ns::PUBSUB, request), |rest| (ns::PUBSUB_OWNER, rest));
+    format!("<pubsub xmlns='{namespace}'>{request}</pubsub>")
+}
+
+#[track_caller]
+fn set(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
+    asks(actor, "set", SERVICE, &wrap(request), pattern)
+}
+
+#[track_caller]
+fn get(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
+    asks(actor, "get", SERVICE, &wrap(request), pattern)
+}
+
+fn create(node: &str, options: &str) -> String {
+    format!("<create node='{node}'/><configure>{}</configure>", form("pubsub#", options))
+}
+
+fn publish(id: &str) -> String {
+    format!("<publish node='n'><item id='{id}'><entry xmlns='urn:example'>text-{id}</entry></item></publish>")
+}
+
+fn subscribe(name: &str) -> String {
+    format!("<subscribe node='n' jid='{name}@example.com'/>")
+}
+
+fn affiliate(name: &str, affiliation: &str) -> String {
+    format!(
+        "owner:<affiliations node='n'><affiliation jid='{name}@example.com' affiliation='{affiliation}'/></affiliations>"
+    )
+}
+
+/// Juliet owns the node `n`, and Romeo has nothing to do with it.
+fn with_node<'w>(world: &'w World, options: &str) -> [Actor<'w>; 2] {
+    let pair = users(world, ["juliet", "romeo"]);
+    set(&pair[0], &create("n", options), OK);
+    pair
+}
+
+#[test]
+fn reading_rules_match_the_specification_row_by_row() {
+    use Access::{Closed, Forbidden, Granted, NeedsApproval, NeedsGroup, NeedsPresence};
+    let models = [Model::Open, Model::Presence, Model::Roster, Model::Authorize, Model::Whitelist];
+    for (affiliation, without, with) in [
+        (Affiliation::Owner, [Granted; 5], [Granted; 5]),
+        (Affiliation::Publisher, [Granted; 5], [Granted; 5]),
+        (Affiliation::Member, [Granted; 5], [Granted; 5]),
+        (Affiliation::PublishOnly, [Forbidden; 5], [Forbidden; 5]),
+        (Affiliation::Outcast, [Forbidden; 5], [Forbidden; 5]),
+        (
+            Affiliation::None,
+            [Granted, NeedsPresence, NeedsGroup, NeedsApproval, Closed],
+            [Granted, Granted, Granted, Granted, Closed],
+        ),
+    ] {
+        assert_eq!(
+            [false, true].map(|qualifies| models.map(|model| access::reading(affiliation, model, qualifies))),
+            [without, with],
+            "{affiliation:?}"
+        );
+    }
+}
+
+#[test]
+fn writing_rules_match_the_specification_row_by_row() {
+    use Writing::{AllItems, Nothing, OwnItems};
+    let cases = [("publishers", true), ("subscribers", false), ("subscribers", true), ("open", false)];
+    for (affiliation, expected) in [
+        (Affiliation::Owner, [AllItems; 4]),
+        (Affiliation::Publisher, [AllItems; 4]),
+        (Affiliation::PublishOnly, [OwnItems; 4]),
+        (Affiliation::Member, [Nothing, Nothing, OwnItems, OwnItems]),
+        (Affiliation::None, [Nothing, Nothing, OwnItems, OwnItems]),
+        (Affiliation::Outcast, [Nothing; 4]),
+    ] {
+        assert_eq!(
+            cases.map(|(model, is_subscribed)| access::writing(affiliation, model, is_subscribed)),
+            expected,
+            "{affiliation:?}"
+        );
+    }
+}
+
+#[test]
+fn subscriber_is_notified_of_the_whole_life_of_a_node() {
+    let world = world("");
+    let [juliet, romeo] = with_node(&world, "notify_config=1");
+    set(&juliet, &publish("1"), "result id='1'");
+    iq(&romeo, "set", SERVICE, &wrap(&subscribe("romeo")));
+    gets(&romeo, &["'subscribed'", "headline from='pubsub.example.com' text-1 <delay"]);
+    world.forget_caches();
+    let configure = format!("owner:<configure node='n'>{}</configure>", form("pubsub#", "deliver_payloads=0"));
+    for (request, event) in [
+        (publish("2"), "to='romeo@example.com' text-2 !<delay"),
+        ("<retract node='n'><item id='1'/></retract>".into(), "<retract id='1'"),
+        (configure, "<configuration"),
+        (publish("3"), "id='3' !text-3"),
+        ("owner:<purge node='n'/>".into(), "<purge"),
+        ("owner:<delete node='n'><redirect uri='xmpp:new'/></delete>".into(), "<delete xmpp:new"),
+    ] {
+        set(&juliet, &request, OK);
+        gets(&romeo, &[event]);
+    }
+    get(&romeo, "<items node='n'/>", "item-not-found");
+    set(&juliet, &create("n", ""), OK);
+    get(&romeo, "<subscriptions/>", "result !'n'");
+}
+
+#[test]
+fn each_access_model_refuses_strangers_and_admits_its_own() {
+    let world = world("");
+    world.befriend("juliet@example.com", "nurse@example.com");
+    let [juliet, romeo, nurse] = users(&world, ["juliet", "romeo", "nurse"]);
+    iq(
+        &juliet,
+        "set",
+        "",
+        "<query xmlns='jabber:iq:roster'><item jid='nurse@example.com'><group>Home</group></item></query>",
+    );
+    world.forget_received();
+    for (options, for_stranger, for_contact) in [
+        ("access_model=open", OK, OK),
+        ("access_model=presence", "presence-subscription-required", OK),
+        ("access_model=roster roster_groups_allowed=Home", "not-in-roster-group", OK),
+        ("access_model=roster roster_groups_allowed=Work", "not-in-roster-group", "not-in-roster-group"),
+        ("access_model=whitelist", "closed-node", "closed-node"),
+    ] {
+        set(&juliet, &create("n", options), OK);
+        for (actor, name, expected) in [(&romeo, "romeo", for_stranger), (&nurse, "nurse", for_contact)] {
+            get(actor, "<items node='n'/>", expected);
+            set(actor, &subscribe(name), expected);
+        }
+        set(&juliet, "owner:<delete node='n'/>", OK);
+        world.forget_received();
+    }
+}
+
+#[test]
+fn owner_approves_a_pending_subscription() {
+    let world = world("");
+    let [juliet, romeo] = with_node(&world, "access_model=authorize");
+    set(&romeo, &subscribe("romeo"), "'pending'");
+    gets(&juliet, &["subscribe_authorization romeo@example.com"]);
+    set(&romeo, &subscribe("romeo"), "pending-subscription");
+    set(&juliet, &publish("1"), OK);
+    get(&romeo, "<items node='n'/>", "not-subscribed");
+    let fields = "FORM_TYPE=http://jabber.org/protocol/pubsub#subscribe_authorization pubsub#node=n pubsub#subscriber_jid=romeo@example.com pubsub#allow=true";
+    let approval = format!("<message to='{SERVICE}'>{}</message>", form("", fields));
+    romeo.sends(&approval);
+    gets(&romeo, &["forbidden"]);
+    juliet.sends(&approval);
+    gets(&romeo, &["'subscribed'", "text-1"]);
+}
+
+#[test]
+fn subscriber_who_loses_access_is_no_longer_notified() {
+    let world = world("");
+    let [juliet, romeo] = with_node(&world, "access_model=whitelist");
+    set(&juliet, &affiliate("romeo", "member"), OK);
+    set(&romeo, &subscribe("romeo"), OK);
+    get(&romeo, "<affiliations/>", "'n' 'member'");
+    set(&juliet, &affiliate("romeo", "none"), OK);
+    set(&juliet, &publish("1"), OK);
+    romeo.receives_nothing();
+    set(&juliet, &affiliate("romeo", "outcast"), OK);
+    set(&romeo, &subscribe("romeo"), "forbidden");
+    set(&juliet, &affiliate("juliet", "none"), "not-acceptable");
+    get(&juliet, "owner:<affiliations node='n'/>", "'owner' 'outcast'");
+}
+
+#[test]
+fn open_publishing_protects_the_items_of_others() {
+    let world = world("");
+    let [juliet, romeo] = with_node(&world, "publish_model=open");
+    set(&juliet, &publish("hers"), OK);
+    set(&romeo, &publish("his"), OK);
+    for request in [&publish("hers"), "<retract node='n'><item id='hers'/></retract>", "owner:<purge node='n'/>"] {
+        set(&romeo, request, "forbidden");
+    }
+    set(&romeo, "<retract node='n'><item id='his'/></retract>", OK);
+}
+
+#[test]
+fn newest_items_are_kept_and_paged() {
+    let world = world("");
+    let [juliet, _] = with_node(&world, "max_items=4 item_expire=60");
+    for id in ["1", "2", "3", "4", "5", "2"] {
+        set(&juliet, &publish(id), OK);
+    }
+    world.forget_caches();
+    let page = |set: &str| format!("<items node='n'/><set xmlns='{}'>{set}</set>", ns::RSM);
+    get(&juliet, &page("<max>2</max>"), "text-3 text-4 !text-5 <last>4< <count>4<");
+    get(&juliet, &page("<after>4</after>"), "text-5 text-2 !text-4");
+    get(&juliet, &page("<max>1</max><before/>"), "text-2 !text-5");
+    get(&juliet, &page("<after>1</after>"), "item-not-found");
+    get(&juliet, "<items node='n' max_items='1'/>", "text-2 !text-5");
+    get(&juliet, "<items node='n'><item id='3'/><item id='5'/></items>", "text-3 text-5 !text-4");
+    world.advance(61_000);
+    get(&juliet, "<items node='n'/>", "result !text-");
+}
+
+#[test]
+fn subscription_options_mute_and_expire() {
+    let world = world("");
+    let [juliet, romeo] = with_node(&world, "send_last_published_item=on_sub_and_presence");
+    let options = |pairs| format!("<options node='n' jid='romeo@example.com'>{}</options>", form("pubsub#", pairs));
+    set(&romeo, &subscribe("romeo"), OK);
+    set(&romeo, &options("deliver=0"), OK);
+    set(&juliet, &publish("1"), OK);
+    set(&romeo, &options("deliver=perhaps"), "invalid-options");
+    set(&romeo, &options("deliver=1"), OK);
+    romeo.sends(&format!("<presence to='{SERVICE}'/>"));
+    gets(&romeo, &["text-1"]);
+    set(&romeo, &options("expire=1970-01-01T00:00:00Z"), OK);
+    set(&juliet, &publish("2"), OK);
+    get(&romeo, "<subscriptions/>", "result !'n'");
+}
+
+#[test]
+fn malformed_requests_get_their_errors_and_change_nothing() {
+    let world = world("");
+    let [juliet, romeo] = with_node(&world, "max_payload_size=100");
+    let item = |content: &str| format!("<publish node='n'><item>{content}</item></publish>");
+    let with_options = |pairs| format!("{}<publish-options>{}</publish-options>", publish("1"), form("pubsub#", pairs));
+    for (request, expected) in [
+        (String::new(), "bad-request"),
+        ("<publish/>".into(), "nodeid-required"),
+        ("<publish node='n'/>".into(), "item-required"),
+        (item(""), "payload-required"),
+        (item("<a xmlns='x'/><b xmlns='x'/>"), "invalid-payload"),
+        (item(&format!("<a xmlns='x'>{}</a>", "x".repeat(100))), "payload-too-big"),
+        (with_options("access_model=whitelist"), "precondition-not-met"),
+        (with_options("unknown=1"), "precondition-not-met"),
+        (create("n", ""), "conflict"),
+        (create("m", "max_items=-1"), "not-acceptable"),
+        (create("m", "max_items=10001"), "not-acceptable 10000"),
+        (create("m", "node_type=collection"), "unsupported collections"),
+        (subscribe("romeo"), "invalid-jid"),
+        ("<unsubscribe node='n' jid='juliet@example.com'/>".into(), "not-subscribed"),
+        ("<retract node='n'/>".into(), "item-required"),
+        ("<retract node='n'><item id='x'/></retract>".into(), "item-not-found"),
+        ("owner:<delete node='m'/>".into(), "item-not-found"),
+        (affiliate("romeo", "king"), "bad-request"),
+    ] {
+        set(&juliet, &request, expected);
+    }
+    for request in [publish("1"), "owner:<delete node='n'/>".into(), affiliate("romeo", "owner")] {
+        set(&romeo, &request, "forbidden");
+    }
+    get(&juliet, "<items node='n'/>", "result !id='1'");
+    asks(&juliet, "get", SERVICE, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "node='n' !node='m'");
+}
+
+#[test]
+fn quotas_answer_with_their_limits() {
+    let world = world(
+        "[pubsub]\nnodes_max = 3\nsubscriptions_per_account = 1\nlimits = { nodes_per_account = 2, bytes_max = 150, subscribers_max = 2 }",
+    );
+    let [juliet, romeo] = with_node(&world, "");
+    set(&juliet, &create("o", ""), OK);
+    set(&juliet, &create("p", ""), "max-nodes-exceeded account");
+    set(&juliet, &publish("1"), OK);
+    set(&juliet, &publish("2"), "policy-violation 150");
+    set(&juliet, &publish("1"), OK);
+    iq(&romeo, "set", SERVICE, &wrap(&subscribe("romeo")));
+    assert_eq!(received(&romeo).len(), 2);
+    set(&romeo, "<subscribe node='o' jid='romeo@example.com'/>", "too-many-subscriptions");
+    set(&romeo, &create("q", ""), OK);
+    let [nurse] = users(&world, ["nurse"]);
+    set(&nurse, &subscribe("nurse"), "too-many-subscriptions");
+    set(&nurse, &create("r", ""), "max-nodes-exceeded service");
+}
+
+#[test]
+fn discovery_shows_public_nodes_and_their_items() {
+    let world = world("");
+    let [juliet, romeo] = with_node(&world, "title=News");
+    set(&juliet, &create("secret", "access_model=whitelist"), OK);
+    set(&juliet, &publish("1"), OK);
+    let instant = set(&juliet, "<create/>", "<create node=");
+    let query = |namespace, node: &str| format!("<query xmlns='{namespace}' node='{node}'/>");
+    asks(
+        &romeo,
+        "get",
+        SERVICE,
+        &query(ns::DISCO_ITEMS, ""),
+        &format!("'News' !secret {}", between(&instant, "node='", '\'')),
+    );
+    asks(&romeo, "get", SERVICE, &query(ns::DISCO_INFO, "n"), "'leaf' meta-data juliet@example.com");
+    asks(&romeo, "get", SERVICE, &query(ns::DISCO_ITEMS, "n"), "name='1'");
+    asks(&juliet, "get", SERVICE, &query(ns::DISCO_ITEMS, ""), "secret");
+}
+
+#[test]
+fn repeated_publish_stores_one_item() {
+    let world = world("");
+    let [juliet, _] = with_node(&world, "");
+    let request = format!("<iq type='set' id='p' to='{SERVICE}'>{}</iq>", wrap(&publish("1")));
+    juliet.sends(&request);
+    juliet.sends_again(&request);
+    gets(&juliet, &[OK, OK]);
+    assert_eq!(get(&juliet, "<items node='n'/>", OK).matches("<entry").count(), 1);
+}
+
+#[test]
+fn removed_account_leaves_its_successor_no_rights() {
+    let world = world("");
+    let [juliet, romeo] = with_node(&world, "");
+    set(&romeo, &create("his", "access_model=whitelist"), OK);
+    set(&romeo, &affiliate("juliet", "owner").replace("'n'", "'his'"), OK);
+    juliet.disconnects();
+    world.administer("juliet@example.com", AdminCommand::Remove).unwrap();
+    let [successor] = users(&world, ["juliet"]);
+    get(&successor, "<items node='n'/>", "item-not-found");
+    get(&successor, "<items node='his'/>", "closed-node");
+}

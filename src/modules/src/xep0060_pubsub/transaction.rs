@@ -1,0 +1,359 @@
+//! The nodes of one account or entity during one event: loads them, dispatches a request, and commits its changes in one write.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use vesta_engine::StoreError;
+use vesta_engine::hooks::Context;
+use vesta_engine::store::Change;
+use vesta_xmpp::payload::data_form::{Form, FormKind};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, StanzaType, ns};
+
+use super::Limits;
+use super::access::{self, Access, Affiliation, Model};
+use super::errors::{bad_request, error, stranger, unsupported};
+use super::node::{MEMBER, Member, NODES, Node, member_key};
+use super::notifications::Notification;
+use super::options::{Options, Preset};
+use crate::entity::stored;
+use crate::refusal::Refusal;
+
+/// The longest node name or item id.
+pub(super) const NAME_BYTES_MAX: usize = 1_023;
+/// An account's cache keeps a node's index only up to this length, so that an idle session stays small.
+const CACHED_ENTRIES_MAX: usize = 4;
+/// How many owners' rosters decide on access by presence or roster group.
+const OWNERS_MAX: usize = 8;
+/// XEP-0163 §5.
+const PERSONAL: Preset =
+    &[("access_model", "presence"), ("max_items", "1"), ("send_last_published_item", "on_sub_and_presence")];
+
+/// How the service and PEP differ.
+pub(crate) struct Profile {
+    pub(crate) limits: Limits,
+    pub(crate) is_personal: bool,
+    /// They own every node.
+    pub(crate) administrators: Vec<BareJid>,
+    /// The defaults of well-known nodes.
+    pub(crate) presets: Vec<(&'static str, Preset)>,
+}
+
+impl Profile {
+    pub(super) fn defaults(&self, node: &str) -> Options {
+        let options = Options::default().with(if self.is_personal { PERSONAL } else { &[] });
+        self.presets.iter().filter(|(name, _)| *name == node).fold(options, |options, (_, preset)| options.with(preset))
+    }
+}
+
+/// The cached part.
+#[derive(Debug, Default)]
+pub(super) struct State {
+    pub(super) nodes: BTreeMap<String, Node>,
+    /// The size of all items. `None` until it is needed.
+    pub(super) bytes: Option<u64>,
+    /// Whether [`NODES`] is in the store.
+    is_stored: bool,
+}
+
+/// A request, with its payload split up.
+pub(super) struct Request<'a> {
+    pub(super) from: &'a Jid,
+    pub(super) pubsub: &'a Element,
+    /// The child that says what to do.
+    pub(super) verb: &'a Element,
+    /// An earlier leader may have done it already.
+    pub(super) is_repeated: bool,
+}
+
+impl<'a> Request<'a> {
+    pub(super) fn node(&self) -> Result<&'a str, Refusal> {
+        match self.verb.attribute("node") {
+            None | Some("") => Err(error(Condition::BadRequest, "nodeid-required")),
+            Some(node) if node.len() > NAME_BYTES_MAX => Err(bad_request("The node's name is longer than 1023 bytes.")),
+            Some(node) => Ok(node),
+        }
+    }
+}
+
+/// The child of `<pubsub/>` that says what to do.
+pub(crate) fn verb(pubsub: &Element) -> Option<&Element> {
+    let mut own = pubsub.children().filter(|child| child.namespace() == pubsub.namespace());
+    let is_modifier = |child: &Element| matches!(child.name(), "configure" | "options" | "publish-options");
+    let first = own.next()?;
+    Some(if is_modifier(first) { own.next().unwrap_or(first) } else { first })
+}
+
+/// The submitted form in an element. `None` if there is none or it was cancelled.
+pub(super) fn form(parent: Option<&Element>) -> Result<Option<Form>, Refusal> {
+    let form = parent.and_then(|parent| parent.child(ns::DATA_FORMS, "x")).map(Form::parse).transpose()?;
+    Ok(form.filter(|form| form.kind != FormKind::Cancel))
+}
+
+pub(super) fn wrap(child: Element) -> Option<Element> {
+    Some(Element::new(child.namespace(), "pubsub").with_child(child))
+}
+
+/// Changes apply to the state at once, and to the store with [`Transaction::commit`]. If the transaction is dropped instead, the state
+/// is loaded again.
+pub(crate) struct Transaction<'p> {
+    pub(super) profile: &'p Profile,
+    /// The account or the service's domain.
+    pub(super) address: BareJid,
+    pub(super) state: State,
+    pub(super) changes: Vec<Change>,
+    pub(super) nodes_changed: bool,
+    pub(super) members_changed: BTreeSet<BareJid>,
+    /// The nodes whose items have changed.
+    pub(crate) touched: BTreeSet<String>,
+    pub(super) notifications: Vec<Notification>,
+}
+
+impl<'p> Transaction<'p> {
+    pub(crate) async fn open(context: &mut Context<'_>, profile: &'p Profile) -> Result<Self, StoreError> {
+        let state = match context.account.take_cached::<State>() {
+            Some(state) => state,
+            None => load(context, profile).await?,
+        };
+        let address = if profile.is_personal { context.account.jid.clone() } else { context.account.jid.to_domain() };
+        let (changes, nodes_changed, members_changed, touched, notifications) = Default::default();
+        Ok(Self { profile, address, state, changes, nodes_changed, members_changed, touched, notifications })
+    }
+
+    /// Whether the account has never had a node.
+    pub(crate) fn is_new(&self) -> bool {
+        !self.state.is_stored
+    }
+
+    /// Stores the list of nodes even if it is empty, so that the account is no longer new.
+    pub(crate) fn initialize(&mut self) {
+        self.nodes_changed = true;
+    }
+
+    pub(crate) fn options(&self, node: &str) -> Option<&Options> {
+        self.state.nodes.get(node).map(|node| &node.options)
+    }
+
+    /// Processes an IQ request.
+    pub(crate) async fn handle(
+        &mut self,
+        context: &mut Context<'_>,
+        from: &Jid,
+        stanza: &Envelope,
+    ) -> Result<Option<Element>, Refusal> {
+        let pubsub =
+            stanza.payload_element().ok().flatten().filter(|it| it.name() == "pubsub").ok_or(Condition::BadRequest)?;
+        let verb = verb(&pubsub).ok_or_else(|| bad_request("The request is empty."))?;
+        let request = &Request { from, pubsub: &pubsub, verb, is_repeated: stanza.flags.has(Flags::REPEATED) };
+        let (is_owners, is_set) = (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
+        match (is_owners, verb.name(), is_set) {
+            (false, "create", true) => self.create(context, request),
+            (false, "publish", true) => self.publish(context, request).await,
+            (false, "retract", true) => self.retract(context, request).await,
+            (false, "items", false) => self.retrieve(context, request).await,
+            (false, "subscribe", true) => self.subscribe(context, request).await,
+            (false, "unsubscribe", true) => self.unsubscribe(context, request),
+            (false, "options", _) => self.subscription_options(context, request, is_set),
+            (false, "default", false) => Ok(super::subscriptions::default_options()),
+            (false, "subscriptions" | "affiliations", false) => Ok(self.own_relations(context, request)),
+            (true, "default", false) => Ok(self.default_configuration()),
+            (true, "configure", _) => self.configure(context, request, is_set).await,
+            (true, "delete", true) => self.delete(context, request).await,
+            (true, "purge", true) => self.purge(context, request).await,
+            (true, "subscriptions", _) => self.manage_subscriptions(context, request, is_set).await,
+            (true, "affiliations", _) => self.manage_affiliations(request, is_set),
+            (_, "collection", _) => Err(unsupported("collections")),
+            _ => Err(bad_request("XEP-0060 has no such request.")),
+        }
+    }
+
+    /// Writes the changes, and returns the notifications to send.
+    pub(crate) async fn commit(mut self, context: &mut Context<'_>) -> Result<Vec<Notification>, StoreError> {
+        if !self.profile.is_personal && self.nodes_changed && self.state.nodes.is_empty() {
+            context.remove_entity().await?;
+            return Ok(self.notifications);
+        }
+        for jid in &self.members_changed {
+            let nodes =
+                self.state.nodes.iter().filter_map(|(name, node)| Some(node.members.get(jid)?.to_element(name)));
+            let (key, record) = (member_key(jid), Element::new("", "member").with_children(nodes));
+            self.changes.push(if record.nodes().is_empty() {
+                Change::DataRemove { key }
+            } else {
+                Change::DataPut { key, value: record.to_bytes("") }
+            });
+        }
+        if self.nodes_changed {
+            let nodes = self.state.nodes.iter().map(|(name, node)| node.to_element(name));
+            self.changes.push(Change::DataPut {
+                key: NODES.into(),
+                value: Element::new("", "nodes").with_children(nodes).to_bytes(""),
+            });
+            if !std::mem::replace(&mut self.state.is_stored, true) && !self.profile.is_personal {
+                context.create_entity().await?;
+            }
+        }
+        if !self.changes.is_empty() {
+            context.write(std::mem::take(&mut self.changes)).await?;
+        }
+        let notifications = std::mem::take(&mut self.notifications);
+        self.cache(context);
+        Ok(notifications)
+    }
+
+    /// Ends without writing. The cache is kept if nothing was changed.
+    pub(crate) fn close(self, context: &mut Context<'_>) {
+        if self.changes.is_empty() && !self.nodes_changed && self.members_changed.is_empty() {
+            self.cache(context);
+        }
+    }
+
+    fn cache(mut self, context: &mut Context<'_>) {
+        if self.state.is_stored {
+            for node in self.state.nodes.values_mut().filter(|_| self.profile.is_personal) {
+                node.index.take_if(|index| index.len() > CACHED_ENTRIES_MAX);
+            }
+            context.account.linger();
+            context.account.cache(self.state);
+        }
+    }
+
+    pub(super) fn node(&self, name: &str) -> Result<&Node, Refusal> {
+        self.state.nodes.get(name).ok_or(Condition::ItemNotFound.into())
+    }
+
+    pub(super) fn node_mut(&mut self, name: &str) -> Result<&mut Node, Refusal> {
+        self.state.nodes.get_mut(name).ok_or(Condition::ItemNotFound.into())
+    }
+
+    /// Whether `jid` owns every node here.
+    pub(super) fn is_master(&self, jid: &Jid) -> bool {
+        jid.bare_str() == self.address.as_str()
+            || self.profile.administrators.iter().any(|it| it.as_str() == jid.bare_str())
+    }
+
+    pub(super) fn affiliation(&self, node: &Node, jid: &Jid) -> Affiliation {
+        match self.is_master(jid) {
+            true => Affiliation::Owner,
+            false => node.members.get(jid.bare_str()).map_or(Affiliation::None, |member| member.affiliation),
+        }
+    }
+
+    /// The node of a request that only its owners may make.
+    pub(super) fn owned<'r>(&self, request: &Request<'r>) -> Result<(&'r str, &Node), Refusal> {
+        let name = request.node()?;
+        let node = self.node(name)?;
+        if self.affiliation(node, request.from) == Affiliation::Owner {
+            Ok((name, node))
+        } else {
+            Err(Condition::Forbidden.into())
+        }
+    }
+
+    /// The access of each of these JIDs to a node.
+    pub(super) async fn accesses(
+        &self,
+        context: &mut Context<'_>,
+        node: &Node,
+        jids: &[Jid],
+    ) -> Result<Vec<Access>, StoreError> {
+        let (model, now) = (node.options.model(), context.now());
+        let mut rosters = Vec::new();
+        if matches!(model, Model::Presence | Model::Roster)
+            && jids.iter().any(|jid| self.affiliation(node, jid) == Affiliation::None)
+        {
+            if self.profile.is_personal {
+                rosters.push(context.contacts().await?);
+            } else {
+                for owner in node.owners().take(OWNERS_MAX) {
+                    rosters.push(context.contacts_of(owner).await?);
+                }
+            }
+        }
+        let qualifies = |jid: &Jid| match model {
+            Model::Presence => rosters.iter().any(|roster| roster.sees_presence(jid)),
+            Model::Roster => rosters.iter().any(|roster| roster.is_in_any(jid, node.options.groups())),
+            Model::Authorize => node.is_subscribed(jid, now),
+            Model::Open | Model::Whitelist => false,
+        };
+        Ok(jids.iter().map(|jid| access::reading(self.affiliation(node, jid), model, qualifies(jid))).collect())
+    }
+
+    pub(super) async fn access(&self, context: &mut Context<'_>, name: &str, jid: &Jid) -> Result<Access, Refusal> {
+        let accesses = self.accesses(context, self.node(name)?, std::slice::from_ref(jid)).await?;
+        Ok(accesses.first().copied().unwrap_or(Access::Forbidden))
+    }
+
+    /// Whether a node exists and `jid` may retrieve its items.
+    pub(crate) async fn may_read(&self, context: &mut Context<'_>, name: &str, jid: &Jid) -> Result<bool, Refusal> {
+        Ok(self.node(name).is_ok() && self.access(context, name, jid).await? == Access::Granted)
+    }
+
+    /// Refuses those who may not retrieve a node's items.
+    pub(super) async fn check_access(&self, context: &mut Context<'_>, name: &str, jid: &Jid) -> Result<(), Refusal> {
+        match self.access(context, name, jid).await? {
+            Access::Granted => Ok(()),
+            Access::NeedsApproval => Err(error(Condition::NotAuthorized, "not-subscribed")),
+            Access::NeedsPresence => Err(stranger()),
+            Access::NeedsGroup => Err(error(Condition::NotAuthorized, "not-in-roster-group")),
+            Access::Closed => Err(error(Condition::NotAllowed, "closed-node")),
+            Access::Forbidden => Err(Condition::Forbidden.into()),
+        }
+    }
+
+    /// Whether `jid` has an affiliation or a subscription with any node here.
+    pub(crate) fn knows(&self, jid: &Jid) -> bool {
+        self.state
+            .nodes
+            .values()
+            .any(|node| node.members.get(jid.bare_str()).is_some_and(|it| it.affiliation != Affiliation::Outcast))
+    }
+
+    /// Changes a JID's relation to a node. A member without any is removed.
+    pub(super) fn change_member(
+        &mut self,
+        name: &str,
+        jid: &Jid,
+        change: impl FnOnce(&mut Member),
+    ) -> Result<(), Refusal> {
+        let (bare, limit) = (jid.to_bare(), self.profile.limits.subscribers_max);
+        let is_full = self.state.nodes.values().map(|node| node.members.len() as u64).sum::<u64>() >= limit;
+        let node = self.node_mut(name)?;
+        let (before, was_empty) = (node.members.get(&bare), node.members.is_empty());
+        let mut member = before.cloned().unwrap_or_default();
+        change(&mut member);
+        if member == Member::default() {
+            node.members.remove(&bare);
+        } else if before.is_none() && is_full {
+            return Err(error(Condition::PolicyViolation, "too-many-subscriptions")
+                .with_text(format!("The limit is {limit} subscribers and affiliates.")));
+        } else {
+            node.members.insert(bare.clone(), member);
+        }
+        self.nodes_changed |= node.members.is_empty() != was_empty;
+        self.members_changed.insert(bare);
+        Ok(())
+    }
+}
+
+async fn load(context: &mut Context<'_>, profile: &Profile) -> Result<State, StoreError> {
+    let value = if profile.is_personal {
+        context.data(NODES).await?
+    } else {
+        context.fence_off().await?;
+        context.store().data(&context.account.jid, NODES).await?
+    };
+    let Some(value) = value else { return Ok(State::default()) };
+    let list = stored(&value)?;
+    let mut nodes: BTreeMap<_, _> = list.children().map(Node::parse).collect::<Result<_, _>>()?;
+    if list.children().any(|node| node.attribute("members").is_some()) {
+        for (key, value) in context.store().data_with_prefix(&context.account.jid, MEMBER).await? {
+            let jid =
+                BareJid::parse(&key[MEMBER.len()..]).map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
+            for member in stored(&value)?.children().map(Member::parse) {
+                let (name, member) = member?;
+                nodes.entry(name).and_modify(|node| drop(node.members.insert(jid.clone(), member)));
+            }
+        }
+    }
+    Ok(State { nodes, bytes: None, is_stored: true })
+}

@@ -1,0 +1,191 @@
+//! The hashes of a disco#info answer (XEP-0115 §5, XEP-0390 §4.1), and how presence advertises them.
+
+use vesta_xmpp::payload::data_form::{FieldKind, Form};
+use vesta_xmpp::payload::disco::Info;
+use vesta_xmpp::sasl::{Hash, encode_base64};
+use vesta_xmpp::{Element, ns};
+
+pub(super) const CAPS2: &str = "urn:xmpp:caps";
+const HASHES: &str = "urn:xmpp:hashes:2";
+const NOTIFY: &str = "+notify";
+
+/// The capabilities that a presence advertises.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Advertised {
+    /// The disco node to ask for.
+    pub(super) node: String,
+    is_version_2: bool,
+    /// `None` for a function that is not supported here.
+    function: Option<Hash>,
+    hash: String,
+}
+
+fn function(name: &str) -> Option<Hash> {
+    [("sha-1", Hash::Sha1), ("sha-256", Hash::Sha256), ("sha-512", Hash::Sha512)]
+        .into_iter()
+        .find(|it| it.0 == name)
+        .map(|it| it.1)
+}
+
+impl Advertised {
+    /// XEP-0390's if it can be verified, otherwise XEP-0115's.
+    pub(super) fn of(parent: &Element) -> Option<Self> {
+        let version_2 = |element: &Element| {
+            let (name, hash) = (element.attribute("algo")?, element.text().trim().to_owned());
+            Some(Self { node: format!("{CAPS2}#{name}.{hash}"), is_version_2: true, function: function(name), hash })
+        };
+        let version_1 = parent.child(ns::CAPS, "c").and_then(|c| {
+            let (node, hash) = (c.attribute("node")?, c.attribute("ver")?.to_owned());
+            Some(Self {
+                node: format!("{node}#{hash}"),
+                is_version_2: false,
+                function: c.attribute("hash").and_then(function),
+                hash,
+            })
+        });
+        let hashes = parent.child(CAPS2, "c").into_iter().flat_map(Element::children).filter_map(version_2);
+        hashes.chain(version_1).min_by_key(|it| it.function.is_none())
+    }
+
+    /// Names the features, whichever client has them. `None` if they cannot be verified.
+    pub(super) fn key(&self) -> Option<String> {
+        Some(format!("{}:{:?}:{}", u8::from(self.is_version_2) + 1, self.function?, self.hash))
+    }
+
+    pub(super) fn is_verified_by(&self, info: &Info) -> bool {
+        let input = if self.is_version_2 { input_2(info) } else { input_1(info) };
+        input
+            .zip(self.function)
+            .is_some_and(|(input, function)| encode_base64(&function.of(input.as_bytes())) == self.hash)
+    }
+}
+
+/// The `<c/>` elements that advertise `info`, with the disco nodes that they name.
+pub(super) fn advertise(software: &str, info: &Info) -> Vec<(Element, String)> {
+    let digest = |function: Hash, input: String| encode_base64(&function.of(input.as_bytes()));
+    let version_1 = input_1(info).map(|input| digest(Hash::Sha1, input)).map(|hash| {
+        (
+            Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", software).with("ver", &hash),
+            format!("{software}#{hash}"),
+        )
+    });
+    let version_2 = input_2(info).map(|input| digest(Hash::Sha256, input)).map(|hash| {
+        (
+            Element::new(CAPS2, "c").with_child(Element::new(HASHES, "hash").with("algo", "sha-256").with_text(&hash)),
+            format!("{CAPS2}#sha-256.{hash}"),
+        )
+    });
+    version_1.into_iter().chain(version_2).collect()
+}
+
+/// The nodes whose notifications the features ask for.
+pub(super) fn interests(info: &Info) -> impl Iterator<Item = &str> {
+    info.features.iter().filter_map(|feature| feature.strip_suffix(NOTIFY))
+}
+
+fn sorted<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut items: Vec<_> = items.collect();
+    items.sort();
+    items
+}
+
+fn is_unique<T: PartialEq>(sorted: &[T]) -> bool {
+    sorted.windows(2).all(|pair| pair[0] != pair[1])
+}
+
+fn identities(info: &Info) -> Vec<[&str; 4]> {
+    sorted(
+        info.identities
+            .iter()
+            .map(|it| [&it.category, &it.kind, it.lang.as_deref().unwrap_or(""), it.name.as_deref().unwrap_or("")]),
+    )
+}
+
+fn has_form_type(form: &Form) -> bool {
+    form.field("FORM_TYPE").is_some_and(|field| field.kind == Some(FieldKind::Hidden))
+}
+
+/// XEP-0115 §5.1, with the checks of §5.4. `None`: the answer is ill-formed.
+fn input_1(info: &Info) -> Option<String> {
+    let (identities, features) = (identities(info), sorted(info.features.iter().map(String::as_str)));
+    let mut forms: Vec<_> = info.forms.iter().filter(|form| has_form_type(form)).collect();
+    forms.sort_by_key(|form| form.form_type());
+    let identity_parts: Vec<_> = identities.iter().map(|identity| identity.join("/")).collect();
+    let mut form_parts = Vec::new();
+    for form in &forms {
+        form_parts.push(form.form_type()?);
+        let fields = form
+            .fields
+            .iter()
+            .filter_map(|field| Some((field.name.as_deref()?, sorted(field.values.iter().map(String::as_str)))));
+        for (name, values) in sorted(fields.filter(|(name, _)| *name != "FORM_TYPE")) {
+            form_parts.push(name);
+            form_parts.extend(values);
+        }
+    }
+    // The input does not mark where its sections end. An answer that moves a feature into another one must not reach the shared cache.
+    let is_disguised =
+        identity_parts.iter().map(String::as_str).chain(form_parts.iter().copied()).any(|part| part.ends_with(NOTIFY));
+    let form_types: Vec<_> = forms.iter().map(|form| form.form_type()).collect();
+    let is_valid = is_unique(&identities) && is_unique(&features) && is_unique(&form_types) && !is_disguised;
+    let parts: Vec<&str> = identity_parts.iter().map(String::as_str).chain(features).chain(form_parts).collect();
+    (is_valid && !parts.iter().any(|part| part.contains('<')))
+        .then(|| parts.iter().flat_map(|part| [*part, "<"]).collect())
+}
+
+/// XEP-0390 §4.1.
+fn input_2(info: &Info) -> Option<String> {
+    if info.forms.iter().any(|form| !has_form_type(form) || !form.reported.is_empty() || !form.items.is_empty()) {
+        return None;
+    }
+    let unit = |text: &str| format!("{text}\x1f");
+    let join = |parts: Vec<String>, end: &str| sorted(parts.into_iter()).concat() + end;
+    let form = |form: &Form| {
+        let fields = form.fields.iter().map(|it| {
+            unit(it.name.as_deref().unwrap_or("")) + &join(it.values.iter().map(|value| unit(value)).collect(), "\x1e")
+        });
+        join(fields.collect(), "\x1d")
+    };
+    let features = join(info.features.iter().map(|feature| unit(feature)).collect(), "\x1c");
+    let identities =
+        join(identities(info).into_iter().map(|parts| parts.map(unit).concat() + "\x1e").collect(), "\x1c");
+    Some(features + &identities + &join(info.forms.iter().map(form).collect(), "\x1c"))
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_xmpp::payload::data_form::{Field, FormKind};
+    use vesta_xmpp::payload::disco::Identity;
+
+    use super::*;
+
+    fn info(identity: Identity, features: &str) -> Info {
+        Info {
+            identities: vec![identity],
+            features: features.split_whitespace().map(|it| it.replace('~', "http://jabber.org/protocol/")).collect(),
+            ..Info::default()
+        }
+    }
+
+    #[test]
+    fn hashes_match_the_examples_of_both_specifications() {
+        let exodus =
+            info(Identity::new("client", "pc").with_name("Exodus 0.9.1"), "~muc ~caps ~disco#info ~disco#items");
+        assert_eq!(advertise("n", &exodus)[0].1, "n#QgayPKawpkPSDYmwT/WM94uAlu0=");
+        let features = "~si ~bytestreams ~chatstates ~disco#info ~disco#items urn:xmpp:ping jabber:iq:time jabber:iq:privacy jabber:iq:version \
+                        ~rosterx urn:xmpp:time jabber:x:oob ~ibb ~si/profile/file-transfer urn:xmpp:receipts jabber:iq:roster jabber:iq:last";
+        let bombus = info(Identity::new("client", "mobile").with_name("BombusMod"), features);
+        assert_eq!(advertise("n", &bombus)[1].1, "urn:xmpp:caps#sha-256.kzBZbkqJ3ADrj7v08reD1qcWUwNGHaidNUgD7nHpiw8=");
+    }
+
+    #[test]
+    fn answer_that_hides_a_feature_in_a_form_is_not_verified() {
+        let honest = info(Identity::new("client", "pc"), "a z+notify");
+        let advertised = Advertised::of(&Element::new("", "presence").with_child(advertise("n", &honest).remove(0).0))
+            .expect("caps");
+        let form = Form::new(FormKind::Result)
+            .with(Field { kind: Some(FieldKind::Hidden), ..Field::new("FORM_TYPE", ["z+notify"]) });
+        let forged = Info { forms: vec![form], ..info(Identity::new("client", "pc"), "a") };
+        assert!(advertised.is_verified_by(&honest) && !advertised.is_verified_by(&forged));
+    }
+}

@@ -1,0 +1,296 @@
+//! XEP-0115 and XEP-0390: Entity Capabilities.
+//!
+//! Advertises the server's own capabilities in the stream features, and finds out which nodes' notifications a session wants. It looks
+//! in the account's cache, then in the router's, then in the database, which all routers share, and only then asks the client. Only
+//! answers that match their hash are shared.
+
+mod hashes;
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{Activity, Context, DiscoNodes, Flow, Hook, Hooks, IqAnswer, IqRequest, IqResponse, Scope};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::store::Change;
+use vesta_engine::{Session, StoreError};
+use vesta_xmpp::payload::disco::Info;
+use vesta_xmpp::{Element, IqType, StanzaType, ns};
+
+use crate::entity::hashed;
+use crate::xep0030_disco;
+use hashes::Advertised;
+
+pub use crate::switch::Switch as Config;
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 115,
+    title: "Entity Capabilities",
+    version: "1.6.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "",
+};
+const VERSION_2: Spec = Spec {
+    number: 390,
+    title: "Entity Capabilities 2.0",
+    version: "0.3.2",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "SHA-256 and SHA-512",
+};
+
+const SOFTWARE: &str = "urn:vesta:server";
+const PREFIX: &str = "caps:";
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// Hashes in a router's cache, which is emptied when it is full.
+const CACHED_MAX: usize = 4_096;
+/// Hashes that one account keeps in the database.
+const STORED_MAX: usize = 8;
+const NODES_MAX: usize = 128;
+const NODE_BYTES_MAX: usize = 256;
+
+/// The nodes whose notifications a session wants.
+pub(crate) type Interests = Arc<BTreeSet<String>>;
+
+/// Is told of the nodes that a session has newly asked for.
+#[async_trait]
+pub(crate) trait Listener: Send + Sync {
+    async fn interested(&self, context: &mut Context<'_>, session: &Session, nodes: Vec<&String>);
+}
+
+/// The module.
+#[derive(Default)]
+pub struct Capabilities {
+    cache: Mutex<HashMap<String, Interests>>,
+}
+
+/// The account's sessions that advertise capabilities.
+#[derive(Default)]
+struct Sessions(Vec<Known>);
+
+struct Known {
+    session: u64,
+    /// Of [`Advertised::node`].
+    node: String,
+    /// The earlier ones, while the client's answer is awaited.
+    interests: Interests,
+}
+
+impl Module for Capabilities {
+    fn name(&self) -> &'static str {
+        "caps"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC, VERSION_2]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.server.feature(ns::CAPS).feature(hashes::CAPS2);
+        // This module is the last in the list, so the server's features are complete.
+        let Ok(info) = Info::parse(&xep0030_disco::info(&hooks.server)) else { return };
+        let (features, nodes): (Vec<_>, _) = hashes::advertise(SOFTWARE, &info).into_iter().unzip();
+        features.into_iter().for_each(|feature| hooks.stream_feature(feature));
+        hooks.nodes.push(Arc::new(OwnNodes(nodes)));
+    }
+}
+
+/// The disco nodes that the server's capabilities name.
+struct OwnNodes(Vec<String>);
+
+#[async_trait]
+impl DiscoNodes for OwnNodes {
+    async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer {
+        let is_own = |node: &&str| {
+            request.scope == Scope::Server && query.namespace() == ns::DISCO_INFO && self.0.iter().any(|it| it == node)
+        };
+        Ok(query
+            .attribute("node")
+            .filter(is_own)
+            .map(|node| xep0030_disco::info(&context.hooks.server).with("node", node)))
+    }
+}
+
+fn advertised(session: &Session) -> Option<Advertised> {
+    let presence = &session.available.as_ref()?.stanza;
+    presence.payload.as_ref()?;
+    Advertised::of(&presence.to_element().ok()?)
+}
+
+fn known<'a>(context: &'a Context<'_>, session: u64) -> Option<&'a Known> {
+    context.account.cached::<Sessions>()?.0.iter().find(|known| known.session == session)
+}
+
+/// Replaces what is known of a session, and forgets the sessions that have ended.
+fn remember(context: &mut Context<'_>, session: u64, known: Option<Known>) {
+    let Some(mut sessions) =
+        context.account.take_cached::<Sessions>().or_else(|| known.as_ref().map(|_| Sessions::default()))
+    else {
+        return;
+    };
+    let bound = context.sessions();
+    sessions.0.retain(|it| it.session != session && bound.iter().any(|bound| bound.key.number == it.session));
+    sessions.0.extend(known);
+    sessions.0.shrink_to_fit();
+    context.account.cache(sessions);
+}
+
+impl Capabilities {
+    fn cache(&self) -> MutexGuard<'_, HashMap<String, Interests>> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn share(&self, key: String, interests: Interests) {
+        let mut cache = self.cache();
+        if cache.len() >= CACHED_MAX {
+            cache.clear();
+        }
+        cache.insert(key, interests);
+    }
+
+    /// Whether an available session wants a node's notifications. If its client must be asked, `listener` is told later.
+    pub(crate) async fn wants(
+        self: &Arc<Self>,
+        context: &mut Context<'_>,
+        session: &Session,
+        node: &str,
+        listener: Arc<dyn Listener>,
+    ) -> bool {
+        if known(context, session.key.number).is_none() {
+            self.resolve(context, session, Interests::default(), listener).await;
+        }
+        known(context, session.key.number).is_some_and(|known| known.interests.contains(node))
+    }
+
+    /// A session has sent presence. `listener` is told of the nodes that are new, now or when the client has answered.
+    pub(crate) async fn update(
+        self: &Arc<Self>,
+        context: &mut Context<'_>,
+        session: &Session,
+        is_initial: bool,
+        listener: Arc<dyn Listener>,
+    ) {
+        let before = known(context, session.key.number).filter(|_| !is_initial);
+        if before.is_some_and(|before| advertised(session).is_none_or(|now| now.node == before.node)) {
+            return;
+        }
+        let before = before.map(|known| known.interests.clone()).unwrap_or_default();
+        if let Some(now) = self.resolve(context, session, before.clone(), listener.clone()).await {
+            listener.interested(context, session, now.difference(&before).collect()).await;
+        }
+    }
+
+    /// Looks up a session's capabilities, or asks its client.
+    async fn resolve(
+        self: &Arc<Self>,
+        context: &mut Context<'_>,
+        session: &Session,
+        before: Interests,
+        listener: Arc<dyn Listener>,
+    ) -> Option<Interests> {
+        let number = session.key.number;
+        let Some(advertised) = advertised(session) else {
+            remember(context, number, None);
+            return None;
+        };
+        let found = self.find(context, &advertised).await;
+        let known =
+            Known { session: number, node: advertised.node.clone(), interests: found.clone().unwrap_or(before) };
+        let is_settled = found.is_some() || {
+            let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised.node);
+            let handler = Arc::new(Query { caps: self.clone(), session: number, advertised, listener });
+            context.count("caps", "queried", 1);
+            context.request(IqType::Get, session.jid.clone().into(), &query, TIMEOUT, handler).is_ok()
+        };
+        remember(context, number, is_settled.then_some(known));
+        found
+    }
+
+    async fn find(&self, context: &Context<'_>, advertised: &Advertised) -> Option<Interests> {
+        let key = [PREFIX, &hashed(&advertised.key()?)].concat();
+        let cached = self.cache().get(&key).cloned();
+        if cached.is_some() || context.store().is_away() {
+            return cached;
+        }
+        let found = context.store().data_by_account(&context.host.domain, &key, None, 1).await;
+        let (_, value) = found
+            .inspect_err(|error| tracing::debug!(%error, "cannot look up capabilities; asking the client"))
+            .ok()?
+            .pop()?;
+        let interests = Interests::new(String::from_utf8_lossy(&value).lines().map(str::to_owned).collect());
+        self.share(key, interests.clone());
+        Some(interests)
+    }
+
+    /// Stores verified capabilities with the account that has supplied them.
+    async fn store(&self, context: &Context<'_>, key: String, interests: &Interests) -> Result<(), StoreError> {
+        self.share(key.clone(), interests.clone());
+        if context.store().is_away() {
+            return Ok(());
+        }
+        let stored = context.store().data_with_prefix(&context.account.jid, PREFIX).await?;
+        let mut changes: Vec<_> =
+            stored.into_iter().skip(STORED_MAX - 1).map(|(key, _)| Change::DataRemove { key }).collect();
+        changes.push(Change::DataPut {
+            key,
+            value: interests.iter().flat_map(|node| [node, "\n"]).collect::<String>().into(),
+        });
+        context.write(changes).await
+    }
+}
+
+/// A pending disco#info query to a session.
+struct Query {
+    caps: Arc<Capabilities>,
+    session: u64,
+    advertised: Advertised,
+    listener: Arc<dyn Listener>,
+}
+
+#[async_trait]
+impl Hook<IqResponse> for Query {
+    async fn on(&self, context: &mut Context<'_>, response: &mut IqResponse) -> Flow {
+        let session = context.sessions().into_iter().find(|session| session.key.number == self.session);
+        let before = known(context, self.session)
+            .filter(|known| known.node == self.advertised.node)
+            .map(|known| known.interests.clone());
+        let (Some(session), Some(before)) = (session, before) else { return Flow::Continue };
+        let result = response.stanza.as_ref().filter(|stanza| stanza.kind == StanzaType::Iq(IqType::Result));
+        let Some(info) = result.and_then(|stanza| Info::parse(&stanza.payload_element().ok()??).ok()) else {
+            // A detached client could not answer, and is asked again with the next notification.
+            if context.activity(&session) == Activity::Detached {
+                remember(context, self.session, None);
+            }
+            return Flow::Continue;
+        };
+        let nodes =
+            hashes::interests(&info).filter(|node| node.len() <= NODE_BYTES_MAX && !node.contains(['\n', '\r']));
+        let interests = Interests::new(nodes.take(NODES_MAX).map(str::to_owned).collect());
+        match self.advertised.key().filter(|_| self.advertised.is_verified_by(&info)) {
+            Some(key) => {
+                if let Err(error) = self.caps.store(context, [PREFIX, &hashed(&key)].concat(), &interests).await {
+                    tracing::debug!(%error, "cannot store capabilities; other routers will ask the client");
+                }
+            }
+            None => context.count("caps", "unverified", 1),
+        }
+        remember(
+            context,
+            self.session,
+            Some(Known { session: self.session, node: self.advertised.node.clone(), interests: interests.clone() }),
+        );
+        self.listener.interested(context, &session, interests.difference(&before).collect()).await;
+        Flow::Continue
+    }
+}
+
+/// The available sessions whose interests are cached.
+pub(crate) fn interests_by_session(context: &Context<'_>) -> Vec<(Arc<Session>, Interests)> {
+    let available = context.sessions().into_iter().filter(|session| session.available.is_some());
+    available
+        .filter_map(|session| known(context, session.key.number).map(|known| (session, known.interests.clone())))
+        .collect()
+}

@@ -1,0 +1,141 @@
+//! Keeps personal nodes in step with older forms of the same data.
+
+use vesta_engine::hooks::Context;
+use vesta_xmpp::Element;
+use vesta_xmpp::stanza_error::Condition;
+
+use super::Pep;
+use crate::entity::stored;
+use crate::refusal::Refusal;
+use crate::xep0060_pubsub::{Item, Notification, Preset, Transaction};
+
+/// What other modules add to PEP.
+#[derive(Default)]
+pub(crate) struct Conversions {
+    /// The default options of their nodes.
+    pub(crate) presets: Vec<(&'static str, Preset)>,
+    pub(crate) imports: Vec<Import>,
+    pub(crate) mirrors: Vec<Mirror>,
+}
+
+/// An item that the server publishes for the user.
+pub(crate) struct Publication {
+    pub(crate) node: &'static str,
+    /// The options, if the node has to be created.
+    pub(crate) options: Preset,
+    pub(crate) id: String,
+    pub(crate) payload: Element,
+}
+
+/// Converts one of an account's values when its nodes are first used. The value stays in the store.
+pub(crate) struct Import {
+    pub(crate) key: &'static str,
+    pub(crate) convert: fn(&Element) -> Vec<Publication>,
+}
+
+/// The ids and payloads that a node should have.
+pub(crate) type Contents = Vec<(String, Element)>;
+
+/// Updates the node `to` whenever the items of `from` change.
+pub(crate) struct Mirror {
+    pub(crate) from: &'static str,
+    pub(crate) to: &'static str,
+    /// From the items of both nodes. `None` leaves `to` as it is.
+    pub(crate) convert: fn(&[Item], &[Item]) -> Option<Contents>,
+}
+
+impl Pep {
+    /// The account's nodes, after importing its older data.
+    pub(crate) async fn open(&self, context: &mut Context<'_>) -> Result<Transaction<'_>, Refusal> {
+        let nodes = Transaction::open(context, &self.profile).await?;
+        let mut values = Vec::new();
+        for import in self.imports.iter().filter(|_| nodes.is_new()) {
+            values.extend(context.data(import.key).await?.map(|value| (import, value)));
+        }
+        if values.is_empty() {
+            return Ok(nodes);
+        }
+        // The module that owns a corrupt value reports it.
+        let publications = values
+            .iter()
+            .flat_map(|(import, value)| stored(value).map(|it| (import.convert)(&it)).unwrap_or_default())
+            .collect();
+        Box::pin(self.import(context, nodes, publications)).await?;
+        Ok(Transaction::open(context, &self.profile).await?)
+    }
+
+    async fn import(
+        &self,
+        context: &mut Context<'_>,
+        mut nodes: Transaction<'_>,
+        publications: Vec<Publication>,
+    ) -> Result<(), Refusal> {
+        match publish(context, &mut nodes, publications).await {
+            Err(refusal) if refusal.error.condition == Condition::ResourceConstraint => return Err(refusal),
+            Err(Refusal { error, .. }) => {
+                tracing::warn!(account = %context.account.jid, ?error, "cannot import bookmarks or an avatar into PEP; raise modules.pep.limits");
+                return Err(error.into());
+            }
+            Ok(()) => nodes.initialize(),
+        }
+        // Nothing is new to anyone, so nobody is notified.
+        Ok(nodes.commit(context).await.map(drop)?)
+    }
+
+    /// Publishes items for the user, in one write.
+    pub(crate) async fn publish(
+        &self,
+        context: &mut Context<'_>,
+        mut nodes: Transaction<'_>,
+        publications: Vec<Publication>,
+    ) -> Result<(), Refusal> {
+        publish(context, &mut nodes, publications).await?;
+        self.finish(context, nodes).await
+    }
+
+    /// Commits a transaction, then updates the mirrors of its nodes. `notifications` gets those of everything that is durable.
+    pub(super) async fn commit(
+        &self,
+        context: &mut Context<'_>,
+        nodes: Transaction<'_>,
+        notifications: &mut Vec<Notification>,
+    ) -> Result<(), Refusal> {
+        let mirrors: Vec<_> = self.mirrors.iter().filter(|mirror| nodes.touched.contains(mirror.from)).collect();
+        notifications.extend(nodes.commit(context).await?);
+        for mirror in mirrors {
+            let mut nodes = Transaction::open(context, &self.profile).await?;
+            Box::pin(update(context, &mut nodes, mirror)).await?;
+            notifications.extend(nodes.commit(context).await?);
+        }
+        Ok(())
+    }
+}
+
+async fn publish(
+    context: &mut Context<'_>,
+    nodes: &mut Transaction<'_>,
+    publications: Vec<Publication>,
+) -> Result<(), Refusal> {
+    let owner = context.account.jid.clone();
+    for Publication { node, options, id, payload } in publications {
+        nodes.ensure(context, node, options)?;
+        nodes.put(context, node, &id, Some(payload), &owner).await?;
+    }
+    Ok(())
+}
+
+async fn update(context: &mut Context<'_>, nodes: &mut Transaction<'_>, mirror: &Mirror) -> Result<(), Refusal> {
+    let (source, target) =
+        (nodes.newest(context, mirror.from, u32::MAX).await?, nodes.newest(context, mirror.to, u32::MAX).await?);
+    let Some(mut wanted) = (mirror.convert)(&source, &target) else { return Ok(()) };
+    for item in target.iter().filter(|item| !wanted.iter().any(|(id, _)| *id == item.id)) {
+        nodes.remove(context, mirror.to, &item.id, true).await?;
+    }
+    wanted.retain(|(id, payload)| !target.iter().any(|item| item.id == *id && item.payload.as_ref() == Some(payload)));
+    publish(
+        context,
+        nodes,
+        wanted.into_iter().map(|(id, payload)| Publication { node: mirror.to, options: &[], id, payload }).collect(),
+    )
+    .await
+}

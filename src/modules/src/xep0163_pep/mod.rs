@@ -1,0 +1,374 @@
+//! XEP-0163: Personal Eventing Protocol (version 1.2.2), on the nodes of [XEP-0060](crate::xep0060_pubsub).
+//!
+//! The publisher's shard decides who has access, and the recipient's shard knows its sessions' capabilities. So the publisher keeps
+//! no state about its contacts, and the two exchange signals:
+//!
+//! | signal | from | effect |
+//! |---|---|---|
+//! | `event` | the publisher, to contacts with access | their sessions with `NODE+notify` get the notification |
+//! | `interest` | a session with new `+notify` features, to its contacts | they send it those nodes' last items |
+//!
+//! `conversion` lets other modules import older data and mirror one node in another.
+
+mod conversion;
+#[cfg(test)]
+mod tests;
+
+use std::sync::{Arc, Weak};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::Session;
+use vesta_engine::hooks::{
+    Context, DiscoItem, DiscoNodes, Flow, Hook, Hooks, InboundMessage, InboundSubscription, IqAnswer, IqRequest,
+    IqResponder, Order, Scope, SessionAvailable, Signal,
+};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
+
+use crate::entity::stored;
+use crate::refusal::{Refusal, respond};
+use crate::xep0060_pubsub::{FEATURES, Limits, Notification, Profile, Transaction, authorization, stranger};
+use crate::xep0115_caps::{Capabilities, Listener};
+
+pub(crate) use conversion::{Conversions, Import, Mirror, Publication};
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 163,
+    title: "Personal Eventing Protocol",
+    version: "1.2.2",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "",
+};
+const NICKNAMES: Spec = Spec {
+    number: 172,
+    title: "User Nickname",
+    version: "1.1",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "a PEP node",
+};
+const PUBLIC_DATA: Spec = Spec {
+    number: 222,
+    title: "Persistent Storage of Public Data via PubSub",
+    version: "1.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "",
+};
+const PRIVATE_DATA: Spec = Spec {
+    number: 223,
+    title: "Persistent Storage of Private Data via PubSub",
+    version: "1.1.1",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "",
+};
+const OMEMO: Spec = Spec {
+    number: 384,
+    title: "OMEMO Encryption",
+    version: "0.9.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "the server's part: open nodes with publish options, and archived messages",
+};
+
+const EVENT: &str = "event";
+const INTEREST: &str = "interest";
+
+/// Key `pep`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables personal nodes, which clients need for encryption keys, avatars and bookmarks.
+    pub enabled: bool,
+    /// Quotas. A request beyond one is refused.
+    pub limits: Limits,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: true, limits: Limits::default() }
+    }
+}
+
+/// The module.
+pub struct Pep {
+    this: Weak<Self>,
+    profile: Profile,
+    imports: Vec<Import>,
+    mirrors: Vec<Mirror>,
+    caps: Option<Arc<Capabilities>>,
+}
+
+impl Module for Pep {
+    fn name(&self) -> &'static str {
+        "pep"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC, NICKNAMES, PUBLIC_DATA, PRIVATE_DATA, OMEMO]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        const PERSONAL: [&str; 4] = [
+            "http://jabber.org/protocol/pubsub#auto-subscribe",
+            "http://jabber.org/protocol/pubsub#filtered-notifications",
+            "http://jabber.org/protocol/pubsub#presence-notifications",
+            "http://jabber.org/protocol/pubsub#presence-subscribe",
+        ];
+        // Smack and older clients look at the server instead of the account.
+        for disco in [&mut hooks.account, &mut hooks.server] {
+            FEATURES
+                .iter()
+                .chain(&PERSONAL)
+                .fold(disco.identity("pubsub", "pep", None), |disco, feature| disco.feature(feature));
+        }
+        hooks.iq_namespace(ns::PUBSUB, self.clone());
+        hooks.iq_namespace(ns::PUBSUB_OWNER, self.clone());
+        hooks.signal(EVENT, self.clone());
+        hooks.signal(INTEREST, self.clone());
+        hooks.session_available(Order::Copies, self.clone());
+        hooks.inbound_subscription(Order::Copies, self.clone());
+        hooks.inbound_message(Order::Changes, self.clone());
+        hooks.nodes.push(self);
+    }
+}
+
+impl Pep {
+    pub(crate) fn new(
+        config: &Config,
+        caps: Option<Arc<Capabilities>>,
+        Conversions { presets, imports, mirrors }: Conversions,
+    ) -> Arc<Self> {
+        let profile = Profile { limits: config.limits, is_personal: true, administrators: Vec::new(), presets };
+        Arc::new_cyclic(|this| Self { this: this.clone(), profile, imports, mirrors, caps })
+    }
+
+    /// Commits a transaction and sends its notifications.
+    pub(crate) async fn finish(&self, context: &mut Context<'_>, nodes: Transaction<'_>) -> Result<(), Refusal> {
+        let mut notifications = Vec::new();
+        let outcome = self.commit(context, nodes, &mut notifications).await;
+        self.send(context, notifications).await;
+        outcome
+    }
+
+    async fn send(&self, context: &mut Context<'_>, notifications: Vec<Notification>) {
+        for mut notification in notifications {
+            notification.send(context);
+            let (account, content) = (context.account.jid.clone(), notification.message.content.clone());
+            if let Some(at) = notification.contacts.iter().position(|contact| contact.as_str() == account.as_str()) {
+                notification.contacts.swap_remove(at);
+                self.deliver(context, account, &notification.node, content.clone()).await;
+            }
+            context.signal_online(EVENT, &notification.node, content, &notification.contacts);
+        }
+    }
+
+    /// Delivers a notification to the sessions that want its node.
+    async fn deliver(&self, context: &mut Context<'_>, from: BareJid, node: &str, content: Bytes) {
+        let (Some(caps), Some(this)) = (&self.caps, self.this.upgrade()) else { return };
+        let mut targets = Vec::new();
+        for session in context.sessions().iter().filter(|session| session.available.is_some()) {
+            if caps.wants(context, session, node, this.clone()).await {
+                targets.push(session.key);
+            }
+        }
+        if !targets.is_empty() {
+            let mut message = Notification::message(from, MessageType::Headline, content);
+            message.id = Some(context.random_id().into());
+            context.count("pep", "notified", targets.len());
+            context.deliver_to_each(&targets, message);
+        }
+    }
+
+    /// Sends a resource the last items of these nodes.
+    async fn greet(&self, context: &mut Context<'_>, to: &Jid, names: Vec<&str>) -> Result<(), Refusal> {
+        let mut nodes = self.open(context).await?;
+        if !nodes.is_new() && context.presence_is_visible_to(to).await? {
+            for name in names {
+                nodes.greet(context, name, to).await?;
+            }
+        }
+        self.finish(context, nodes).await
+    }
+
+    /// What to tell `from` of a refusal. Strangers get one answer for everything but open nodes (T14).
+    async fn conceal(
+        &self,
+        context: &mut Context<'_>,
+        nodes: Transaction<'_>,
+        from: &Jid,
+        node: Option<&str>,
+        refusal: Refusal,
+    ) -> Refusal {
+        let is_open =
+            node.and_then(|node| nodes.options(node)).is_some_and(|options| options.get("access_model") == "open");
+        let may_know = is_open || nodes.knows(from);
+        nodes.close(context);
+        match context.presence_is_visible_to(from).await {
+            Ok(is_contact) if is_contact || may_know => refusal,
+            Ok(_) => stranger(),
+            Err(error) => error.into(),
+        }
+    }
+
+    async fn process(
+        &self,
+        context: &mut Context<'_>,
+        request: &IqRequest<'_>,
+        notifications: &mut Vec<Notification>,
+    ) -> Result<Option<Element>, Refusal> {
+        let mut nodes = self.open(context).await?;
+        match nodes.handle(context, request.from, request.stanza).await {
+            Ok(result) => self.commit(context, nodes, notifications).await.map(|()| result),
+            Err(refusal) => {
+                let payload = request.payload().ok();
+                let node = payload.as_ref().and_then(|pubsub| crate::xep0060_pubsub::verb(pubsub)?.attribute("node"));
+                Err(self.conceal(context, nodes, request.from, node, refusal).await)
+            }
+        }
+    }
+}
+
+fn log_failure(context: &Context<'_>, outcome: Result<(), Refusal>) -> Flow {
+    if let Err(refusal) = outcome {
+        tracing::debug!(account = %context.account.jid, error = ?refusal.error, "cannot send the last items of personal nodes");
+    }
+    Flow::Continue
+}
+
+fn interest<'a>(nodes: impl IntoIterator<Item = &'a String>) -> Bytes {
+    Element::new("", "nodes")
+        .with_children(nodes.into_iter().map(|node| Element::new("", "node").with("name", node)))
+        .to_bytes("")
+}
+
+#[async_trait]
+impl IqResponder for Pep {
+    async fn respond(&self, context: &mut Context<'_>, request: &IqRequest<'_>) {
+        let mut notifications = Vec::new();
+        let outcome = self.process(context, request, &mut notifications).await;
+        respond(context, request.stanza, outcome);
+        self.send(context, notifications).await;
+    }
+}
+
+#[async_trait]
+impl Hook<Signal> for Pep {
+    async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
+        if signal.name == EVENT {
+            self.deliver(context, signal.from.clone(), &signal.topic, signal.body.clone()).await;
+        } else if let (Ok(to), Ok(nodes)) = (signal.from.with_resource(&signal.topic), stored(&signal.body)) {
+            let outcome =
+                self.greet(context, &to, nodes.children().filter_map(|node| node.attribute("name")).collect()).await;
+            log_failure(context, outcome);
+        }
+        Flow::Continue
+    }
+}
+
+#[async_trait]
+impl Hook<SessionAvailable> for Pep {
+    async fn on(&self, context: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
+        if let (Some(caps), Some(this)) = (&self.caps, self.this.upgrade()) {
+            caps.update(context, &event.session, event.is_initial(), this).await;
+        }
+        Flow::Continue
+    }
+}
+
+#[async_trait]
+impl Listener for Pep {
+    async fn interested(&self, context: &mut Context<'_>, session: &Session, nodes: Vec<&String>) {
+        if nodes.is_empty() || context.store().is_away() {
+            return;
+        }
+        let outcome = async {
+            let ((contacts, mates), body) =
+                (context.contacts().await?.subscriptions(), interest(nodes.iter().copied()));
+            context.signal(INTEREST, session.jid.resource(), body.clone(), &contacts);
+            // A large group would cost a database read per member and login.
+            context.signal_online(INTEREST, session.jid.resource(), body, &mates);
+            self.greet(context, &session.jid, nodes.iter().map(|node| node.as_str()).collect()).await
+        }
+        .await;
+        log_failure(context, outcome);
+    }
+}
+
+/// A contact has approved the account's request, so its sessions get that contact's last items (§4.3.4).
+#[async_trait]
+impl Hook<InboundSubscription> for Pep {
+    async fn on(&self, context: &mut Context<'_>, event: &mut InboundSubscription) -> Flow {
+        let (StanzaType::Presence(PresenceType::Subscribed), Some(contact)) =
+            (event.stanza.kind, event.stanza.from_bare())
+        else {
+            return Flow::Continue;
+        };
+        let interests = crate::xep0115_caps::interests_by_session(context);
+        if !interests.is_empty()
+            && context.roster().await.is_ok_and(|roster| roster.get(&contact).is_some_and(|item| item.pending_out))
+        {
+            for (session, nodes) in interests {
+                context.signal(INTEREST, session.jid.resource(), interest(nodes.iter()), &[contact.clone().into()]);
+            }
+        }
+        Flow::Continue
+    }
+}
+
+/// The owner's answer to a subscription request.
+#[async_trait]
+impl Hook<InboundMessage> for Pep {
+    fn applies(&self, event: &InboundMessage) -> bool {
+        event.stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::DATA_FORMS, "x"))
+    }
+
+    async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
+        let Some(form) = authorization(&event.stanza) else { return Flow::Continue };
+        let Some(from) = event.stanza.from.as_ref().filter(|from| from.bare_str() == context.account.jid.as_str())
+        else {
+            return Flow::Continue;
+        };
+        let outcome = async {
+            let mut nodes = self.open(context).await?;
+            nodes.authorize(context, from, &form).await?;
+            self.finish(context, nodes).await
+        };
+        Box::pin(outcome).await.map_or_else(|refusal| Flow::Reject(refusal.into()), |()| Flow::Handled)
+    }
+}
+
+#[async_trait]
+impl DiscoNodes for Pep {
+    async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer {
+        if request.scope == Scope::Server {
+            return Ok(None);
+        }
+        let mut nodes = self.open(context).await?;
+        let answer = nodes.discover(context, request.from, query).await;
+        nodes.close(context);
+        match answer {
+            Ok(answer) => Ok(Some(answer)),
+            Err(refusal) if refusal.error.condition == Condition::ResourceConstraint => Err(refusal.into()),
+            // Disco then answers as for a node that does not exist.
+            Err(_) => Ok(None),
+        }
+    }
+
+    async fn items(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<Vec<DiscoItem>, StanzaError> {
+        if request.scope == Scope::Server {
+            return Ok(Vec::new());
+        }
+        let nodes = self.open(context).await?;
+        let items = nodes.list(context, request.from).await?;
+        nodes.close(context);
+        Ok(items)
+    }
+}

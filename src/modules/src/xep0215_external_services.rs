@@ -1,0 +1,250 @@
+//! XEP-0215: External Service Discovery (version 1.0.0): the STUN and TURN servers for calls.
+//!
+//! TURN credentials are derived from a secret that the TURN server shares (coturn's `use-auth-secret`), and expire by themselves.
+
+use std::fmt;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::sasl::{Hash, encode_base64, scram};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Secret, StanzaError};
+
+use crate::entity::hashed;
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 215,
+    title: "External Service Discovery",
+    version: "1.0.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "STUN and TURN, with time-limited credentials",
+};
+
+const NAMESPACE: &str = "urn:xmpp:extdisco:2";
+
+/// Key `external_services`.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables the module. It is advertised only if there are services.
+    pub enabled: bool,
+    /// STUN and TURN servers as URIs, such as "stun:turn.example.com" and "turn:turn.example.com:3478?transport=tcp".
+    pub services: Vec<ServiceUri>,
+    /// The secret that the TURN servers share.
+    pub secret: String,
+    /// A file with that secret, which is read at start-up.
+    pub secret_file: String,
+    /// Seconds for which TURN credentials are valid.
+    pub credentials_seconds: u32,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            enabled: true,
+            services: Vec::new(),
+            secret: String::new(),
+            secret_file: String::new(),
+            credentials_seconds: 86_400,
+        }
+    }
+}
+
+impl fmt::Debug for Config {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter
+            .debug_struct("Config")
+            .field("enabled", &self.enabled)
+            .field("services", &self.services)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Config {
+    /// Whether a TURN server is listed.
+    pub fn needs_secret(&self) -> bool {
+        self.enabled && self.services.iter().any(ServiceUri::is_restricted)
+    }
+}
+
+/// A STUN or TURN URI (RFC 7064, RFC 7065).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(with = "String")]
+pub struct ServiceUri {
+    text: String,
+    kind: String,
+    host: String,
+    port: u16,
+    transport: String,
+}
+
+impl TryFrom<String> for ServiceUri {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let parse = || {
+            let (kind, rest) = text.trim().split_once(':')?;
+            let kind = Some(kind.to_ascii_lowercase())
+                .filter(|kind| ["stun", "stuns", "turn", "turns"].contains(&kind.as_str()))?;
+            let (address, transport) =
+                rest.split_once("?transport=").unwrap_or((rest, if kind.ends_with('s') { "tcp" } else { "udp" }));
+            let (host, port) = match address.rsplit_once(':').filter(|_| !address.ends_with(']')) {
+                Some((host, port)) => (host, port.parse().ok().filter(|port| *port > 0)?),
+                None => (address, if kind.ends_with('s') { 5349 } else { 3478 }),
+            };
+            let ipv6 = host
+                .strip_prefix('[')
+                .and_then(|host| host.strip_suffix(']'))
+                .filter(|host| host.parse::<std::net::Ipv6Addr>().is_ok());
+            let is_name =
+                !host.is_empty() && host.chars().all(|letter| letter.is_alphanumeric() || "-._".contains(letter));
+            let host = ipv6.or(is_name.then_some(host))?.to_owned();
+            ["udp", "tcp"].contains(&transport).then(|| Self {
+                text: text.clone(),
+                kind,
+                host,
+                port,
+                transport: transport.to_owned(),
+            })
+        };
+        parse().ok_or_else(|| {
+            format!("{text:?} is not a STUN or TURN URI: write it as \"turn:turn.example.com:3478?transport=udp\"")
+        })
+    }
+}
+
+impl From<ServiceUri> for String {
+    fn from(uri: ServiceUri) -> Self {
+        uri.text
+    }
+}
+
+impl ServiceUri {
+    fn is_restricted(&self) -> bool {
+        self.kind.starts_with("turn")
+    }
+}
+
+/// The module. The server has put the content of `secret_file` into `secret`.
+pub struct ExternalServices(pub Config);
+
+impl Module for ExternalServices {
+    fn name(&self) -> &'static str {
+        "external_services"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        if !self.0.services.is_empty() {
+            hooks.server.feature(NAMESPACE);
+            hooks.iq_get(NAMESPACE, "services", Scope::Server, self.clone());
+            hooks.iq_get(NAMESPACE, "credentials", Scope::Server, self);
+        }
+    }
+}
+
+impl ExternalServices {
+    fn describe(&self, context: &Context<'_>, uri: &ServiceUri) -> Element {
+        let service = Element::new(NAMESPACE, "service")
+            .with("type", &uri.kind)
+            .with("host", &uri.host)
+            .with("port", uri.port.to_string())
+            .with("transport", &uri.transport);
+        if !uri.is_restricted() {
+            return service;
+        }
+        let sign = |text: &str| {
+            encode_base64(&scram::server_signature(Hash::Sha1, &Secret::from(self.0.secret.as_str()), text.as_bytes()))
+        };
+        let expires = context.now().0 / 1_000 + u64::from(self.0.credentials_seconds);
+        // TURN sends the user name in plaintext, so it is a pseudonym. It is stable, for the TURN server's per-user quotas.
+        let username = format!("{expires}:{}", hashed(&sign(context.account.jid.as_str())));
+        let service =
+            service.with("restricted", "true").with("expires", DateTime::from_unix_ms(expires * 1_000).to_string());
+        service.with("password", sign(&username)).with("username", username)
+    }
+}
+
+#[async_trait]
+impl IqHandler for ExternalServices {
+    async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        if context.session.is_none() {
+            return Err(StanzaError::new(Condition::Forbidden).with_text("The services are for this host's users."));
+        }
+        let payload = request.payload()?;
+        let asked = if payload.name() == "services" {
+            Some(&payload)
+        } else {
+            payload.child(NAMESPACE, "service").filter(|it| it.attribute("host").is_some())
+        };
+        let asked = asked.ok_or_else(|| {
+            StanzaError::new(Condition::BadRequest).with_text("Name the service by its host and type.")
+        })?;
+        let is_asked = |uri: &&ServiceUri| {
+            let attributes = [
+                ("type", &uri.kind),
+                ("host", &uri.host),
+                ("port", &uri.port.to_string()),
+                ("transport", &uri.transport),
+            ];
+            attributes.into_iter().all(|(name, value)| asked.attribute(name).is_none_or(|it| it == value))
+        };
+        let services = self.0.services.iter().filter(is_asked).map(|uri| self.describe(context, uri));
+        match Element::new(NAMESPACE, payload.name())
+            .with_optional("type", payload.attribute("type"))
+            .with_children(services)
+        {
+            answer if answer.name() == "credentials" && answer.nodes().is_empty() => {
+                Err(Condition::ItemNotFound.into())
+            }
+            answer => Ok(Some(answer)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::transcript::{asks, between, users, world};
+
+    #[test]
+    fn uris_are_parsed_with_their_defaults() {
+        let parse = |text: &str| {
+            ServiceUri::try_from(text.to_owned())
+                .map(|it| format!("{} {} {} {}", it.kind, it.host, it.port, it.transport))
+        };
+        assert_eq!(parse("stun:example.com").unwrap(), "stun example.com 3478 udp");
+        assert_eq!(parse("turns:[::1]").unwrap(), "turns ::1 5349 tcp");
+        assert_eq!(parse("TURN:192.0.2.1:80?transport=tcp").unwrap(), "turn 192.0.2.1 80 tcp");
+        for invalid in
+            ["example.com", "turn://example.com", "turn:", "turn:a:0", "turn:a:99999", "turn:a?transport=sctp"]
+        {
+            assert!(parse(invalid).unwrap_err().contains(invalid));
+        }
+    }
+
+    #[test]
+    fn only_turn_services_get_credentials() {
+        let world = world("external_services = { secret = 's', services = ['stun:s.example', 'turn:t.example'] }");
+        let [juliet] = users(&world, ["juliet"]);
+        let get =
+            |request: &str, pattern| asks(&juliet, "get", "example.com", &request.replace('~', NAMESPACE), pattern);
+        get("<services xmlns='~' type='stun'/>", "s.example !t.example !password");
+        let answer =
+            get("<credentials xmlns='~'><service host='t.example' type='turn'/></credentials>", "password= expires=");
+        assert!(!between(&answer, "username='", '\'').contains("juliet"));
+        get("<credentials xmlns='~'><service host='other.example' type='turn'/></credentials>", "item-not-found");
+        get("<credentials xmlns='~'/>", "bad-request");
+    }
+}

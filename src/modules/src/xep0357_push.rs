@@ -1,0 +1,451 @@
+//! XEP-0357: Push Notifications (version 0.4.1).
+//!
+//! A registration belongs to the resource that made it. It is notified of a message unless that resource has an active session. That
+//! includes room messages, call proposals (XEP-0353), and messages that were unacknowledged when the connection was lost.
+//!
+//! A notification is best effort. A permanent error from the app server removes the registration.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::StoreError;
+use vesta_engine::hooks::{
+    Activity, Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, IqResponse, Order, Scope, SessionActivity,
+    Timer, Watcher,
+};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::store::Change;
+use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
+use vesta_xmpp::stanza_error::{Condition, ErrorType};
+use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
+
+use crate::entity::{jid_of, stored};
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 357,
+    title: "Push Notifications",
+    version: "0.4.1",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "the user's server; no message text by default",
+};
+const CALLS: Spec = Spec {
+    number: 353,
+    title: "Jingle Message Initiation",
+    version: "0.8.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "proposals reach all devices, are archived, and trigger push notifications",
+};
+
+const NAMESPACE: &str = "urn:xmpp:push:0";
+const KEY: &str = "push";
+const TIMEOUT: Duration = Duration::from_secs(15);
+const REGISTRATION_BYTES_MAX: usize = 4_096;
+const BODY_CHARS_MAX: usize = 200;
+/// How many notifications a registration gets per [`TIMEOUT`]. One more follows at its end, for the messages beyond.
+const BURST: u8 = 8;
+
+/// Key `push`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables the module.
+    pub enabled: bool,
+    /// Tells the app server who sent the message.
+    pub include_sender: bool,
+    /// Tells the app server the first 200 characters of an unencrypted message.
+    pub include_body: bool,
+    /// Most registrations per account. A further one replaces the oldest.
+    pub registrations_max: usize,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: true, include_sender: false, include_body: false, registrations_max: 10 }
+    }
+}
+
+/// The module.
+pub struct Push(pub Config);
+
+impl Module for Push {
+    fn name(&self) -> &'static str {
+        "push"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC, CALLS]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.account.feature(NAMESPACE);
+        hooks.iq_set(NAMESPACE, "enable", Scope::OwnAccount, self.clone());
+        hooks.iq_set(NAMESPACE, "disable", Scope::OwnAccount, self.clone());
+        hooks.session_activity(Order::Copies, self.clone());
+        hooks.watcher(self);
+    }
+}
+
+/// An app server's address and node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Target {
+    service: Jid,
+    node: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+struct Registration {
+    target: Target,
+    resource: String,
+    /// The publish options, which usually hold a secret.
+    options: Option<Element>,
+    /// The notifications in the current burst, including those that were held back.
+    burst: u8,
+}
+
+/// Oldest first. Cached unless it is empty.
+#[derive(Clone, Default)]
+struct Registrations(Vec<Registration>);
+
+impl Registration {
+    /// From `<enable/>` or its stored form.
+    fn parse(element: &Element, resource: &str) -> Result<Self, StanzaError> {
+        let target = Target { service: jid_of(element, "jid")?, node: element.attribute("node").map(str::to_owned) };
+        Ok(Self {
+            target,
+            resource: resource.to_owned(),
+            options: element.child(ns::DATA_FORMS, "x").cloned(),
+            burst: 0,
+        })
+    }
+
+    fn to_element(&self) -> Element {
+        let element = Element::new("", "registration")
+            .with("jid", self.target.service.as_str())
+            .with_optional("node", self.target.node.as_ref());
+        element.with("resource", &self.resource).with_children(self.options.clone())
+    }
+}
+
+async fn load(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
+    if let Some(cached) = context.account.cached::<Registrations>() {
+        return Ok(cached.clone());
+    }
+    let Some(value) = context.data(KEY).await? else { return Ok(Registrations::default()) };
+    let all = stored(&value)?
+        .children()
+        .map(|it| Registration::parse(it, it.attribute("resource").unwrap_or_default()))
+        .collect::<Result<_, _>>();
+    let all = Registrations(all.map_err(|_| StoreError::Broken("a stored push registration is invalid".into()))?);
+    context.account.cache(all.clone());
+    Ok(all)
+}
+
+async fn save(context: &mut Context<'_>, all: Registrations) -> Result<(), StoreError> {
+    let (key, value) = (
+        KEY.to_owned(),
+        Element::new("", "push").with_children(all.0.iter().map(Registration::to_element)).to_bytes(""),
+    );
+    context.account.forget_cached::<Registrations>();
+    context
+        .write(vec![if all.0.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }])
+        .await?;
+    if !all.0.is_empty() {
+        context.account.cache(all);
+    }
+    context.reload_filters().await
+}
+
+#[async_trait]
+impl IqHandler for Push {
+    async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        let payload = request.payload()?;
+        let (asked, mut all) =
+            (Registration::parse(&payload, request.from.resource().unwrap_or_default())?, load(context).await?);
+        if payload.name() == "disable" {
+            all.0.retain(|it| {
+                it.target.service != asked.target.service || (asked.target.node.is_some() && it.target != asked.target)
+            });
+        } else if request.stanza.content.len() > REGISTRATION_BYTES_MAX {
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text("A push registration can have 4 KiB."));
+        } else if all.0.last().is_some_and(|it| it.to_element() == asked.to_element()) {
+            return Ok(None);
+        } else {
+            all.0.retain(|it| it.target != asked.target);
+            all.0.push(asked);
+            all.0.drain(..all.0.len().saturating_sub(self.0.registrations_max.max(1)));
+        }
+        Ok(save(context, all).await.map(|()| None)?)
+    }
+}
+
+/// Whether a stanza is a message that a person wants to know of.
+fn is_important(context: &Context<'_>, stanza: &Envelope) -> bool {
+    let (flags, Some(from)) = (stanza.flags, &stanza.from) else { return false };
+    let has_content = flags.has(Flags::BODY) || flags.has(Flags::CONTENT);
+    match stanza.kind {
+        // Neither a room's history nor the user's own words.
+        StanzaType::Message(MessageType::Groupchat) => {
+            has_content
+                && !flags.has(Flags::WELCOME)
+                && !context.sessions().iter().any(|session| session.directed.contains(from))
+        }
+        StanzaType::Message(MessageType::Chat | MessageType::Normal) => has_content && !flags.has(Flags::COPY),
+        _ => false,
+    }
+}
+
+impl Push {
+    fn summary(&self, stanza: &Envelope) -> Form {
+        let sender = stanza
+            .from
+            .as_ref()
+            .filter(|_| self.0.include_sender)
+            .map(|from| Field::new("last-message-sender", [from.as_str()]));
+        let message = self.0.include_body.then(|| stanza.to_element().ok()).flatten();
+        let body = message.as_ref().and_then(|message| message.child(ns::CLIENT, "body"));
+        let body = body.map(|body| {
+            Field::new("last-message-body", [body.text().chars().take(BODY_CHARS_MAX).collect::<String>()])
+        });
+        sender.into_iter().chain(body).fold(bare_summary(), Form::with)
+    }
+
+    /// Notifies the selected registrations of a message.
+    async fn notify(
+        &self,
+        context: &mut Context<'_>,
+        stanza: &Envelope,
+        selects: impl Fn(&Registration) -> bool + Send,
+    ) {
+        let mut all = match load(context).await {
+            Ok(all) => all,
+            Err(error) => {
+                return tracing::warn!(account = %context.account.jid, %error, "cannot load push registrations; check the database");
+            }
+        };
+        for registration in all.0.iter_mut().filter(|it| selects(it)) {
+            if registration.burst == 0 && context.after(TIMEOUT, Arc::new(registration.target.clone())).is_err() {
+                context.count("push", "dropped", 1);
+                continue;
+            }
+            registration.burst = registration.burst.saturating_add(1);
+            if registration.burst <= BURST {
+                publish(context, registration, &self.summary(stanza));
+            }
+        }
+        context.account.cache(all);
+    }
+}
+
+fn bare_summary() -> Form {
+    Form::of_type(FormKind::Submit, "urn:xmpp:push:summary").with(Field::new("message-count", ["1"]))
+}
+
+fn publish(context: &mut Context<'_>, Registration { target, options, .. }: &Registration, summary: &Form) {
+    let item = Element::new(ns::PUBSUB, "item")
+        .with_child(Element::new(NAMESPACE, "notification").with_child(summary.to_element()));
+    let publish = Element::new(ns::PUBSUB, "publish").with_optional("node", target.node.as_ref()).with_child(item);
+    let options = options.clone().map(|form| Element::new(ns::PUBSUB, "publish-options").with_child(form));
+    let request = Element::new(ns::PUBSUB, "pubsub").with_child(publish).with_children(options);
+    let is_sent = context.domain_kind(target.service.domain()).is_some()
+        && context.request(IqType::Set, target.service.clone(), &request, TIMEOUT, Arc::new(target.clone())).is_ok();
+    context.count("push", if is_sent { "sent" } else { "dropped" }, 1);
+}
+
+#[async_trait]
+impl Watcher for Push {
+    async fn watches(&self, context: &mut Context<'_>) -> Result<bool, StoreError> {
+        Ok(!load(context).await?.0.is_empty())
+    }
+
+    async fn message(&self, context: &mut Context<'_>, stanza: &Envelope) {
+        if is_important(context, stanza) {
+            let mut active = context.sessions();
+            active.retain(|session| context.activity(session) == Activity::Active);
+            // A room sends each of its occupant's resources a message of its own.
+            let only = stanza
+                .to
+                .as_ref()
+                .and_then(Jid::resource)
+                .filter(|_| stanza.kind == StanzaType::Message(MessageType::Groupchat));
+            self.notify(context, stanza, |it| {
+                only.is_none_or(|only| only == it.resource)
+                    && !active.iter().any(|session| session.jid.resource() == it.resource)
+            })
+            .await;
+        }
+    }
+}
+
+#[async_trait]
+impl Hook<SessionActivity> for Push {
+    fn applies(&self, event: &SessionActivity) -> bool {
+        event.activity == Activity::Detached
+    }
+
+    async fn on(&self, context: &mut Context<'_>, SessionActivity { session, .. }: &mut SessionActivity) -> Flow {
+        if context.account.cached::<Registrations>().is_some()
+            && let Some(stanza) = context.unacked(session).into_iter().rfind(|stanza| is_important(context, stanza))
+        {
+            self.notify(context, &stanza, |it| it.resource == session.jid.resource()).await;
+        }
+        Flow::Continue
+    }
+}
+
+/// The end of a burst.
+#[async_trait]
+impl Hook<Timer> for Target {
+    async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
+        let Some(mut all) = context.account.take_cached::<Registrations>() else { return Flow::Continue };
+        for registration in all.0.iter_mut().filter(|it| it.target == *self) {
+            if std::mem::take(&mut registration.burst) > BURST {
+                publish(context, registration, &bare_summary());
+            }
+        }
+        context.account.cache(all);
+        Flow::Continue
+    }
+}
+
+/// §7.1. An app server that is down or unreachable must not cost its users their registrations.
+fn is_permanent(response: &Envelope) -> bool {
+    use Condition::{InternalServerError, RemoteServerNotFound, RemoteServerTimeout, ServiceUnavailable};
+    let error = response.to_element().ok().and_then(|iq| iq.child(ns::CLIENT, "error").map(StanzaError::from_element));
+    error.is_some_and(|error| {
+        error.kind != ErrorType::Wait
+            && ![InternalServerError, RemoteServerNotFound, RemoteServerTimeout, ServiceUnavailable]
+                .contains(&error.condition)
+    })
+}
+
+#[async_trait]
+impl Hook<IqResponse> for Target {
+    async fn on(&self, context: &mut Context<'_>, IqResponse { stanza }: &mut IqResponse) -> Flow {
+        if stanza.as_ref().is_none_or(|response| response.kind.is_error()) {
+            context.count("push", "failed", 1);
+        }
+        if stanza.as_deref().is_some_and(is_permanent) {
+            let removal = async {
+                let mut all = load(context).await?;
+                all.0.retain(|it| it.target != *self);
+                save(context, all).await
+            };
+            match removal.await {
+                Ok(()) => context.count("push", "unregistered", 1),
+                Err(error) => {
+                    tracing::warn!(account = %context.account.jid, %error, "cannot remove a refused push registration; check the database")
+                }
+            }
+        }
+        Flow::Continue
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_engine::testing::{Actor, World};
+
+    use super::*;
+    use crate::transcript::{asks, between, chat, form, gets, iq, received, users, world};
+
+    const JULIET: &str = "juliet@example.com";
+
+    /// Juliet's phone, registered with the app server, and Romeo.
+    fn scene(world: &World) -> [Actor<'_>; 3] {
+        let actors = users(world, ["juliet", "app", "romeo"]);
+        let enable = format!(
+            "<enable xmlns='{NAMESPACE}' jid='app@example.com/pc' node='token'>{}</enable>",
+            form("", "secret=s3")
+        );
+        asks(&actors[0], "set", "", &enable, "result");
+        actors
+    }
+
+    #[test]
+    fn only_sessions_that_are_not_active_are_notified_and_without_text() {
+        let world = world("");
+        let [juliet, app, romeo] = scene(&world);
+        chat(&romeo, JULIET);
+        app.receives_nothing();
+        let pushed = "from='juliet@example.com' node='token' s3 message-count !words !romeo";
+        // The message is still unacknowledged.
+        juliet.becomes(Activity::Detached);
+        gets(&app, &[pushed]);
+        for activity in [Activity::Detached, Activity::Inactive] {
+            world.forget_received();
+            juliet.becomes(activity);
+            chat(&romeo, JULIET);
+            gets(&app, &[pushed]);
+        }
+        juliet.disconnects();
+        world.forget_caches();
+        romeo.sends(&format!(
+            "<message type='chat' to='{JULIET}'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>"
+        ));
+        app.receives_nothing();
+        romeo.sends(&format!(
+            "<message type='chat' to='{JULIET}'><propose xmlns='urn:xmpp:jingle-message:0' id='c'/></message>"
+        ));
+        gets(&app, &[pushed]);
+    }
+
+    #[test]
+    fn room_message_is_pushed_with_the_configured_details() {
+        let world = world("push = { include_sender = true, include_body = true }");
+        let [juliet, app, romeo] = scene(&world);
+        for (actor, nick) in [(&juliet, 'J'), (&romeo, 'R')] {
+            actor.sends(&format!("<presence to='ball@rooms.example.com/{nick}'><x xmlns='{}'/></presence>", ns::MUC));
+            let open = format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form("", ""));
+            iq(&juliet, "set", "ball@rooms.example.com", &open);
+        }
+        juliet.becomes(Activity::Inactive);
+        for sender in [&juliet, &romeo] {
+            sender.sends("<message type='groupchat' to='ball@rooms.example.com'><body>dance</body></message>");
+        }
+        gets(&app, &["ball@rooms.example.com/R dance"]);
+    }
+
+    #[test]
+    fn only_a_permanent_error_removes_the_registration() {
+        let world = world("");
+        let [juliet, app, romeo] = scene(&world);
+        juliet.disconnects();
+        for (kind, condition) in
+            [("wait", "resource-constraint"), ("cancel", "service-unavailable"), ("cancel", "item-not-found")]
+        {
+            chat(&romeo, JULIET);
+            let request = gets(&app, &["<publish"]);
+            let error =
+                format!("<error type='{kind}'><{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>");
+            app.sends(&format!(
+                "<iq type='error' id='{}' to='{JULIET}'>{error}</iq>",
+                between(&request, " id='", '\'')
+            ));
+        }
+        world.forget_caches();
+        chat(&romeo, JULIET);
+        app.receives_nothing();
+        assert_eq!(world.count("push unregistered"), 1);
+    }
+
+    #[test]
+    fn flood_is_cut_to_a_burst_and_one_more_until_it_is_disabled() {
+        let world = world("");
+        let [juliet, app, romeo] = scene(&world);
+        juliet.becomes(Activity::Inactive);
+        (0..20).for_each(|_| chat(&romeo, JULIET));
+        assert_eq!(received(&app).len(), usize::from(BURST));
+        world.advance(TIMEOUT.as_millis() as u64);
+        gets(&app, &["<publish"]);
+        world.forget_received();
+        asks(&juliet, "set", "", &format!("<disable xmlns='{NAMESPACE}' jid='app@example.com/pc'/>"), "result");
+        chat(&romeo, JULIET);
+        app.receives_nothing();
+    }
+}

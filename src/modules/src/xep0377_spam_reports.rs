@@ -1,0 +1,175 @@
+//! XEP-0377: Spam Reporting (version 0.4.0): reports that come with a block (XEP-0191).
+//!
+//! They are stored with the reporter's account, for `vesta ctl report list`, and can be sent to administrators as messages.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::store::Change;
+use vesta_engine::{DeliveryClass, StoreError};
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
+
+use crate::Account;
+use crate::entity::{jid_of, stored};
+
+/// The specification.
+pub const SPEC: Spec =
+    Spec { number: 377, title: "Spam Reporting", version: "0.4.0", status: Status::Complete, since: "0.1.1", note: "" };
+
+/// The namespace of an administrator's `<list after=''/>` to the host.
+pub const ADMINISTRATION: &str = "urn:vesta:reports";
+const NAMESPACE: &str = "urn:xmpp:reporting:1";
+const OLD_NAMESPACE: &str = "urn:xmpp:reporting:0";
+const KEY: &str = "reports";
+/// An account keeps its newest reports.
+const REPORTS_MAX: usize = 50;
+const TEXT_CHARS_MAX: usize = 500;
+/// Accounts per page of the list.
+const PAGE: u32 = 20;
+
+/// Key `spam_reports`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables the module. It needs `modules.blocking`.
+    pub enabled: bool,
+    /// Accounts that get a message for each report.
+    pub notify: Vec<Account>,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: true, notify: Vec::new() }
+    }
+}
+
+/// The module.
+pub struct SpamReports(pub Config);
+
+impl Module for SpamReports {
+    fn name(&self) -> &'static str {
+        "spam_reports"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.server.feature(NAMESPACE).feature(OLD_NAMESPACE);
+        hooks.admin(ADMINISTRATION, self);
+    }
+}
+
+/// The report in an item of a block request, in its stored form.
+fn report(context: &Context<'_>, item: &Element) -> Option<Element> {
+    let report = item.child(NAMESPACE, "report").or_else(|| item.child(OLD_NAMESPACE, "report"))?;
+    let is_abuse = report.attribute("reason") == Some("urn:xmpp:reporting:abuse")
+        || report.child(OLD_NAMESPACE, "abuse").is_some();
+    let shorten = |text: &str| text.chars().take(TEXT_CHARS_MAX).collect::<String>();
+    let ids: Vec<_> = report
+        .children()
+        .filter(|child| child.is(ns::STANZA_ID, "stanza-id"))
+        .filter_map(|it| it.attribute("id"))
+        .collect();
+    let stored = Element::new(ADMINISTRATION, "report")
+        .with("jid", jid_of(item, "jid").ok()?.as_str())
+        .with("by", context.account.jid.as_str());
+    let stored = stored
+        .with("at", DateTime::from_unix_ms(context.now().0).to_string())
+        .with("reason", if is_abuse { "abuse" } else { "spam" });
+    Some(
+        stored
+            .with("messages", shorten(&ids.join(" ")))
+            .with_text(shorten(&report.child(report.namespace(), "text").map(Element::text).unwrap_or_default())),
+    )
+}
+
+impl SpamReports {
+    /// Files the reports of a block request. A JID that the account has reported before is not reported again.
+    pub(crate) async fn file(&self, context: &mut Context<'_>, block: &Element) -> Result<(), StoreError> {
+        let mut new: Vec<_> = block.children().filter_map(|item| report(context, item)).take(REPORTS_MAX).collect();
+        if new.is_empty() {
+            return Ok(());
+        }
+        let old = context.data(KEY).await?.map(|value| stored(&value)).transpose()?;
+        let old: Vec<_> = old.iter().flat_map(Element::children).cloned().collect();
+        new.retain(|report| !old.iter().any(|other| other.attribute("jid") == report.attribute("jid")));
+        let kept = old.iter().chain(&new).skip((old.len() + new.len()).saturating_sub(REPORTS_MAX)).cloned();
+        context
+            .write(vec![Change::DataPut {
+                key: KEY.into(),
+                value: Element::new(ADMINISTRATION, "list").with_children(kept).to_bytes(""),
+            }])
+            .await?;
+        context.count("spam_reports", "reported", new.len());
+        if !new.is_empty() {
+            self.notify(context, &new);
+        }
+        Ok(())
+    }
+
+    fn notify(&self, context: &Context<'_>, reports: &[Element]) {
+        let line = |report: &Element| {
+            let [by, jid, reason] = ["by", "jid", "reason"].map(|name| report.attribute(name).unwrap_or_default());
+            format!("{by} has reported {jid} for {reason}: {:?}", report.text())
+        };
+        let mut message = Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Chat)) }
+            .with_from(context.account.jid.to_domain());
+        message.append(
+            &Element::new(ns::CLIENT, "body").with_text(reports.iter().map(line).collect::<Vec<_>>().join("\n")),
+        );
+        let to = self
+            .0
+            .notify
+            .iter()
+            .filter(|it| context.domain_kind(it.0.domain()).is_some())
+            .map(|it| Jid::from(it.0.clone()));
+        context.send(DeliveryClass::Durable, message, &to.collect::<Vec<_>>());
+    }
+}
+
+#[async_trait]
+impl IqHandler for SpamReports {
+    async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        let after = request.payload()?.attribute("after").and_then(|after| BareJid::parse(after).ok());
+        let page = context.store().data_by_account(&context.host.domain, KEY, after.as_ref(), PAGE).await?;
+        let mut list =
+            Element::new(ADMINISTRATION, "list").with_optional("last", page.last().map(|(last, _)| last.as_str()));
+        for (_, value) in page {
+            list = list.with_children(stored(&value)?.children().cloned());
+        }
+        Ok(Some(list))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::transcript::{asks, gets, users, world};
+
+    #[test]
+    fn report_is_stored_and_announced_once() {
+        let world = world("spam_reports.notify = ['admin@example.com']");
+        let [juliet, admin] = users(&world, ["juliet", "admin"]);
+        let report =
+            format!("<report xmlns='{NAMESPACE}' reason='urn:xmpp:reporting:abuse'><text>Threats</text></report>");
+        for _ in 0..2 {
+            asks(
+                &juliet,
+                "set",
+                "",
+                &format!("<block xmlns='urn:xmpp:blocking'><item jid='tybalt@example.net'>{report}</item></block>"),
+                "result",
+            );
+        }
+        gets(&admin, &["juliet@example.com tybalt@example.net abuse Threats"]);
+        let list = world.ask("example.com", false, &format!("<list xmlns='{ADMINISTRATION}'/>")).unwrap().unwrap();
+        assert_eq!(Vec::from_iter(list.children().map(Element::text)), ["Threats"]);
+    }
+}

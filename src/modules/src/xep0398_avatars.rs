@@ -1,0 +1,196 @@
+//! XEP-0398: User Avatar to vCard-Based Avatars Conversion (version 1.0.0).
+//!
+//! The PEP avatar (XEP-0084) is the account's avatar. A vCard's photo is published there, a vCard is read with the PEP avatar as its
+//! photo, and presence gets its hash (XEP-0153). Those without access to the avatar's nodes see no photo.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order, OutboundPresence};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_xmpp::envelope::Name;
+use vesta_xmpp::sasl::{Hash, decode_base64, encode_base64};
+use vesta_xmpp::{Element, Flags, Jid, StanzaError, ns};
+
+use crate::entity::{hex, without_child};
+use crate::refusal::Refusal;
+use crate::xep0054_vcard::{self, Extension};
+use crate::xep0060_pubsub::{Preset, Transaction};
+use crate::xep0163_pep::{Conversions, Import, Pep, Publication};
+
+pub use crate::switch::Switch as Config;
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 398,
+    title: "User Avatar to vCard-Based Avatars Conversion",
+    version: "1.0.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "",
+};
+const USER_AVATAR: Spec =
+    Spec { number: 84, title: "User Avatar", version: "1.1.4", status: Status::Complete, since: "0.1.1", note: "" };
+const VCARD_AVATARS: Spec = Spec {
+    number: 153,
+    title: "vCard-Based Avatars",
+    version: "1.1.1",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "",
+};
+
+const DATA: &str = "urn:xmpp:avatar:data";
+const METADATA: &str = "urn:xmpp:avatar:metadata";
+const UPDATE: &str = "vcard-temp:x:update";
+/// A vCard is public, and so is the avatar made from it.
+const PUBLIC: Preset = &[("access_model", "open")];
+
+/// The module.
+pub struct Avatars(pub(crate) Arc<Pep>);
+
+pub(crate) fn extend(conversions: &mut Conversions) {
+    conversions.presets.push((DATA, &[("send_last_published_item", "on_sub")]));
+    conversions.imports.push(Import { key: xep0054_vcard::KEY, convert: publications });
+}
+
+impl Module for Avatars {
+    fn name(&self) -> &'static str {
+        "avatars"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC, USER_AVATAR, VCARD_AVATARS]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.account.feature("urn:xmpp:pep-vcard-conversion:0");
+        hooks.outbound_presence(Order::Changes, self);
+    }
+}
+
+/// The data and the metadata of a vCard's photo, if it has one.
+fn publications(card: &Element) -> Vec<Publication> {
+    let photo = card.child(ns::VCARD, "PHOTO");
+    let text = |name| photo.and_then(|photo| photo.child(ns::VCARD, name)).map(Element::text);
+    let image = text("BINVAL").and_then(|text| decode_base64(&text.split_whitespace().collect::<String>()).ok());
+    let Some(image) = image.filter(|image| !image.is_empty()) else { return Vec::new() };
+    let (id, kind) = (hex(&Hash::Sha1.of(&image)), text("TYPE").filter(|kind| !kind.trim().is_empty()));
+    let info = Element::new(METADATA, "info")
+        .with("id", &id)
+        .with("bytes", image.len().to_string())
+        .with("type", kind.as_deref().map_or("image/png", str::trim));
+    let (data, metadata) = (
+        Element::new(DATA, "data").with_text(encode_base64(&image)),
+        Element::new(METADATA, "metadata").with_child(info),
+    );
+    vec![
+        Publication { node: DATA, options: PUBLIC, id: id.clone(), payload: data },
+        Publication { node: METADATA, options: PUBLIC, id, payload: metadata },
+    ]
+}
+
+/// The hash of the current avatar. The item that disables the avatar has no hash as its id.
+async fn current(context: &Context<'_>, nodes: &mut Transaction<'_>) -> Result<Option<String>, Refusal> {
+    Ok(nodes
+        .last_id(context, METADATA)
+        .await?
+        .filter(|id| id.len() == 40 && id.bytes().all(|byte| byte.is_ascii_hexdigit())))
+}
+
+/// The current avatar as a vCard's photo, if `reader` has access to it.
+async fn photo(
+    context: &mut Context<'_>,
+    nodes: &mut Transaction<'_>,
+    reader: &Jid,
+) -> Result<Option<Element>, Refusal> {
+    if !nodes.may_read(context, DATA, reader).await? {
+        return Ok(None);
+    }
+    let metadata = nodes.newest(context, METADATA, 1).await?.pop().and_then(|item| item.payload);
+    let info = metadata
+        .iter()
+        .flat_map(Element::children)
+        .find(|info| info.is(METADATA, "info") && info.attribute("url").is_none());
+    let Some((id, kind)) = info.and_then(|info| info.attribute("id").zip(info.attribute("type"))) else {
+        return Ok(None);
+    };
+    let data = nodes.item(context, DATA, id).await?.and_then(|item| item.payload);
+    let field = |name, text: String| Element::new(ns::VCARD, name).with_text(text);
+    Ok(data.map(|data| {
+        Element::new(ns::VCARD, "PHOTO").with_child(field("TYPE", kind.into())).with_child(field("BINVAL", data.text()))
+    }))
+}
+
+#[async_trait]
+impl Extension for Avatars {
+    async fn saving(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
+        let (mut nodes, mut publications) = (self.0.open(context).await?, publications(card));
+        match (current(context, &mut nodes).await?, publications.first()) {
+            (Some(hash), Some(new)) if hash == new.id => publications.clear(),
+            (Some(_), None) => publications.push(Publication {
+                node: METADATA,
+                options: PUBLIC,
+                id: "none".into(),
+                payload: Element::new(METADATA, "metadata"),
+            }),
+            _ => {}
+        }
+        Ok(self.0.publish(context, nodes, publications).await?)
+    }
+
+    async fn reading(
+        &self,
+        context: &mut Context<'_>,
+        reader: &Jid,
+        card: &mut Option<Element>,
+    ) -> Result<(), StanzaError> {
+        let mut nodes = self.0.open(context).await?;
+        if nodes.options(METADATA).is_some() {
+            let photo = photo(context, &mut nodes, reader).await?;
+            // A photo that is only a URL is no avatar, and stays.
+            if let Some(card) = card.as_mut().filter(|card| photo.is_some() || !publications(card).is_empty()) {
+                while card.take_child(ns::VCARD, "PHOTO").is_some() {}
+            }
+            if let Some(photo) = photo {
+                card.get_or_insert_with(|| Element::new(ns::VCARD, "vCard")).push(photo);
+            }
+        }
+        nodes.close(context);
+        Ok(())
+    }
+}
+
+impl Avatars {
+    /// The hash to put into presence. Directed presence may go to strangers.
+    async fn hash(&self, context: &mut Context<'_>, is_directed: bool) -> Result<Option<String>, Refusal> {
+        let mut nodes = self.0.open(context).await?;
+        let model = nodes.options(METADATA).map(|options| options.get("access_model"));
+        let is_shown = model == Some("open") || (model == Some("presence") && !is_directed);
+        let hash = if is_shown { current(context, &mut nodes).await? } else { None };
+        nodes.close(context);
+        Ok(hash)
+    }
+}
+
+#[async_trait]
+impl Hook<OutboundPresence> for Avatars {
+    async fn on(&self, context: &mut Context<'_>, OutboundPresence { stanza }: &mut OutboundPresence) -> Flow {
+        // Presence must not wait for the database, nor fail with it.
+        if context.store().is_away() {
+            return Flow::Continue;
+        }
+        let Ok(Some(hash)) = self.hash(context, stanza.to.is_some()).await else { return Flow::Continue };
+        if stanza
+            .to_element()
+            .is_ok_and(|presence| presence.child(UPDATE, "x").and_then(|x| x.child(UPDATE, "photo")).is_none())
+        {
+            let stanza = Arc::make_mut(stanza);
+            without_child(stanza, UPDATE, "x");
+            stanza.append(&Element::new(UPDATE, "x").with_child(Element::new(UPDATE, "photo").with_text(hash)));
+            stanza.payload.get_or_insert_with(|| Name::new(UPDATE, "x"));
+            stanza.flags.set(Flags::OTHER);
+        }
+        Flow::Continue
+    }
+}

@@ -1,0 +1,403 @@
+//! XEP-0401: Ad-hoc Account Invitation Generation (version 0.5.0), with pre-authenticated subscriptions (XEP-0379) and registration
+//! (XEP-0445).
+//!
+//! An invitation is a link with a token, which can be used once. It makes its recipient a contact of its creator, lets the recipient
+//! register an account, or both. `tokens` stores them.
+
+mod tokens;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::hooks::{
+    Context, DiscoNodes, Flow, Hook, Hooks, InboundSubscription, IqAnswer, IqHandler, IqRequest, Order,
+    RegistrationHandler, Scope,
+};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_xmpp::payload::command::{self, Action, Command};
+use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
+use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Jid, PresenceType, StanzaError, StanzaType, jid, ns};
+
+use crate::Account;
+use crate::entity::{boolean, hashed};
+use crate::xep0077_registration::{self, NewAccount};
+
+pub use tokens::{NAMESPACE, service_address};
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 401,
+    title: "Ad-hoc Account Invitation Generation",
+    version: "0.5.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "without a landing page",
+};
+const SUBSCRIPTIONS: Spec = Spec {
+    number: 379,
+    title: "Pre-Authenticated Roster Subscription",
+    version: "0.3.3",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "",
+};
+const REGISTRATION: Spec = Spec {
+    number: 445,
+    title: "Pre-Authenticated In-Band Registration",
+    version: "0.2.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "off by default",
+};
+
+const INVITE: &str = "urn:xmpp:invite#invite";
+const CREATE_ACCOUNT: &str = "urn:xmpp:invite#create-account";
+
+/// Key `invitations`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Lets users create links that make their recipients contacts.
+    pub enabled: bool,
+    /// Whose invitations can also register an account, even if `modules.registration` is off.
+    pub accounts: Accounts,
+    /// Accounts that may invite as administrators, besides `vesta ctl`.
+    pub administrators: Vec<Account>,
+    /// Days until an invitation expires.
+    pub valid_days: u32,
+    /// Most open invitations per user.
+    pub open_max: usize,
+}
+
+/// Who may invite people to register.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Accounts {
+    /// Nobody.
+    Nobody,
+    /// Administrators.
+    Administrators,
+    /// Every user.
+    Users,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: true, accounts: Accounts::Nobody, administrators: Vec::new(), valid_days: 7, open_max: 20 }
+    }
+}
+
+/// The module.
+pub struct Invitations {
+    config: Config,
+    registration: NewAccount,
+    /// Whether people can also register without an invitation.
+    is_registration_open: bool,
+}
+
+impl Module for Invitations {
+    fn name(&self) -> &'static str {
+        "invitations"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC, SUBSCRIPTIONS, REGISTRATION]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        let Some(service) = service_address(&hooks.host().domain) else { return };
+        hooks.server.feature(ns::COMMANDS);
+        hooks.iq_set(ns::COMMANDS, "command", Scope::Server, self.clone());
+        hooks.inbound_subscription(Order::Changes, self.clone());
+        hooks.nodes.push(self.clone());
+        if self.config.accounts != Accounts::Nobody {
+            hooks.registration(self.clone());
+        }
+        hooks.service(service.domain().to_owned(), self);
+    }
+}
+
+/// Sends a request to the host's service. `None`: there is no invitation that allows it.
+async fn ask(context: &Context<'_>, request: Element) -> IqAnswer {
+    let service = service_address(&context.host.domain).ok_or(Condition::InternalServerError)?;
+    Ok(context.administer(&service, request).await?)
+}
+
+/// A request about the invitation whose token is in `preauth`.
+fn about(verb: &str, preauth: &Element) -> Element {
+    Element::new(NAMESPACE, verb).with("id", hashed(preauth.attribute("token").unwrap_or_default()))
+}
+
+/// Approves a contact's subscription in advance, and asks for the same.
+async fn befriend(context: &mut Context<'_>, contact: &Jid, preauth: Option<&Element>) -> Result<(), StanzaError> {
+    context.send_subscription(PresenceType::Subscribed, contact, None).await?;
+    context.send_subscription(PresenceType::Subscribe, contact, preauth).await
+}
+
+impl Invitations {
+    /// With its configuration, and that of registration.
+    pub fn new(config: &Config, registration: &xep0077_registration::Config) -> Self {
+        let is_registration_open = registration.enabled && registration.new_accounts;
+        Self {
+            config: config.clone(),
+            registration: NewAccount { instructions: registration.instructions.clone() },
+            is_registration_open,
+        }
+    }
+
+    fn is_administrator(&self, account: &str) -> bool {
+        self.config.administrators.iter().any(|it| it.0.as_str() == account)
+    }
+
+    /// The nodes and names of the commands that the requester may execute.
+    fn commands(&self, context: &Context<'_>) -> Vec<(&'static str, &'static str)> {
+        let creates_accounts =
+            self.config.accounts != Accounts::Nobody && self.is_administrator(context.account.jid.as_str());
+        let commands = [
+            Some((INVITE, "Invite a contact")),
+            creates_accounts.then_some((CREATE_ACCOUNT, "Invite someone to register")),
+        ];
+        commands.into_iter().flatten().filter(|_| context.session.is_some()).collect()
+    }
+}
+
+fn account_form() -> Form {
+    let field =
+        |name, kind, label: &str| Field { kind: Some(kind), label: Some(label.into()), ..Field::new(name, [""; 0]) };
+    Form::new(FormKind::Form).with(field("username", FieldKind::TextSingle, "User name (optional)")).with(field(
+        "roster-subscription",
+        FieldKind::Boolean,
+        "Add to my contacts",
+    ))
+}
+
+#[async_trait]
+impl IqHandler for Invitations {
+    async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        let mut command = Command::parse(&request.payload()?)?;
+        if !self.commands(context).iter().any(|(node, _)| *node == command.node) {
+            return Err(if [INVITE, CREATE_ACCOUNT].contains(&&*command.node) {
+                Condition::Forbidden
+            } else {
+                Condition::ItemNotFound
+            }
+            .into());
+        }
+        command.session.get_or_insert_with(|| context.random_id());
+        let (creator, flag) = (context.account.jid.as_str(), |is_set: bool| is_set.then_some("true"));
+        let create = Element::new(NAMESPACE, "create").with("creator", creator);
+        let create = match (command.node.as_str(), &command.form) {
+            _ if command.action == Some(Action::Cancel) => {
+                return Ok(Some(command.answer(command::Status::Canceled, None).to_element()));
+            }
+            (INVITE, _) => {
+                let registers = self.config.accounts == Accounts::Users || self.commands(context).len() > 1;
+                create.with("contact", "true").with_optional("account", flag(registers))
+            }
+            (_, None) => {
+                return Ok(Some(command.answer(command::Status::Executing, Some(account_form())).to_element()));
+            }
+            (_, Some(form)) => {
+                let username =
+                    form.value("username").filter(|name| !name.is_empty()).map(jid::prepare_local).transpose();
+                let username =
+                    username.map_err(|error| StanzaError::new(Condition::JidMalformed).with_text(error.to_string()))?;
+                let subscribes = form.value("roster-subscription").and_then(boolean) == Some(true);
+                create
+                    .with("account", "true")
+                    .with("register", "true")
+                    .with_optional("username", username)
+                    .with_optional("contact", flag(subscribes))
+            }
+        };
+        let invitation = ask(context, create).await?.ok_or(Condition::InternalServerError)?;
+        let (Some(uri), Some(expires)) = (invitation.attribute("uri"), invitation.attribute("expires")) else {
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text(invitation.text()));
+        };
+        let field = |name, label: &str, value: &str| Field {
+            kind: Some(FieldKind::TextSingle),
+            label: Some(label.into()),
+            ..Field::new(name, [value])
+        };
+        let form = Form::of_type(FormKind::Result, "urn:xmpp:invite#invitation")
+            .with(field("uri", "Link", uri))
+            .with(field("expire", "Valid until", expires));
+        Ok(Some(command.answer(command::Status::Completed, Some(form)).to_element()))
+    }
+}
+
+#[async_trait]
+impl DiscoNodes for Invitations {
+    async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer {
+        let (node, commands) =
+            (query.attribute("node").filter(|_| request.scope == Scope::Server), self.commands(context));
+        if node == Some(ns::COMMANDS) && query.namespace() == ns::DISCO_ITEMS {
+            let item = |(node, name): (&str, &str)| Item {
+                jid: context.account.jid.to_domain().into(),
+                node: Some(node.into()),
+                name: Some(name.into()),
+            };
+            return Ok(Some(
+                Items { node: Some(ns::COMMANDS.into()), items: commands.into_iter().map(item).collect() }.to_element(),
+            ));
+        }
+        let command = commands.into_iter().find(|(its, _)| Some(*its) == node && query.namespace() == ns::DISCO_INFO);
+        Ok(command.map(|(node, name)| {
+            let (identities, features) = (
+                vec![Identity::new("automation", "command-node").with_name(name)],
+                vec![ns::COMMANDS.into(), ns::DATA_FORMS.into()],
+            );
+            Info { node: Some(node.into()), identities, features, forms: Vec::new() }.to_element()
+        }))
+    }
+}
+
+/// XEP-0379 §3.4. A request with an invalid token goes to the user like any other.
+#[async_trait]
+impl Hook<InboundSubscription> for Invitations {
+    fn applies(&self, InboundSubscription { stanza }: &InboundSubscription) -> bool {
+        stanza.kind == StanzaType::Presence(PresenceType::Subscribe) && stanza.payload.is_some()
+    }
+
+    async fn on(&self, context: &mut Context<'_>, InboundSubscription { stanza }: &mut InboundSubscription) -> Flow {
+        let preauth = stanza.to_element().ok().and_then(|mut presence| presence.take_child(ns::PREAUTH, "preauth"));
+        let (Some(preauth), Some(contact)) = (preauth, stanza.from_bare()) else { return Flow::Continue };
+        let outcome = match ask(
+            context,
+            about("accept", &preauth).with("creator", context.account.jid.as_str()).with("by", contact.as_str()),
+        )
+        .await
+        {
+            Ok(Some(_)) => befriend(context, &contact, None).await,
+            other => other.map(drop),
+        };
+        outcome.map_or_else(Flow::Reject, |()| Flow::Continue)
+    }
+}
+
+fn invalid_token() -> StanzaError {
+    StanzaError::new(Condition::ItemNotFound)
+        .with_text("The invitation is invalid, used, expired, or for another user name.")
+}
+
+#[async_trait]
+impl RegistrationHandler for Invitations {
+    async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        let payload = request.payload()?;
+        if payload.is(ns::PREAUTH, "preauth") {
+            return ask(context, about("check", &payload)).await?.map(|_| None).ok_or_else(invalid_token);
+        }
+        let (Some(preauth), Some(username)) =
+            (payload.child(ns::PREAUTH, "preauth"), context.account.jid.local().map(str::to_owned))
+        else {
+            if request.is_set() && !self.is_registration_open && context.account.jid.local().is_some() {
+                return Err(StanzaError::new(Condition::NotAllowed).with_text("Registration needs an invitation."));
+            }
+            return self.registration.answer(context, request).await;
+        };
+        let invitation =
+            ask(context, about("claim", preauth).with("username", &username)).await?.ok_or_else(invalid_token)?;
+        if let Err(error) = self.registration.answer(context, request).await {
+            ask(context, about("release", preauth).with("username", &username)).await?;
+            return Err(error);
+        }
+        context.count("invitations", "registered", 1);
+        // The creator's side then accepts the invitation, which removes it.
+        match invitation
+            .attribute("contact")
+            .and(invitation.attribute("creator"))
+            .and_then(|creator| Jid::parse(creator).ok())
+        {
+            Some(creator) => befriend(context, &creator, Some(preauth)).await.map(|()| None),
+            None => ask(context, about("revoke", preauth)).await.map(|_| None),
+        }
+    }
+
+    fn takes_invitations(&self) -> bool {
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_engine::roster::Subscription;
+    use vesta_engine::testing::{Actor, World};
+
+    use super::*;
+    use crate::transcript::{asks, between, users, world, xml};
+
+    fn invite(actor: &Actor<'_>, pattern: &str) -> String {
+        asks(
+            actor,
+            "set",
+            "example.com",
+            &format!("<command xmlns='{}' node='{INVITE}' action='execute'/>", ns::COMMANDS),
+            pattern,
+        )
+    }
+
+    fn preauth(answer: &str) -> String {
+        format!("<preauth xmlns='{}' token='{}'/>", ns::PREAUTH, &between(answer, "preauth=", '<')[..32])
+    }
+
+    fn sees(world: &World, account: &str, contact: &str) -> bool {
+        world.store().roster_items(&world.account(account)).iter().any(|item| {
+            item.contact.as_str() == contact && matches!(item.subscription, Subscription::To | Subscription::Both)
+        })
+    }
+
+    #[test]
+    fn token_approves_one_subscription_before_it_expires() {
+        let world = world("invitations.open_max = 2");
+        let [juliet, romeo, paris] = users(&world, ["juliet", "romeo", "paris"]);
+        let [first, second] =
+            [(); 2].map(|()| preauth(&invite(&juliet, "xmpp:juliet@example.com?roster;preauth= !ibr")));
+        invite(&juliet, "policy-violation");
+        let subscribe = |actor: &Actor<'_>, preauth| {
+            actor.sends(&format!("<presence type='subscribe' to='juliet@example.com'>{preauth}</presence>"))
+        };
+        subscribe(&romeo, &first);
+        subscribe(&paris, &first);
+        world.advance(8 * 86_400_000);
+        subscribe(&paris, &second);
+        assert!(
+            sees(&world, "romeo@example.com", "juliet@example.com")
+                && !sees(&world, "paris@example.com", "juliet@example.com")
+        );
+    }
+
+    #[test]
+    fn token_registers_one_account_as_a_contact() {
+        let world = world("invitations.accounts = 'users'");
+        let [juliet] = users(&world, ["juliet"]);
+        let preauth = preauth(&invite(&juliet, ";ibr=y"));
+        let register = |name: &str, preauth: &str| {
+            let query = format!(
+                "<query xmlns='jabber:iq:register'><username>{name}</username><password>long enough</password>{preauth}</query>"
+            );
+            xml(&world.register(
+                &format!("{name}@example.com"),
+                "example.com",
+                &format!("<iq type='set' id='r'>{query}</iq>"),
+            ))
+        };
+        for (name, preauth, expected) in [
+            ("romeo", "", "not-allowed"),
+            ("juliet", &preauth, "conflict"),
+            ("romeo", &preauth, "result"),
+            ("paris", &preauth, "item-not-found"),
+        ] {
+            let answer = register(name, preauth);
+            assert!(answer.contains(expected), "{answer}");
+        }
+        let _romeo = world.online("romeo@example.com/pc");
+        assert!(
+            sees(&world, "romeo@example.com", "juliet@example.com")
+                && sees(&world, "juliet@example.com", "romeo@example.com")
+        );
+    }
+}

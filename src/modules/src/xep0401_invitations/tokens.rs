@@ -1,0 +1,195 @@
+//! The open invitations of a host. They are the values of the service `invitations.HOST`, whose leader alone writes them, so that a token
+//! is used once. Only a token's hash is stored; it is also the invitation's id.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use vesta_engine::StoreError;
+use vesta_engine::hooks::{AccountError, Context, IqAnswer};
+use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::store::Change;
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope};
+
+use super::{Accounts, Invitations};
+use crate::entity::{address, hashed, stored};
+use crate::refusal::respond;
+
+/// The namespace of requests to the service.
+///
+/// | request | attributes | effect |
+/// |---|---|---|
+/// | `create` | `creator`, `contact`, `account`, `register`, `username` | answers with `uri` and `expires`, or with `<refused/>` |
+/// | `list` | | answers with all invitations |
+/// | `check`, `claim` | `id`, `username` | answers if it can register an account; `claim` reserves it for that name |
+/// | `release`, `revoke` | `id` | undoes a claim; removes it |
+/// | `accept` | `id`, `creator`, `by` | answers, and removes it, if it makes `by` the creator's contact |
+/// | `forget` | `creator` | removes an account's invitations |
+pub const NAMESPACE: &str = "urn:vesta:invitations";
+const PREFIX: &str = "invitation:";
+const OPEN_MAX: usize = 10_000;
+/// RFC 5122 §2.2.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_').remove(b'@');
+
+/// The address of a host's service.
+pub fn service_address(host: &str) -> Option<BareJid> {
+    address(None, "invitations", host)
+}
+
+fn is_open(context: &Context<'_>, invitation: &Element) -> bool {
+    invitation
+        .attribute("expires")
+        .and_then(DateTime::parse)
+        .is_some_and(|expires| expires > DateTime::from_unix_ms(context.now().0))
+}
+
+fn key(invitation: &Element) -> String {
+    [PREFIX, invitation.attribute("id").unwrap_or_default()].concat()
+}
+
+fn put(invitation: &Element) -> Change {
+    Change::DataPut { key: key(invitation), value: invitation.to_bytes("") }
+}
+
+fn remove(invitation: &Element) -> Change {
+    Change::DataRemove { key: key(invitation) }
+}
+
+async fn all(context: &Context<'_>) -> Result<Vec<Element>, StoreError> {
+    context
+        .store()
+        .data_with_prefix(&context.account.jid, PREFIX)
+        .await?
+        .iter()
+        .map(|(_, value)| stored(value))
+        .collect()
+}
+
+impl Invitations {
+    async fn create(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
+        let [creator, contact, account, username] =
+            ["creator", "contact", "account", "username"].map(|name| request.attribute(name));
+        let (open, expired): (Vec<_>, Vec<_>) = all(context).await?.into_iter().partition(|it| is_open(context, it));
+        let is_limited = creator.is_some_and(|creator| !self.is_administrator(creator));
+        let refusal = if account.is_some() && self.config.accounts == Accounts::Nobody {
+            Some("Invitations to register are disabled (modules.invitations.accounts).".to_owned())
+        } else if open.len() >= OPEN_MAX
+            || (is_limited
+                && open.iter().filter(|it| it.attribute("creator") == creator).count() >= self.config.open_max)
+        {
+            Some(format!(
+                "There can be {} open invitations per account, and {OPEN_MAX} in total.",
+                self.config.open_max
+            ))
+        } else {
+            None
+        };
+        if let Some(text) = refusal {
+            return Ok(Some(Element::new(NAMESPACE, "refused").with_text(text)));
+        }
+        let (token, host) = (hashed(&context.random_id()), &context.host.domain);
+        let expires =
+            DateTime::from_unix_ms(context.now().0 + u64::from(self.config.valid_days) * 86_400_000).to_string();
+        let uri = match (creator.filter(|_| request.attribute("register").is_none()), username) {
+            (Some(creator), _) => format!(
+                "xmpp:{}?roster;preauth={token}{}",
+                utf8_percent_encode(creator, ESCAPED),
+                if account.is_some() { ";ibr=y" } else { "" }
+            ),
+            (None, Some(name)) => {
+                format!("xmpp:{}?register;preauth={token}", utf8_percent_encode(&format!("{name}@{host}"), ESCAPED))
+            }
+            (None, None) => format!("xmpp:{}?register;preauth={token}", utf8_percent_encode(host, ESCAPED)),
+        };
+        let invitation = Element::new(NAMESPACE, "invitation")
+            .with("id", hashed(&token))
+            .with("expires", expires)
+            .with_optional("creator", creator);
+        let invitation = invitation
+            .with_optional("contact", contact)
+            .with_optional("account", account)
+            .with_optional("username", username);
+        if !context.account_exists().await? {
+            context.create_entity().await?;
+        }
+        context.write(expired.iter().map(remove).chain([put(&invitation)]).collect()).await?;
+        context.count("invitations", "created", 1);
+        Ok(Some(invitation.with("uri", uri)))
+    }
+}
+
+/// A request about one invitation. `item-not-found` if it does not allow that.
+async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
+    let value = context.store().data(&context.account.jid, &key(request)).await?;
+    let mut invitation = value
+        .map(|value| stored(&value))
+        .transpose()?
+        .filter(|it| is_open(context, it))
+        .ok_or(Condition::ItemNotFound)?;
+    let (username, claimed) =
+        (request.attribute("username"), invitation.attribute("claimed").filter(|name| !name.is_empty()));
+    let allows = |what| invitation.attribute(what).is_some();
+    let is_for_name =
+        [claimed, invitation.attribute("username")].into_iter().flatten().all(|name| Some(name) == username);
+    let is_claimant =
+        claimed.is_none_or(|name| request.attribute("by") == Some(&format!("{name}@{}", context.host.domain)));
+    let change = match request.name() {
+        "check" if allows("account") && claimed.is_none() => return Ok(Some(invitation)),
+        "accept"
+            if allows("contact") && invitation.attribute("creator") == request.attribute("creator") && is_claimant =>
+        {
+            remove(&invitation)
+        }
+        "revoke" => remove(&invitation),
+        verb @ ("claim" | "release") if allows("account") && is_for_name => {
+            invitation.set("claimed", username.filter(|_| verb == "claim").unwrap_or_default());
+            put(&invitation)
+        }
+        _ => return Err(Condition::ItemNotFound.into()),
+    };
+    context.write(vec![change]).await?;
+    Ok(Some(invitation))
+}
+
+#[async_trait]
+impl Service for Invitations {
+    async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
+        respond(context, &stanza, Err(Condition::ServiceUnavailable.into()));
+    }
+
+    async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
+        let request = request
+            .payload_element()
+            .ok()
+            .flatten()
+            .filter(|it| it.namespace() == NAMESPACE && is_service_itself(&context.account.jid));
+        let request = request.ok_or(Condition::BadRequest)?;
+        context.fence_off().await?;
+        match request.name() {
+            "create" => self.create(context, &request).await,
+            "list" => {
+                Ok(Some(request.with_children(all(context).await?.into_iter().filter(|it| is_open(context, it)))))
+            }
+            "forget" => {
+                let own = all(context)
+                    .await?
+                    .into_iter()
+                    .filter(|it| it.attribute("creator") == request.attribute("creator"));
+                Ok(context.write(own.map(|it| remove(&it)).collect()).await.map(|()| None)?)
+            }
+            _ => use_invitation(context, &request).await,
+        }
+    }
+
+    async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
+        let account = &context.account.jid;
+        if let Some(service) = service_address(account.domain()).filter(|service| service.domain() == domain)
+            && context.store().account_exists(&service).await?
+        {
+            context.administer(&service, Element::new(NAMESPACE, "forget").with("creator", account.as_str())).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,167 @@
+//! XEP-0402: PEP Native Bookmarks (version 1.2.0), kept in step with XEP-0048's bookmarks in PEP and in private XML storage.
+//!
+//! The two PEP nodes mirror each other, and private storage is a view of them. What only one form can express is kept: URL bookmarks
+//! in the old node, and extensions in the new one.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{Context, Hooks};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_xmpp::{BareJid, Element, StanzaError};
+
+use crate::xep0049_private::{self, View};
+use crate::xep0060_pubsub::Item;
+use crate::xep0163_pep::{Conversions, Import, Mirror, Pep, Publication};
+
+pub use crate::switch::Switch as Config;
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 402,
+    title: "PEP Native Bookmarks",
+    version: "1.2.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "",
+};
+const OLD_BOOKMARKS: Spec = Spec {
+    number: 48,
+    title: "Bookmarks",
+    version: "1.2",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "in PEP and in private XML storage, converted both ways",
+};
+
+const NATIVE: &str = "urn:xmpp:bookmarks:1";
+const LEGACY: &str = "storage:bookmarks";
+const CURRENT: &str = "current";
+
+/// The module.
+pub struct Bookmarks(pub(crate) Arc<Pep>);
+
+pub(crate) fn extend(conversions: &mut Conversions) {
+    conversions
+        .presets
+        .push((NATIVE, &[("access_model", "whitelist"), ("max_items", "max"), ("send_last_published_item", "never")]));
+    conversions.presets.push((LEGACY, &[("access_model", "whitelist")]));
+    conversions.imports.push(Import { key: xep0049_private::KEY, convert: import });
+    // Deleting the old node deletes no bookmarks.
+    conversions.mirrors.push(Mirror {
+        from: LEGACY,
+        to: NATIVE,
+        convert: |legacy, native| Some(to_native(storage(legacy)?, native)),
+    });
+    let convert = |native: &[Item], legacy: &[Item]| {
+        Some(vec![(legacy.last().map_or(CURRENT, |item| &item.id).to_owned(), to_legacy(native, legacy))])
+    };
+    conversions.mirrors.push(Mirror { from: NATIVE, to: LEGACY, convert });
+}
+
+impl Module for Bookmarks {
+    fn name(&self) -> &'static str {
+        "bookmarks"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC, OLD_BOOKMARKS]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.account.feature("urn:xmpp:bookmarks:1#compat").feature("urn:xmpp:bookmarks:1#compat-pep");
+    }
+}
+
+fn import(private: &Element) -> Vec<Publication> {
+    let Some(storage) = private.child(LEGACY, "storage") else { return Vec::new() };
+    let native = to_native(storage, &[]).into_iter().map(|(id, payload)| Publication {
+        node: NATIVE,
+        options: &[],
+        id,
+        payload,
+    });
+    native.chain([Publication { node: LEGACY, options: &[], id: CURRENT.into(), payload: storage.clone() }]).collect()
+}
+
+fn storage(legacy: &[Item]) -> Option<&Element> {
+    legacy.last()?.payload.as_ref().filter(|payload| payload.is(LEGACY, "storage"))
+}
+
+fn room(conference: &Element) -> Option<BareJid> {
+    BareJid::parse(conference.attribute("jid").filter(|_| conference.is(LEGACY, "conference"))?).ok()
+}
+
+/// The parts that both forms of a bookmark have.
+fn translate(conference: &Element, namespace: &str) -> Element {
+    let text = |name| {
+        conference
+            .child(conference.namespace(), name)
+            .map(|child| Element::new(namespace, name).with_text(child.text()))
+    };
+    let translated = Element::new(namespace, "conference").with_optional("name", conference.attribute("name"));
+    translated
+        .with_optional("autojoin", conference.attribute("autojoin"))
+        .with_children(["nick", "password"].into_iter().filter_map(text))
+}
+
+fn to_native(storage: &Element, native: &[Item]) -> Vec<(String, Element)> {
+    let extensions: BTreeMap<_, _> = native
+        .iter()
+        .filter_map(|item| Some((item.id.as_str(), item.payload.as_ref()?.child(NATIVE, "extensions")?)))
+        .collect();
+    let convert = |conference: &Element| {
+        let room = room(conference)?.to_string();
+        let own = Element::new(NATIVE, "extensions")
+            .with_children(conference.children().filter(|child| child.namespace() != LEGACY).cloned());
+        // Old clients drop the extensions that they do not know.
+        let kept = Some(own)
+            .filter(|own| !own.nodes().is_empty())
+            .or_else(|| extensions.get(room.as_str()).map(|it| (*it).clone()));
+        Some((room, translate(conference, NATIVE).with_children(kept)))
+    };
+    storage.children().filter_map(convert).collect::<BTreeMap<_, _>>().into_iter().collect()
+}
+
+fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
+    let current: BTreeMap<_, _> = native
+        .iter()
+        .filter_map(|item| Some((item.id.clone(), item.payload.clone().filter(|it| it.is(NATIVE, "conference"))?)))
+        .collect();
+    // As the client saved it, if it still says the same.
+    if let Some(storage) =
+        storage(legacy).filter(|storage| to_native(storage, native).iter().map(|(id, it)| (id, it)).eq(&current))
+    {
+        return storage.clone();
+    }
+    let conferences = current.iter().map(|(id, conference)| {
+        let extensions = conference.child(NATIVE, "extensions").into_iter().flat_map(Element::children).cloned();
+        translate(conference, LEGACY).with("jid", id).with_children(extensions)
+    });
+    let others = storage(legacy).into_iter().flat_map(Element::children).filter(|child| room(child).is_none()).cloned();
+    Element::new(LEGACY, "storage").with_children(conferences.filter(|it| room(it).is_some()).chain(others))
+}
+
+#[async_trait]
+impl View for Bookmarks {
+    fn covers(&self, element: &Element) -> bool {
+        element.is(LEGACY, "storage")
+    }
+
+    async fn get(&self, context: &mut Context<'_>) -> Result<Element, StanzaError> {
+        let nodes = self.0.open(context).await?;
+        let storage =
+            to_legacy(&nodes.newest(context, NATIVE, u32::MAX).await?, &nodes.newest(context, LEGACY, 1).await?);
+        nodes.close(context);
+        Ok(storage)
+    }
+
+    async fn set(&self, context: &mut Context<'_>, payload: Element) -> Result<(), StanzaError> {
+        let nodes = self.0.open(context).await?;
+        Ok(self
+            .0
+            .publish(context, nodes, vec![Publication { node: LEGACY, options: &[], id: CURRENT.into(), payload }])
+            .await?)
+    }
+}

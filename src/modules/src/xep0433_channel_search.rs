@@ -1,0 +1,203 @@
+//! XEP-0433: Extended Channel Search (version 0.1.0), at the room service, for its public rooms.
+//!
+//! Results are sorted by address. They have no number of users, because only each room's own shard knows it.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{Context, Hooks, IqRequest, IqResponder};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKind};
+use vesta_xmpp::stanza_error::{Condition, ErrorType};
+use vesta_xmpp::{Element, StanzaError, ns};
+
+use crate::entity::{address, boolean};
+use crate::paging;
+use crate::refusal::{Refusal, respond};
+use crate::xep0045_muc::{Channel, channels};
+
+pub use crate::switch::Switch as Config;
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 433,
+    title: "Extended Channel Search",
+    version: "0.1.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "sorted by address, without numbers of users",
+};
+
+const NAMESPACE: &str = "urn:xmpp:channel-search:0:search";
+const PARAMETERS: &str = "urn:xmpp:channel-search:0:search-params";
+const BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
+const MUC: &str = "xep-0045";
+const TERMS_MAX: usize = 16;
+
+/// The module.
+pub struct ChannelSearch {
+    /// That of the room service.
+    pub subdomain: String,
+}
+
+impl Module for ChannelSearch {
+    fn name(&self) -> &'static str {
+        "channel_search"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        if let Some(service) = address(None, &self.subdomain, &hooks.host().domain) {
+            hooks.extend_service(service.domain().to_owned(), NAMESPACE, self);
+        }
+    }
+}
+
+fn error(condition: Condition, kind: ErrorType, detail: Element, text: &str) -> Refusal {
+    Refusal::new(StanzaError::new(condition).with_type(kind).with_text(text), detail)
+}
+
+fn detail(name: &str) -> Element {
+    Element::new("urn:xmpp:channel-search:0:error", name)
+}
+
+fn empty_form() -> Element {
+    let field = |name, kind, label: &str, value: Option<&str>| Field {
+        kind: Some(kind),
+        label: Some(label.into()),
+        ..Field::new(name, value)
+    };
+    let choice = |name, kind, label, value: &str| Field {
+        options: vec![FieldOption { label: None, value: value.into() }],
+        ..field(name, kind, label, Some(value))
+    };
+    let form = Form::of_type(FormKind::Form, PARAMETERS)
+        .with(field("q", FieldKind::TextSingle, "Search for", None))
+        .with(field("all", FieldKind::Boolean, "Return all channels", None))
+        .with(field("sinname", FieldKind::Boolean, "Search in names", Some("true")))
+        .with(field("sindescription", FieldKind::Boolean, "Search in descriptions", Some("true")))
+        .with(field("sinaddr", FieldKind::Boolean, "Search in addresses", Some("true")))
+        .with(choice("types", FieldKind::ListMulti, "Service types", MUC))
+        .with(choice("key", FieldKind::ListSingle, "Sort by", BY_ADDRESS));
+    Element::new(NAMESPACE, "search").with_child(form.to_element())
+}
+
+/// The words that a channel must contain. There are none if all channels are asked for.
+fn terms(form: &Form) -> Result<Vec<String>, Refusal> {
+    let terms: Vec<_> = form.value("q").unwrap_or_default().split_whitespace().map(str::to_lowercase).collect();
+    let bad = |kind, detail, text| Err(error(Condition::BadRequest, kind, detail, text));
+    match (form.value("all").and_then(boolean) == Some(true), form.field("q").is_some(), terms.len()) {
+        _ if form.value("key").is_some_and(|key| key != BY_ADDRESS) => Err(error(
+            Condition::FeatureNotImplemented,
+            ErrorType::Modify,
+            detail("invalid-sort-key"),
+            "Results can be sorted by address.",
+        )),
+        (true, _, 0) | (false, _, 1..=TERMS_MAX) => Ok(terms),
+        (true, ..) => bad(
+            ErrorType::Modify,
+            detail("conflicting-fields").with_children(["all", "q"].map(|name| detail("var").with_text(name))),
+            "Set either all or q.",
+        ),
+        (false, true, _) => bad(ErrorType::Modify, detail("invalid-search-terms"), "Search for 1 to 16 words."),
+        (false, false, _) => bad(ErrorType::Cancel, detail("no-search-conditions"), "Set all or q."),
+    }
+}
+
+fn item(channel: &Channel) -> Element {
+    let anonymity =
+        if channel.is_non_anonymous { "{urn:xmpp:channel-search:0:anonymity}none" } else { "muc_semianonymous" };
+    let texts = [
+        ("name", &*channel.name),
+        ("description", &channel.description),
+        ("language", &channel.language),
+        ("service-type", MUC),
+        ("anonymity-mode", anonymity),
+    ];
+    let texts = texts
+        .into_iter()
+        .filter(|(_, text)| !text.is_empty())
+        .map(|(name, text)| Element::new(NAMESPACE, name).with_text(text));
+    Element::new(NAMESPACE, "item")
+        .with("address", channel.address.as_str())
+        .with_children(texts.chain(channel.is_open.then(|| Element::new(NAMESPACE, "is-open"))))
+}
+
+async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Element, Refusal> {
+    let search = request.payload()?;
+    let Some(form) = search.child(ns::DATA_FORMS, "x").map(Form::parse).transpose()? else { return Ok(empty_form()) };
+    let terms = terms(&form)?;
+    let wants_rooms =
+        form.field("types").is_none_or(|types| types.values.is_empty() || types.values.iter().any(|it| it == MUC));
+    let matches = |channel: &Channel| {
+        let places = [
+            ("sinname", &*channel.name),
+            ("sindescription", &channel.description),
+            ("sinaddr", channel.address.as_str()),
+        ];
+        let text = places
+            .map(|(field, text)| if form.value(field).and_then(boolean) == Some(false) { "" } else { text })
+            .join(" ")
+            .to_lowercase();
+        wants_rooms && terms.iter().all(|term| text.contains(term))
+    };
+    let found = channels(context, matches).await?;
+    let (range, set) =
+        paging::page(&search, &found, |it| (it.address.as_str(), (256 + it.name.len() + it.description.len()) as u64))?;
+    Ok(Element::new(NAMESPACE, "result").with_children(found[range].iter().map(item)).with_children(set))
+}
+
+#[async_trait]
+impl IqResponder for ChannelSearch {
+    async fn respond(&self, context: &mut Context<'_>, request: &IqRequest<'_>) {
+        respond(context, request.stanza, search(context, request).await.map(Some));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::transcript::{asks, form, iq, users, world};
+
+    #[test]
+    fn finds_public_rooms_by_their_words() {
+        let world = world("");
+        let [juliet] = users(&world, ["juliet"]);
+        for (room, options) in [
+            ("ball", "roomdesc=Dancing publicroom=1"),
+            ("feast", "publicroom=1"),
+            ("tomb", "roomdesc=Dancing publicroom=0"),
+        ] {
+            let room = format!("{room}@rooms.example.com");
+            juliet.sends(&format!("<presence to='{room}/J'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
+            iq(
+                &juliet,
+                "set",
+                &room,
+                &format!(
+                    "<query xmlns='http://jabber.org/protocol/muc#owner'>{}</query>",
+                    form("muc#roomconfig_", options)
+                ),
+            );
+        }
+        world.forget_received();
+        for (fields, expected) in [
+            ("q=dANC", "ball@ <is-open !feast !tomb"),
+            ("q=danc sindescription=false", "result !<item"),
+            ("all=true", "ball@ feast@ !tomb"),
+            ("all=true q=ball", "conflicting-fields"),
+            ("q=ball key=users", "invalid-sort-key"),
+            ("", "no-search-conditions"),
+        ] {
+            asks(
+                &juliet,
+                "get",
+                "rooms.example.com",
+                &format!("<search xmlns='{}'>{}</search>", super::NAMESPACE, form("", fields)),
+                expected,
+            );
+        }
+    }
+}

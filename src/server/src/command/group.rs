@@ -1,0 +1,158 @@
+//! `vesta ctl group …`: groups whose members are in each other's rosters.
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand};
+use vesta_modules::groups::{NAMESPACE, group_address};
+use vesta_wire::administration::Outcome;
+use vesta_wire::grpc::AdministrationClient;
+use vesta_xmpp::{BareJid, Element};
+
+use super::ctl::account_of;
+use super::request::{answered, ask, domain, naming};
+use super::{Failure, output};
+
+/// Members per request.
+const BATCH: usize = 500;
+const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
+#[derive(Debug, Subcommand)]
+pub enum Action {
+    /// List the groups of a domain.
+    List {
+        /// The domain.
+        domain: String,
+    },
+    /// Create an empty group.
+    Create(Group),
+    /// List a group's members.
+    Show(Group),
+    /// Add accounts to a group. They see each other at once.
+    Add(Members),
+    /// Remove accounts from a group.
+    Remove(Members),
+    /// Delete a group. The accounts stay.
+    Delete(Group),
+}
+
+#[derive(Debug, Args)]
+pub struct Group {
+    /// The domain of its members.
+    domain: String,
+    /// Its name, as rosters show it.
+    name: String,
+}
+
+#[derive(Debug, Args)]
+pub struct Members {
+    #[command(flatten)]
+    group: Group,
+    /// Accounts, as user or user@domain.
+    #[arg(value_name = "ACCOUNT", required_unless_present = "file")]
+    accounts: Vec<String>,
+    /// File with one account per line, or - for standard input. Empty lines and lines that start with # are skipped.
+    #[arg(long, value_name = "FILE")]
+    file: Option<PathBuf>,
+}
+
+pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
+    let request = |verb| Element::new(NAMESPACE, verb);
+    match action {
+        Action::List { domain } => {
+            let list = answered(ask(server, &entity(domain, None)?, false, request("list")).await?)?;
+            let mut names: Vec<_> = list.children().filter_map(|group| group.attribute("name")).collect();
+            names.sort_unstable();
+            names.into_iter().for_each(|name| output::row([name]));
+        }
+        Action::Show(group) => answered(group.ask(server, request("show")).await?)?
+            .children()
+            .for_each(|member| output::row(member.attribute("jid"))),
+        Action::Create(group) => {
+            group.ask(server, request("create").with("name", &group.name)).await?;
+            output::line(format_args!("Created the group {:?}.", group.name));
+        }
+        Action::Delete(group) => {
+            group.ask(server, request("delete")).await?;
+            output::line(format_args!("Deleted the group {:?}.", group.name));
+        }
+        Action::Add(members) => members.change(server, "add").await?,
+        Action::Remove(members) => members.change(server, "remove").await?,
+    }
+    Ok(())
+}
+
+fn entity(host: &str, name: Option<&str>) -> Result<BareJid, Failure> {
+    group_address(domain(host)?.as_str(), name)
+        .ok_or_else(|| Failure::Usage(format!("the domain {host} is too long to have groups")))
+}
+
+impl Group {
+    async fn ask(&self, server: &AdministrationClient, request: Element) -> Result<Outcome, Failure> {
+        let outcome = ask(server, &entity(&self.domain, Some(&self.name))?, true, request).await;
+        outcome.map_err(naming(format!("group {:?} at {}", self.name, self.domain)))
+    }
+}
+
+impl Members {
+    fn accounts(&self) -> Result<Vec<BareJid>, Failure> {
+        let account = |text: &str| {
+            if text.contains('@') { account_of(text) } else { account_of(&format!("{text}@{}", self.group.domain)) }
+        };
+        let mut accounts = self.accounts.iter().map(|text| account(text)).collect::<Result<Vec<_>, _>>()?;
+        if let Some(path) = &self.file {
+            let text = read(path).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
+            for (line, number) in
+                text.trim_start_matches('\u{feff}').replace("\r\n", "\n").split(['\n', '\r']).map(str::trim).zip(1..)
+            {
+                if !line.is_empty() && !line.starts_with('#') {
+                    accounts.push(
+                        account(line)
+                            .map_err(|error| Failure::Usage(format!("{}, line {number}: {error}", path.display())))?,
+                    );
+                }
+            }
+        }
+        accounts.sort();
+        accounts.dedup();
+        Ok(accounts)
+    }
+
+    async fn change(&self, server: &AdministrationClient, verb: &str) -> Result<(), Failure> {
+        let accounts = self.accounts()?;
+        for (number, batch) in accounts.chunks(BATCH).enumerate() {
+            let members = batch.iter().map(|account| Element::new(NAMESPACE, "member").with("jid", account.as_str()));
+            self.group.ask(server, Element::new(NAMESPACE, verb).with_children(members)).await.inspect_err(|_| {
+                if number > 0 {
+                    eprintln!(
+                        "vesta: {} of {} accounts are done; the command can be repeated",
+                        number * BATCH,
+                        accounts.len()
+                    );
+                }
+            })?;
+        }
+        let group = answered(self.group.ask(server, Element::new(NAMESPACE, "show")).await?)?;
+        output::line(format_args!("Members of {:?}: {}", self.group.name, group.children().count()));
+        Ok(())
+    }
+}
+
+/// UTF-8, or UTF-16 with a byte order mark, which PowerShell writes.
+fn read(path: &Path) -> std::io::Result<String> {
+    let source: Box<dyn Read> =
+        if path == Path::new("-") { Box::new(std::io::stdin()) } else { Box::new(std::fs::File::open(path)?) };
+    let mut bytes = Vec::new();
+    if source.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > FILE_BYTES_MAX {
+        return Err(std::io::Error::other("the file is larger than 4 MiB"));
+    }
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        String::from_utf16(&rest.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>()).ok()
+    };
+    let text = match &bytes[..] {
+        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        _ => String::from_utf8(bytes).ok(),
+    };
+    text.ok_or_else(|| std::io::Error::other("the file is neither UTF-8 nor UTF-16 text"))
+}

@@ -1,0 +1,64 @@
+//! Ordered collections, and queries over the keys of values.
+
+use vesta_engine::Store;
+use vesta_engine::store::{ALL_POSITIONS, Change};
+
+use crate::place::{LEADER, Place, account};
+
+pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(place: &Place) {
+    let store = place.open().await;
+    let (romeo, juliet) = (account(&store, "romeo@m.example").await, account(&store, "juliet@m.example").await);
+    let put = |collection: &str, key: &str, position, value: &'static str| Change::ItemPut {
+        collection: collection.into(),
+        key: key.into(),
+        position,
+        value: value.into(),
+    };
+    let long = "k".repeat(1_023);
+    let changes = vec![
+        put("n", "a", 1, "1"),
+        put("n", "b", 2, "22"),
+        put("n", "c", 3, "333"),
+        put("n", "a", 4, "4444"),
+        put(&long, &long, 1, "x"),
+    ];
+    for owner in [&romeo, &juliet] {
+        assert_eq!(store.write(LEADER, owner, changes.clone()).await, Ok(()));
+    }
+    let index = async |owner| {
+        Vec::from_iter(
+            store
+                .item_index(owner, "n")
+                .await
+                .expect("the store works")
+                .into_iter()
+                .map(|it| format!("{}{}:{}", it.key, it.position, it.bytes)),
+        )
+    };
+    assert_eq!(index(&romeo).await, ["b2:2", "c3:3", "a4:4"]);
+    let newest = store.items(&romeo, "n", ALL_POSITIONS, 2).await.expect("the store works");
+    assert_eq!(Vec::from_iter(newest.into_iter().map(|(_, value)| value)), ["333", "4444"]);
+    assert_eq!(store.item_bytes(&romeo).await, Ok(10));
+    assert_eq!(
+        store.write(LEADER, &romeo, vec![Change::ItemsRemove { collection: "n".into(), positions: 0..=3 }]).await,
+        Ok(())
+    );
+    assert_eq!((index(&romeo).await.len(), index(&juliet).await.len()), (1, 3));
+    assert_eq!(store.remove_account(LEADER, &juliet).await, Ok(true));
+    assert_eq!(store.item_bytes(&account(&store, "juliet@m.example").await).await, Ok(0));
+    store.close().await;
+}
+
+pub async fn values_are_found_by_prefix_and_counted_by_host(place: &Place) {
+    let store = place.open().await;
+    for name in ["a@m.example", "b@m.example", "a@other.example"] {
+        let changes = ["m", "m:é", "m:Z", "m;", "M:a"].map(|key| Change::DataPut { key: key.into(), value: "".into() });
+        let owner = account(&store, name).await;
+        assert_eq!(store.write(LEADER, &owner, changes.into()).await, Ok(()));
+        let found = store.data_with_prefix(&owner, "m:").await.expect("the store works");
+        assert_eq!(Vec::from_iter(found.into_iter().map(|(key, _)| key)), ["m:Z", "m:é"]);
+        assert_eq!(store.data_keys(&owner).await.map(|keys| keys.len()), Ok(5));
+    }
+    assert_eq!(store.data_count("m.example", "m:Z").await, Ok(2));
+    store.close().await;
+}

@@ -1,0 +1,294 @@
+//! Pubsub, push, calls, groups and invitations in real deployments, with their `vesta ctl` commands.
+
+use std::collections::BTreeSet;
+
+use tokio::process::Command;
+use vesta_client::xmpp::{Element, ns};
+use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single, free_address};
+use vesta_tests::player::Player;
+use vesta_tests::process::{Place, Process, system_program};
+use vesta_tests::{postgres, run, until};
+
+const SERVICE: &str = "pubsub.vesta.example";
+
+async fn log_in(access: &Access, name: &str, manager: usize) -> Player {
+    Player::online(name, access.client(&format!("{name}@{DOMAIN}/pc"), manager)).await
+}
+
+async fn new_user(access: &Access, name: &str, manager: usize) -> Player {
+    access.add_user(&format!("{name}@{DOMAIN}")).await;
+    log_in(access, name, manager).await
+}
+
+fn text(element: &Element) -> String {
+    String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
+}
+
+/// Waits for a stanza that contains all of these words.
+async fn sees(player: &mut Player, words: &str) -> Element {
+    player.wait_for(words, |it| words.split(' ').all(|word| text(it).contains(word))).await
+}
+
+async fn pubsub(player: &mut Player, kind: &str, request: &str) -> Element {
+    player
+        .ask(&format!("type='{kind}' to='{SERVICE}'"), &format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB))
+        .await
+}
+
+fn publish(node: usize, id: usize) -> String {
+    format!("<publish node='n{node}'><item id='{id}'><entry xmlns='urn:example'/></item></publish>")
+}
+
+#[track_caller]
+fn assert_result(answer: &Element) {
+    assert_eq!(answer.attribute("type"), Some("result"), "{}", text(answer));
+}
+
+#[test]
+fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
+    /// Enough that every router leads some.
+    const NODES: usize = 16;
+    const ITEMS: usize = 30 * NODES;
+    run(async {
+        let mut cluster = Cluster::start().await;
+        let (mut juliet, mut romeo) =
+            (new_user(&cluster.access, "juliet", 0).await, new_user(&cluster.access, "romeo", 1).await);
+        for node in 0..NODES {
+            assert_result(&pubsub(&mut juliet, "set", &format!("<create node='n{node}'/>")).await);
+            assert_result(
+                &pubsub(&mut romeo, "set", &format!("<subscribe node='n{node}' jid='romeo@{DOMAIN}'/>")).await,
+            );
+        }
+        let request = |id| {
+            format!(
+                "<iq type='set' to='{SERVICE}' id='{id}'><pubsub xmlns='{}'>{}</pubsub></iq>",
+                ns::PUBSUB,
+                publish(id % NODES, id)
+            )
+        };
+        juliet.send(&(0..ITEMS).map(request).collect::<String>()).await;
+        let mut acknowledged = BTreeSet::new();
+        while acknowledged.len() < ITEMS {
+            let answer = juliet.wait_for("a response", |it| it.name() == "iq").await;
+            assert_result(&answer);
+            if acknowledged.insert(answer.attribute("id").unwrap().to_owned()) && acknowledged.len() == ITEMS / 4 {
+                cluster.routers[1].process.kill().await;
+            }
+        }
+        let mut stored = Vec::new();
+        for node in 0..NODES {
+            let answer = pubsub(&mut juliet, "get", &format!("<items node='n{node}'/>")).await;
+            let items = answer.children().flat_map(Element::children).flat_map(Element::children);
+            stored.extend(items.filter_map(|item| item.attribute("id").map(str::to_owned)));
+            assert_result(&pubsub(&mut juliet, "set", &publish(node, ITEMS)).await);
+            sees(&mut romeo, &format!("node='n{node}' id='{ITEMS}'")).await;
+        }
+        stored.sort();
+        assert_eq!(stored, Vec::from_iter(acknowledged));
+    });
+}
+
+#[test]
+fn detached_session_is_notified_of_a_room_message_and_a_call() {
+    run(async {
+        let cluster = Cluster::start().await;
+        let access = &cluster.access;
+        let (mut juliet, mut romeo, mut app) =
+            (new_user(access, "juliet", 0).await, new_user(access, "romeo", 1).await, new_user(access, "app", 1).await);
+        assert_result(
+            &juliet
+                .ask("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='phone'/>", app.address()))
+                .await,
+        );
+        for player in [&mut romeo, &mut juliet] {
+            player
+                .send(&format!(
+                    "<presence to='ball@rooms.{DOMAIN}/{}'><x xmlns='{}'/></presence>",
+                    player.name,
+                    ns::MUC
+                ))
+                .await;
+            sees(player, "<subject").await;
+            let open = format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER);
+            player.ask(&format!("type='set' to='ball@rooms.{DOMAIN}'"), &open).await;
+        }
+        juliet.send(&format!("<enable xmlns='{}' resume='true'/>", ns::STREAM_MANAGEMENT)).await;
+        sees(&mut juliet, "<enabled").await;
+        juliet.vanish();
+        romeo.send(&format!("<message type='groupchat' to='ball@rooms.{DOMAIN}'><body>Dance</body></message>")).await;
+        sees(&mut app, "node='phone' <notification").await;
+        let mut desktop = Player::online("desktop", access.client(&format!("juliet@{DOMAIN}/desktop"), 1)).await;
+        romeo.send(&format!("<message type='chat' to='juliet@{DOMAIN}'><propose xmlns='urn:xmpp:jingle-message:0' id='call'/></message>")).await;
+        sees(&mut desktop, "<propose").await;
+        sees(&mut app, "node='phone' <notification").await;
+    });
+}
+
+#[test]
+fn coturn_accepts_the_credentials_and_refuses_others() {
+    run(async {
+        let (directory, turn) = (tempfile::tempdir().unwrap(), free_address(None));
+        let (host, port, path) =
+            (turn.ip().to_string(), turn.port().to_string(), |name| directory.path().join(name).display().to_string());
+        std::fs::write(path("secret"), "shared secret\r\n").unwrap();
+        let arguments = [
+            "-n",
+            "--no-cli",
+            "--no-tls",
+            "--no-dtls",
+            "--allow-loopback-peers",
+            "--use-auth-secret",
+            "--static-auth-secret=shared secret",
+        ];
+        let place = [
+            "-r",
+            DOMAIN,
+            "-L",
+            &host,
+            "-E",
+            &host,
+            "-p",
+            &port,
+            "-l",
+            "stdout",
+            "--pidfile",
+            &path("pid"),
+            "-b",
+            &path("db"),
+        ];
+        let _coturn = Process::start_program(
+            "coturn",
+            &system_program("turnserver"),
+            &[&arguments[..], &place].concat(),
+            &directory.path().join("log"),
+            &Place::default(),
+        );
+        until("coturn to listen", async || tokio::net::TcpStream::connect(turn).await.ok()).await;
+        let config =
+            format!("modules.external_services = {{ services = ['turn:{turn}'], secret_file = '{}' }}", path("secret"));
+        let single = Single::start_with(&Options::with_overrides(&config)).await;
+        let answer = new_user(&single.access, "juliet", 0)
+            .await
+            .ask(&format!("type='get' to='{DOMAIN}'"), "<services xmlns='urn:xmpp:extdisco:2'/>")
+            .await;
+        let service = answer.children().flat_map(Element::children).next().unwrap();
+        let [username, password, port, host] =
+            ["username", "password", "port", "host"].map(|name| service.attribute(name).unwrap());
+        for (password, is_accepted) in [(password, true), ("wrong", false)] {
+            let mut client = Command::new("turnutils_uclient");
+            let output = client
+                .args(["-y", "-c", "-n", "2", "-u", username, "-w", password, "-p", port, host])
+                .kill_on_drop(true)
+                .output()
+                .await
+                .unwrap();
+            assert_eq!(output.status.success(), is_accepted, "{output:?}");
+        }
+    });
+}
+
+#[test]
+fn group_of_5000_takes_effect_on_all_nodes_without_roster_rows() {
+    run(async {
+        let database = postgres::database().await;
+        let cluster = Cluster::start_on(&Options::default(), &database).await;
+        let access = &cluster.access;
+        let (mut juliet, mut romeo) = (new_user(access, "juliet", 0).await, new_user(access, "romeo", 1).await);
+        let copies = format!(
+            "INSERT INTO accounts SELECT (jsonb_populate_record(a, jsonb_build_object('account', 'u' || n || '@{DOMAIN}'))).* FROM accounts a, generate_series(1, 4998) n WHERE account = 'juliet@{DOMAIN}'"
+        );
+        postgres::execute(&database, &copies).await;
+        let group = async |verb, rest: &[&str], input: &str| {
+            access.administer(&[&["group", verb, DOMAIN, "All <staff>"], rest].concat(), input).await
+        };
+        group("create", &[], "").await;
+        let file: String = (1..=4_998).map(|number| format!("u{number}\r\n")).collect();
+        assert!(group("add", &["juliet", "--file", "-"], &format!("\u{feff}# Staff\r\n{file}")).await.contains("4999"));
+        group("add", &["romeo"], "").await;
+        sees(&mut juliet, "<presence from='romeo@").await;
+        sees(&mut romeo, "<presence from='juliet@").await;
+        let roster = romeo.ask("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+        assert_eq!(roster.children().flat_map(Element::children).count(), 4_999);
+        assert_eq!(postgres::execute(&database, "SELECT count(*) FROM roster_items").await, "0");
+        romeo.leave().await;
+        sees(&mut juliet, "unavailable from='romeo@").await;
+        let mut romeo = log_in(access, "romeo", 0).await;
+        sees(&mut juliet, "<presence from='romeo@").await;
+        romeo.ask("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+        group("remove", &["juliet"], "").await;
+        sees(&mut romeo, "'remove' juliet@").await;
+        sees(&mut juliet, "unavailable from='romeo@").await;
+        assert_eq!(access.administer(&["group", "list", DOMAIN], "").await, "All <staff>\n");
+        group("delete", &[], "").await;
+        assert!(access.ctl(&["group", "show", DOMAIN, "All <staff>"], "").await.errors.contains("there is no group"));
+    });
+}
+
+#[test]
+fn invitation_registers_one_account() {
+    run(async {
+        let cluster =
+            Cluster::start_with(&Options::with_overrides("modules.invitations.accounts = 'administrators'")).await;
+        let access = &cluster.access;
+        let link = access.administer(&["invite", "create", DOMAIN], "").await;
+        let preauth = format!(
+            "<preauth xmlns='{}' token='{}'/>",
+            ns::PREAUTH,
+            link.trim().split_once("?register;preauth=").unwrap().1
+        );
+        for (name, expected) in [("romeo", Some("result")), ("paris", Some("error"))] {
+            let mut player = Player::new(name, access.client(&format!("{name}@{DOMAIN}"), 0));
+            player.connect().await;
+            player.secure().await;
+            player.open().await;
+            sees(&mut player, "urn:xmpp:ibr-token:0").await;
+            let query = format!(
+                "<query xmlns='jabber:iq:register'><username>{name}</username><password>{PASSWORD}</password></query>"
+            );
+            for request in [&preauth, &query] {
+                assert_eq!(player.ask("type='set'", request).await.attribute("type"), expected, "{request}");
+            }
+        }
+        log_in(access, "romeo", 1).await;
+        access.administer(&["invite", "create", &format!("paris@{DOMAIN}")], "").await;
+        let list = access.administer(&["invite", "list", DOMAIN], "").await;
+        assert!(list.lines().count() == 1 && list.contains("paris"), "{list}");
+        access.administer(&["invite", "revoke", DOMAIN, list.split('\t').next().unwrap()], "").await;
+        assert_eq!(access.administer(&["invite", "list", DOMAIN], "").await, "");
+    });
+}
+
+#[test]
+fn administrator_manages_nodes_and_reads_reports() {
+    run(async {
+        let single = Single::start().await;
+        let access = &single.access;
+        let mut juliet = new_user(access, "juliet", 0).await;
+        let node = async |verb, rest: &[&str]| access.ctl(&[&["pubsub", verb, SERVICE, "n1"], rest].concat(), "").await;
+        assert!(node("create", &["titel=News"]).await.errors.contains("no setting \"titel\""));
+        node("create", &["title=News", "access_model=whitelist"]).await.success();
+        node("affiliation", &[&format!("juliet@{DOMAIN}"), "publisher"]).await.success();
+        node("configure", &["max_items=max"]).await.success();
+        assert_result(&pubsub(&mut juliet, "set", &publish(1, 1)).await);
+        let shown = node("show", &[]).await.success();
+        assert!(shown.contains("max_items=max") && shown.contains("publisher\tjuliet@"), "{shown}");
+        assert_eq!(access.administer(&["pubsub", "list", SERVICE], "").await, "n1\tNews\n");
+        node("purge", &[]).await.success();
+        assert!(!text(&pubsub(&mut juliet, "get", "<items node='n1'/>").await).contains("<entry"));
+        node("delete", &[]).await.success();
+        assert!(node("show", &[]).await.errors.contains("there is no node"));
+
+        let report =
+            "<report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:spam'><text>two\nlines</text></report>";
+        assert_result(
+            &juliet
+                .ask(
+                    "type='set'",
+                    &format!("<block xmlns='urn:xmpp:blocking'><item jid='spam.example'>{report}</item></block>"),
+                )
+                .await,
+        );
+        let reports = access.administer(&["report", "list", DOMAIN], "").await;
+        assert!(reports.contains("\tspam.example\tspam\tjuliet@") && reports.ends_with("two\\nlines\n"), "{reports}");
+    });
+}
