@@ -3,10 +3,10 @@
 import os
 import re
 import subprocess
-import tomllib
 
 import kubernetes_validate
 import pytest
+import tomllib
 from chart import EXAMPLES, helm, pods, render
 
 CUSTOM_GROUPS = ("cert-manager.io", "gateway.networking.k8s.io", "keda.sh", "monitoring.coreos.com", "postgresql.cnpg.io")

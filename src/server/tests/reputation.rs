@@ -233,5 +233,7 @@ async fn redis_cluster_is_detected_and_survives_the_loss_of_the_listed_node() {
     keeps_bans(&memory).await;
     drop(nodes.remove(owner));
     eventually("a ban to be stored", async || memory.ban(HOME, HOUR).await.is_ok()).await;
-    assert!(memory.exchange(&[]).await.unwrap().bans.contains_key(&HOME));
+    // A pipeline can still be redirected while the nodes agree on the new primary.
+    let banned = async || memory.exchange(&[]).await.is_ok_and(|shared| shared.bans.contains_key(&HOME));
+    eventually("the ban to be read", banned).await;
 }
