@@ -150,6 +150,15 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0124.html"/>
+        <xmpp:status>partial</xmpp:status>
+        <xmpp:version>1.11.2</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>without pausing, key sequences and multiple streams</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0128.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0.1</xmpp:version>
@@ -162,6 +171,15 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.1.1</xmpp:version>
         <xmpp:since>0.1.1</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0156.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.4.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>host-meta as XML and JSON</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -238,6 +256,14 @@
         <xmpp:version>2.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
         <xmpp:note>on offline messages</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0206.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.4</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -368,6 +394,14 @@
         <xmpp:version>0.7.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
         <xmpp:note>a retransmission (same sender, recipient, origin-id and content) is neither stored nor delivered again; a room adds an origin-id to a private message for several devices</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0363.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.2.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -539,6 +573,15 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>0.1.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0487.html"/>
+        <xmpp:status>partial</xmpp:status>
+        <xmpp:version>0.1.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>if `web.public_ips` is set; without key pinning</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>

@@ -6,7 +6,7 @@
 #   docker compose -f deploy/compose.yaml exec router-1 vesta ctl user add romeo@localhost
 #
 # DOMAIN sets the XMPP domain. The connection managers show self-signed certificates until you mount your own and name them in
-# VESTA_HOSTS.
+# VESTA_HOSTS. The chat page is at http://localhost:7070. To publish it, put a TLS proxy in front of that port and set PUBLIC_URL.
 name: vesta
 
 x-vesta: &vesta
@@ -21,6 +21,8 @@ x-node-environment: &node-environment
   VESTA_CLUSTER_JOIN: router-1:5280,router-2:5280,router-3:5280
   VESTA_CLUSTER_CA: /tls/authority.pem
   VESTA_ADMINISTRATION_HTTP: 0.0.0.0:5281
+  VESTA_WEB_PUBLIC_URL: ${PUBLIC_URL:-http://localhost:7070}
+  VESTA_FILES_DIRECTORY: /var/lib/vesta/files
   OTEL_EXPORTER_OTLP_ENDPOINT: http://collector:4317
   # Logs stay with `docker compose logs`.
   OTEL_LOGS_EXPORTER: none
@@ -52,7 +54,8 @@ x-manager: &manager
     VESTA_CLUSTER_KEY: /tls/connection-manager.key
     # Only HAProxy publishes ports, and it sends a header on every connection.
     VESTA_CLIENTS_TRUSTED_PROXIES: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
-  volumes: ["manager-tls:/tls:ro"]
+    VESTA_WEB_HTTP: 0.0.0.0:7070
+  volumes: ["manager-tls:/tls:ro", "files:/var/lib/vesta"]
   depends_on:
     manager-certificate: {condition: service_completed_successfully}
 
@@ -92,7 +95,7 @@ services:
   haproxy:
     image: haproxy:lts
     restart: unless-stopped
-    ports: ["5222:5222", "5223:5223"]
+    ports: ["5222:5222", "5223:5223", "127.0.0.1:7070:7070"]
     volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
     depends_on: [manager-1, manager-2]
 
@@ -120,4 +123,4 @@ services:
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/vesta/dashboards/overview.json
     volumes: ["./monitoring/grafana:/etc/grafana/provisioning:ro", "./monitoring/dashboards:/etc/vesta/dashboards:ro"]
 
-volumes: {ca: {}, prometheus: {}, router-tls: {}, manager-tls: {}, postgres: {}, router-1: {}, router-2: {}, router-3: {}}
+volumes: {files: {}, ca: {}, prometheus: {}, router-tls: {}, manager-tls: {}, postgres: {}, router-1: {}, router-2: {}, router-3: {}}

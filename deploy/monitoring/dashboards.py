@@ -58,6 +58,7 @@ def overview() -> list[Panel]:
 def managers() -> list[Panel]:
     return [
         per_node("Connections", "short", "xmpp_server_active_connections", "During a drain, the clients that remain."),
+        graph("Connections by transport", "short", {"{{transport}}": "sum by (transport) (xmpp_server_active_connections)"}),
         rate_by("New connections", "xmpp_server_accepted_connections_total", "transport"),
         rate_by("Closed streams", "xmpp_server_closed_streams_total", "reason"),
         percentiles("Login time", 'xmpp_server_login_duration_seconds{outcome="bound"}', "Includes the client's round trips."),
@@ -66,6 +67,9 @@ def managers() -> list[Panel]:
         graph(
             "Client traffic", "Bps", {"in": rate("xmpp_server_io_in_bytes_total"), "out": rate("xmpp_server_io_out_bytes_total")}
         ),
+        rate_by("Web requests", "vesta_web_requests_total", "route"),
+        rate_by("Web errors", 'vesta_web_requests_total{status=~"4xx|5xx"}', "route"),
+        graph("File transfers", "Bps", {way: rate(f'vesta_web_file_bytes_total{{direction="{way}"}}') for way in ("in", "out")}),
         rate_by(
             "Backpressure",
             'xmpp_server_limits_total{limit=~"Rate|Window|Outgoing"}',

@@ -26,6 +26,42 @@ image:
   # @schema {items: {type: string}}
   pullSecrets: []
 
+web:
+  # -- Public host name for WebSocket, BOSH, files and the chat page, such as `chat.example.com`. Uploads need it.
+  # @schema {pattern: "^[A-Za-z0-9.-]*$"}
+  host: ""
+  # -- Address ranges of the ingress controller or gateway, whose `X-Forwarded-For` is trusted. Without them, all web clients share one address's limits.
+  # @schema {items: {type: string}}
+  trustedProxies: []
+  # -- Origins of other sites whose pages may connect.
+  # @schema {items: {type: string}}
+  origins: []
+  ingress:
+    # -- Creates an Ingress for `web.host`.
+    enabled: false
+    # -- Ingress class.
+    className: ""
+    # -- Annotations. The controller must allow bodies of 100 MiB, and idle WebSockets for over 150 s.
+    annotations: {}
+    # -- Secret with the certificate of `web.host`. Default: the controller's own certificate.
+    tlsSecret: ""
+  # -- Gateway listeners for an HTTPRoute to `web.host`.
+  # @schema {items: {type: object, required: [name]}}
+  parentRefs: []
+
+s3:
+  # -- Bucket for uploaded files. A cluster offers uploads only with one. A trial otherwise uses its volume.
+  bucket: ""
+  # -- URL of an S3-compatible server. Default: Amazon's.
+  # @schema {pattern: "^(https?://.+)?$"}
+  endpoint: ""
+  # -- Region.
+  region: ""
+  # -- Id of the access key. Default: the pod's identity.
+  accessKeyId: ""
+  # -- Secret whose key `secret` is the access key's secret.
+  existingSecret: ""
+
 postgresql:
   # -- Secret with the database URL, or with the password if `host` is set. Setting it installs a cluster instead of the trial.
   existingSecret: ""
@@ -272,6 +308,9 @@ networkPolicy:
   # -- Peers that may scrape metrics.
   # @schema {items: {type: object}}
   metricsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
+  # -- Peers that may reach the plain HTTP port of the web listener. Default: all.
+  # @schema {items: {type: object}}
+  webFrom: []
   # -- Peers besides the release's pods that may reach port 5280, for `vesta ctl --address`.
   # @schema {items: {type: object}}
   administrationFrom: []

@@ -21,6 +21,12 @@ listen:
     backlog: 1024
     shaper: none
     tls: true
+  - port: @websocket@
+    ip: "127.0.0.1"
+    module: ejabberd_http
+    backlog: 1024
+    request_handlers:
+      /ws: ejabberd_http_ws
 
 auth_password_format: scram
 disable_sasl_mechanisms:

@@ -59,6 +59,8 @@ pub enum Security {
     Starttls,
     /// TLS from the first byte.
     Direct,
+    /// WebSocket at `/ws`, without TLS.
+    Websocket,
 }
 
 /// A server that can be connected to.
@@ -113,6 +115,9 @@ impl Target {
         let mut stream = Stream::over(connection, &self.config);
         if self.security() == Security::Direct {
             stream.secure(&self.config, true).await?;
+        }
+        if self.security() == Security::Websocket {
+            stream.upgrade_to_websocket(&format!("ws://{server}/ws")).await?;
         }
         Ok(stream)
     }

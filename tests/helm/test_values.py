@@ -22,6 +22,8 @@ ROUTERS = "StatefulSet/vesta-router"
         (TRIAL | {"internalTls": {"mode": "existingSecret"}}, "internalTls.existingSecrets"),
         (TRIAL | {"postgresql": {"host": "db"}}, "postgresql.existingSecret is required"),
         (TRIAL | {"turn": {"services": ["stun:a", "turn:a"]}}, "turn.existingSecret"),
+        (TRIAL | {"web": {"ingress": {"enabled": True}}}, "web.host"),
+        (TRIAL | {"s3": {"bucket": "b", "accessKeyId": "a"}}, "s3.existingSecret"),
         (CLUSTER | {"routers": {"replicas": 2}}, "at least 3"),
         (CLUSTER | {"routers": {"replicas": 4}}, "should be odd"),
         (CLUSTER | {"managers": {"drain": {"timeoutSeconds": 120}}}, "terminationGracePeriodSeconds"),
@@ -110,3 +112,14 @@ def test_only_routers_get_the_turn_secret():
     assert [name for name, pod in pods(objects).items() if "coturn" in json.dumps(pod)] == [ROUTERS]
     config = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])
     assert config["modules"]["external_services"]["secret_file"] == "/etc/vesta/turn/secret"
+
+
+def test_routers_know_the_bucket_and_only_managers_reach_it():
+    s3 = {"bucket": "b", "endpoint": "http://s3:8333", "accessKeyId": "a", "existingSecret": "s3-key"}
+    objects = render(CLUSTER | {"s3": s3, "web": {"host": "chat.example.com", "ingress": {"enabled": True}}})
+    router = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])
+    assert (router["files"], router["web"]) == ({"s3_bucket": "b"}, {"public_url": "https://chat.example.com"})
+    assert "s3-key" not in str(objects[ROUTERS]) and "s3-key" in str(objects["Deployment/vesta-manager"])
+    assert {"port": 8333} in objects["NetworkPolicy/vesta-manager"]["spec"]["egress"][0]["ports"]
+    (path,) = objects["Ingress/vesta-web"]["spec"]["rules"][0]["http"]["paths"]
+    assert path["backend"]["service"] == {"name": "vesta-web", "port": {"number": 7070}}

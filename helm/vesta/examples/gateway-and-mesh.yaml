@@ -17,6 +17,10 @@ service:
 gateway:
   starttlsParentRefs: [{name: public, namespace: gateways, sectionName: xmpp}]
   directTlsParentRefs: [{name: public, namespace: gateways, sectionName: xmpps}]
+web:
+  host: chat.example.com
+  trustedProxies: [10.0.8.0/24]
+  parentRefs: [{name: public, namespace: gateways, sectionName: https}]
 
 managers:
   podDeletionCost: true

@@ -41,3 +41,12 @@ config:
   modules:
     archive:
       retention_days: 365
+
+web:
+  host: chat.example.com
+  trustedProxies: [10.0.0.0/16]
+  ingress:
+    enabled: true
+    tlsSecret: chat-example-com-tls
+    annotations: {cert-manager.io/cluster-issuer: letsencrypt}
+s3: {bucket: vesta-files, endpoint: "https://s3.example.com:9000", accessKeyId: vesta, existingSecret: vesta-s3}

@@ -43,9 +43,27 @@
   {{- $_ := set $config "storage" (set $storage "pool_size" (int $v.postgresql.poolSize)) -}}
   {{- if $v.routers.followStatefulSet }}{{ $_ := set $config "kubernetes" (dict "statefulset" (printf "%s-router" $name)) }}{{ end -}}
 {{- else -}}
-  {{- $_ := set $config "clients" (dict "trusted_proxies" $v.service.trustedProxies) -}}
+  {{- $_ := set $config "clients" (dict "trusted_proxies" (concat $v.service.trustedProxies $v.web.trustedProxies | uniq)) -}}
   {{- if $v.redis.existingSecret }}{{ $_ := set $config "redis" (dict "url_file" "/etc/vesta/redis/url") }}{{ end -}}
 {{- end -}}
+
+{{- /* Routers need the URL and the bucket's name to offer uploads. */ -}}
+{{- $web := dict -}}
+{{- $files := dict -}}
+{{- if $v.web.host -}}
+  {{- $_ := set $web "public_url" (printf "https://%s" $v.web.host) -}}
+{{- else if and (eq $component "trial") (eq $v.service.type "ClusterIP") -}}
+  {{- $_ := set $web "public_url" "http://localhost:7070" -}}
+{{- end -}}
+{{- with $v.s3.bucket }}{{ $_ := set $files "s3_bucket" . }}{{ end -}}
+{{- if ne $component "router" -}}
+  {{- $_ := merge $web (dict "http" (list ":7070") "origins" $v.web.origins) -}}
+  {{- range $key, $value := dict "s3_endpoint" $v.s3.endpoint "s3_region" $v.s3.region "s3_access_key_id" $v.s3.accessKeyId -}}
+    {{- if $value }}{{ $_ := set $files $key $value }}{{ end -}}
+  {{- end -}}
+  {{- if $v.s3.existingSecret }}{{ $_ := set $files "s3_secret_file" "/etc/vesta/s3/secret" }}{{ end -}}
+{{- end -}}
+{{- range $key, $table := dict "web" $web "files" $files }}{{ if $table }}{{ $_ := set $config $key $table }}{{ end }}{{ end -}}
 
 {{- with $v.turn.services -}}
   {{- if and (regexMatch "(^|,)turn" (join "," .)) (not $v.turn.existingSecret) }}{{ fail "turn.existingSecret is required for a TURN server" }}{{ end -}}

@@ -11,7 +11,8 @@
   {{- if $v.redis.existingSecret }}{{ $ports = $policy.redisPorts }}{{ end -}}
   {{- if $v.managers.podDeletionCost }}{{ $ports = concat $ports $policy.apiServerPorts }}{{ end -}}
 {{- end -}}
-{{- with $v.telemetry.otlp.endpoint -}}
+{{- $s3 := ternary ($v.s3.endpoint | default "https://s3") "" (and (ne $component "router") (not (empty $v.s3.bucket))) -}}
+{{- range compact (list $v.telemetry.otlp.endpoint $s3) -}}
   {{- $port := regexFind ":[0-9]+$" (urlParse .).host | trimPrefix ":" -}}
   {{- $ports = append $ports ($port | default (ternary 443 80 (hasPrefix "https" .))) -}}
 {{- end -}}
@@ -27,6 +28,10 @@ spec:
   ingress:
     {{- if ne $component "router" }}
     - ports: [{port: starttls}, {port: direct-tls}]
+    - ports: [{port: web}]
+      {{- with $policy.webFrom }}
+      from: {{ toJson . }}
+      {{- end }}
     {{- end }}
     {{- if ne $component "manager" }}
     - ports: [{port: grpc}]

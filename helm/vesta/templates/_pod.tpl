@@ -135,6 +135,9 @@ spec:
 {{- range $index, $entry := include "vesta.domains" $root | fromJsonArray }}
 - {name: tls-{{ $index }}, secretName: {{ quote $entry.tlsSecret }}}
 {{- end }}
+{{- with $v.s3.existingSecret }}
+- {name: s3, secretName: {{ quote . }}, items: [{key: secret, path: secret}]}
+{{- end }}
 {{- with $v.redis.existingSecret }}
 - {name: redis, secretName: {{ quote . }}, items: [{key: {{ quote $v.redis.urlKey }}, path: url}]}
 {{- end }}

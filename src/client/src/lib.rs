@@ -83,6 +83,8 @@ mod session;
 pub mod stanza;
 mod stream;
 mod tls;
+#[cfg(feature = "websocket")]
+mod websocket;
 
 #[cfg(test)]
 mod tests;

@@ -277,6 +277,22 @@ impl Stream {
         Ok(())
     }
 
+    /// Does the WebSocket handshake for `url` (RFC 7395) on this connection. For `wss`, call [`Stream::secure`] first, with `direct`
+    /// off. A new stream begins, which has no channel binding.
+    ///
+    /// # Errors
+    /// The URL is invalid, or the server refuses the upgrade.
+    #[cfg(feature = "websocket")]
+    pub async fn upgrade_to_websocket(&mut self, url: &str) -> Result<(), Error> {
+        let plain = std::mem::replace(&mut self.transport, Box::new(tokio::io::empty()));
+        let upgraded = Box::pin(crate::websocket::connect(url, plain, self.limits.stanza_bytes)).await;
+        let failed = |reason: String| Error::Connect { address: url.to_owned(), reason };
+        self.transport = Box::new(upgraded.map_err(|error| failed(error.to_string()))?);
+        self.bindings = ChannelBindings::default();
+        self.restart();
+        Ok(())
+    }
+
     /// Begins a new stream on the same connection: the next item is the server's header.
     pub fn restart(&mut self) {
         self.input.scanner = Scanner::new(self.limits);

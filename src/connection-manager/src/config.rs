@@ -20,7 +20,11 @@ pub struct Config {
     pub starttls: Vec<SocketAddr>,
     /// Where clients connect by TLS at once (XEP-0368).
     pub direct_tls: Vec<SocketAddr>,
-    /// Peers that may begin a connection with a PROXY protocol header.
+    /// The HTTP listeners and what they serve.
+    pub web: crate::web::WebConfig,
+    /// Certificates to order by ACME.
+    pub acme: Option<crate::AcmeConfig>,
+    /// Peers that may begin a connection with a PROXY protocol header, or send `X-Forwarded-For`.
     pub trusted_proxies: Vec<IpNet>,
     /// Connections that the kernel holds for us until they are accepted, per listener; no more than `net.core.somaxconn`. Beyond that
     /// clients believe to be connected and are reset when they speak.
@@ -61,6 +65,8 @@ impl Config {
             hosts,
             starttls: any(5222),
             direct_tls: any(5223),
+            web: Default::default(),
+            acme: None,
             trusted_proxies: Vec::new(),
             backlog: 4096,
             routers: vec!["".into()],

@@ -9,10 +9,13 @@
 //! | [`config`] | what it is told at its start |
 //! | [`metrics`] | what it counts |
 //! | `listener`, `proxy_protocol`, `tls`, `connection` | from the accepted socket to the bound session, and on to its end |
+//! | [`web`] | the HTTP listener: WebSocket, BOSH, discovery, files, the chat page |
+//! | `acme`, `shared_state` | certificates from an ACME server; values and leases that all managers share |
 //! | [`reputation`] | what is remembered of addresses, by one connection manager or by all |
 //! | `uplink` | links to routers, and the sessions on them |
 //! | `sweeper`, `drain`, `stranded` | silent peers, how to leave, and what becomes of clients whose routers are out of reach |
 
+mod acme;
 mod clock;
 pub mod config;
 mod connection;
@@ -23,13 +26,16 @@ pub mod metrics;
 mod proxy_protocol;
 mod random;
 pub mod reputation;
+mod shared_state;
 mod stranded;
 mod sweeper;
 #[cfg(test)]
 mod tests;
 mod tls;
 mod uplink;
+pub mod web;
 
+pub use acme::AcmeConfig;
 pub use config::{Config, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig};
 pub use drain::Leaving;
 pub use manager::{Addresses, ConnectionManager, Handle, StartError};

@@ -5,23 +5,31 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Socket, Type};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::connection::{Shared, Transport};
+use crate::connection::{Encryption, Transport};
 use crate::metrics::{LimitLabel, TransportLabel};
 use crate::proxy_protocol;
+use crate::web::{self, Web};
 
 /// The pause after an error that more attempts would only repeat: no descriptors, no memory.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// A listener and what its clients speak first.
+/// The protocol that a listener's clients begin with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Protocol {
+    Starttls,
+    DirectTls,
+    Web(web::Scheme),
+}
+
 #[derive(Debug)]
 pub(crate) struct Listener {
     socket: TcpListener,
-    transport: TransportLabel,
+    pub(crate) protocol: Protocol,
 }
 
 impl Listener {
@@ -31,11 +39,11 @@ impl Listener {
     /// The operating system's.
     pub(crate) fn bind(
         address: SocketAddr,
-        transport: TransportLabel,
+        protocol: Protocol,
         backlog: u32,
         unacknowledged_max: Duration,
     ) -> io::Result<Self> {
-        let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
+        let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(socket2::Protocol::TCP))?;
         if address.is_ipv6() {
             // IPv4 has a listener of its own.
             socket.set_only_v6(true)?;
@@ -47,7 +55,7 @@ impl Listener {
         socket.set_tcp_user_timeout(Some(unacknowledged_max))?;
         socket.bind(&address.into())?;
         socket.listen(i32::try_from(backlog).unwrap_or(i32::MAX))?;
-        Ok(Self { socket: TcpListener::from_std(socket.into())?, transport })
+        Ok(Self { socket: TcpListener::from_std(socket.into())?, protocol })
     }
 
     /// Where it listens.
@@ -56,10 +64,10 @@ impl Listener {
     }
 
     /// Accepts until `stop`.
-    pub(crate) async fn run(self, shared: Arc<Shared>, stop: CancellationToken) {
+    pub(crate) async fn run(self, web: Arc<Web>, stop: CancellationToken) {
         while let Some(accepted) = stop.run_until_cancelled(self.socket.accept()).await {
             match accepted {
-                Ok((stream, peer)) => self.admit(&shared, stream, peer),
+                Ok((stream, peer)) => self.admit(&web, stream, peer),
                 Err(error) if is_passing(&error) => {}
                 Err(error) => {
                     tracing::error!(%error, "cannot accept client connections; check the limit on open files and free memory");
@@ -69,19 +77,19 @@ impl Listener {
         }
     }
 
-    fn admit(&self, shared: &Arc<Shared>, stream: TcpStream, peer: SocketAddr) {
-        let peer = peer.ip().to_canonical();
-        if !shared.trusted_proxies.iter().any(|range| range.contains(&peer)) {
-            return serve(shared, stream, peer, self.transport);
+    fn admit(&self, web: &Arc<Web>, stream: TcpStream, peer: SocketAddr) {
+        let (shared, peer) = (&web.shared, peer.ip().to_canonical());
+        if !shared.is_trusted_proxy(peer) {
+            return serve(web, stream, peer, self.protocol);
         }
         let Some(reservation) = shared.admission.reserve() else { return };
-        let (task, transport) = (shared.clone(), self.transport);
+        let (web, protocol) = (web.clone(), self.protocol);
         shared.connections.spawn(shared.stop.clone().run_until_cancelled_owned(async move {
-            let mut stream = stream;
+            let (mut stream, task) = (stream, &web.shared);
             let header = timeout(task.limits.handshake_timeout, proxy_protocol::client_address(&mut stream)).await;
             drop(reservation);
             match header {
-                Ok(Ok(client)) => serve(&task, stream, client.unwrap_or(peer), transport),
+                Ok(Ok(client)) => serve(&web, stream, client.unwrap_or(peer), protocol),
                 Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
                     tracing::warn!(proxy = %peer, %error, "invalid PROXY protocol header; enable the protocol on the proxy, or remove it from clients.trusted_proxies");
                 }
@@ -94,9 +102,15 @@ impl Listener {
     }
 }
 
-fn serve(shared: &Arc<Shared>, stream: TcpStream, client: IpAddr, transport: TransportLabel) {
+fn serve(web: &Arc<Web>, stream: TcpStream, client: IpAddr, protocol: Protocol) {
+    let (transport, encryption) = match protocol {
+        Protocol::Starttls => (TransportLabel::Starttls, Encryption::Starttls),
+        Protocol::DirectTls => (TransportLabel::DirectTls, Encryption::Direct),
+        Protocol::Web(scheme) => return web.accept(stream, client, scheme),
+    };
+    let shared = &web.shared;
     let Some(admitted) = shared.admission.admit(client, transport, Instant::now()) else { return };
-    shared.serve(Transport::Tcp(stream), admitted, transport == TransportLabel::DirectTls);
+    shared.serve(Transport::Tcp(stream), admitted, encryption);
 }
 
 /// Errors of the connection that was to be accepted, not of the listener.
@@ -116,7 +130,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_sends_at_once_and_ends_when_its_peer_acknowledges_nothing() {
         let (any, patience) = ("127.0.0.1:0".parse().expect("an address"), Duration::from_secs(7));
-        let listener = Listener::bind(any, TransportLabel::Starttls, 1, patience).expect("a port");
+        let listener = Listener::bind(any, Protocol::Starttls, 1, patience).expect("a port");
         let address = listener.address().expect("it is bound");
         let (client, accepted) = tokio::join!(TcpStream::connect(address), listener.socket.accept());
         let (stream, _) = accepted.expect("a connection");

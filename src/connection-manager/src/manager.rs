@@ -10,17 +10,19 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_wire::link::AttachDialer;
 
+use crate::acme::Acme;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::connection::Shared;
 use crate::drain::{self, Leaving};
-use crate::listener::Listener;
-use crate::metrics::{Metrics, TransportLabel};
+use crate::listener::{Listener, Protocol};
+use crate::metrics::Metrics;
 use crate::reputation::{Reputation, Watch};
 use crate::stranded;
 use crate::sweeper;
 use crate::tls::{Certificates, TlsError};
 use crate::uplink::Uplink;
+use crate::web::{Scheme, Web};
 
 /// Starts connection managers.
 #[derive(Debug)]
@@ -43,6 +45,9 @@ pub enum StartError {
     /// A certificate can't be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    /// The storage for uploaded files can't be used.
+    #[error("cannot open the storage for uploaded files; check [files]: {0}")]
+    Files(String),
 }
 
 /// Where a connection manager listens: with the ports that the system chose, where port 0 was asked for.
@@ -52,6 +57,10 @@ pub struct Addresses {
     pub starttls: Vec<SocketAddr>,
     /// With TLS from the first byte.
     pub direct_tls: Vec<SocketAddr>,
+    /// The web listener without TLS.
+    pub http: Vec<SocketAddr>,
+    /// The web listener with TLS.
+    pub https: Vec<SocketAddr>,
 }
 
 impl ConnectionManager {
@@ -70,18 +79,22 @@ impl ConnectionManager {
         if config.hosts.is_empty() {
             return Err(StartError::NoHost);
         }
-        let certificates = Arc::new(Certificates::load(&config.tls, &config.hosts)?);
+        let certificates = Arc::new(Certificates::load(&config.tls, &certificate_names(&config))?);
+        let files = config.web.files.as_ref().map(|files| files.open()).transpose().map_err(StartError::Files)?;
         let listeners = listeners(&config)?;
         let addresses = addresses(&listeners);
         let clock = Clock::new();
         let uplink = Uplink::start(&config, dialer, metrics.clone(), clock);
         let watch = Watch::new(shared, metrics.clone());
         let shared = Shared::new(&config, certificates, uplink, metrics, clock, watch);
+        let accepting = CancellationToken::new();
         let handle = Handle {
+            web: Web::new(shared.clone(), config.web.clone(), files, accepting.clone()),
+            acme: config.acme.clone().map(|acme| Arc::new(Acme::new(acme, shared.clone()))),
             shared,
             addresses,
             leaving: CancellationToken::new(),
-            accepting: CancellationToken::new(),
+            accepting,
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         };
@@ -90,16 +103,32 @@ impl ConnectionManager {
     }
 }
 
-fn listeners(config: &Config) -> Result<Vec<(TransportLabel, Listener)>, StartError> {
-    let starttls = config.starttls.iter().map(|address| (TransportLabel::Starttls, *address));
-    let direct = config.direct_tls.iter().map(|address| (TransportLabel::DirectTls, *address));
+/// The virtual hosts, and further names that have a certificate of their own.
+fn certificate_names(config: &Config) -> Vec<String> {
+    let configured = config.tls.certificates.iter().map(|files| &files.host);
+    let others = configured.chain(config.acme.iter().flat_map(|acme| &acme.names));
+    config.hosts.iter().chain(others.filter(|name| !config.hosts.contains(name))).cloned().collect()
+}
+
+fn listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
+    let all = [
+        (Protocol::Starttls, &config.starttls[..]),
+        (Protocol::DirectTls, &config.direct_tls),
+        (Protocol::Web(Scheme::Http), &config.web.http),
+        (Protocol::Web(Scheme::Https), &config.web.https),
+        (Protocol::Web(Scheme::AcmeOnly), config.acme.as_ref().map_or(&[], |acme| &acme.http)),
+    ];
+    let all = all.into_iter().flat_map(|(protocol, addresses)| addresses.iter().map(move |it| (protocol, *it)));
     let mut listeners = Vec::new();
-    for (transport, address) in starttls.chain(direct) {
-        match Listener::bind(address, transport, config.backlog, config.liveness.unacknowledged_max) {
-            Ok(listener) => listeners.push((transport, listener)),
+    for (protocol, address) in all {
+        match Listener::bind(address, protocol, config.backlog, config.liveness.unacknowledged_max) {
+            Ok(listener) => listeners.push(listener),
             // A machine without IPv6 has no such address family; "any address" means those that there are.
             Err(error) if address.is_ipv6() && address.ip().is_unspecified() && is_without_ipv6(&error) => {
                 tracing::info!(%address, %error, "IPv6 is unavailable; skipping this address");
+            }
+            Err(error) if config.web.optional.contains(&address) => {
+                tracing::warn!(%address, %error, "cannot open the default web listener; set web.http and web.https to other ports");
             }
             Err(source) => return Err(StartError::Listen { address, source }),
         }
@@ -113,18 +142,25 @@ fn is_without_ipv6(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::AddrNotAvailable || error.raw_os_error() == Some(ADDRESS_FAMILY_NOT_SUPPORTED)
 }
 
-fn addresses(listeners: &[(TransportLabel, Listener)]) -> Addresses {
+fn addresses(listeners: &[Listener]) -> Addresses {
     let of = |wanted| {
-        let wanted = listeners.iter().filter(|(transport, _)| *transport == wanted);
-        wanted.filter_map(|(_, listener)| listener.address().ok()).collect()
+        let wanted = listeners.iter().filter(|listener| listener.protocol == wanted);
+        wanted.filter_map(|listener| listener.address().ok()).collect()
     };
-    Addresses { starttls: of(TransportLabel::Starttls), direct_tls: of(TransportLabel::DirectTls) }
+    Addresses {
+        starttls: of(Protocol::Starttls),
+        direct_tls: of(Protocol::DirectTls),
+        http: of(Protocol::Web(Scheme::Http)),
+        https: of(Protocol::Web(Scheme::Https)),
+    }
 }
 
 /// A running connection manager. It is to be ended with [`Handle::leave`] or [`Handle::shutdown`].
 #[derive(Debug)]
 pub struct Handle {
     shared: Arc<Shared>,
+    web: Arc<Web>,
+    acme: Option<Arc<Acme>>,
     addresses: Addresses,
     /// Cancelled when no more clients are to be sent here.
     leaving: CancellationToken,
@@ -135,9 +171,13 @@ pub struct Handle {
 }
 
 impl Handle {
-    fn spawn(&self, config: Config, listeners: Vec<(TransportLabel, Listener)>) {
-        for (_, listener) in listeners {
-            self.tasks.spawn(listener.run(self.shared.clone(), self.accepting.clone()));
+    fn spawn(&self, config: Config, listeners: Vec<Listener>) {
+        for listener in listeners {
+            self.tasks.spawn(listener.run(self.web.clone(), self.accepting.clone()));
+        }
+        self.web.start();
+        if let Some(acme) = self.acme.clone() {
+            self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(acme.run()));
         }
         self.tasks.spawn(self.shared.admission.clone().share(self.stop.clone()));
         self.tasks.spawn(sweeper::run(self.shared.clone(), config.liveness, self.stop.clone()));
@@ -154,14 +194,14 @@ impl Handle {
     /// Tells whether clients are to be sent here: it is not about to leave, and the leaders of the shards are known and linked. All of them at
     /// first; later most: where a shard has no leader, no other connection manager has one for it either.
     pub fn readiness(&self) -> impl Fn() -> bool + Send + Sync + 'static {
-        let (shared, leaving) = (self.shared.clone(), self.leaving.clone());
+        let (shared, leaving, acme) = (self.shared.clone(), self.leaving.clone(), self.acme.clone());
         let was_complete = AtomicBool::new(false);
         move || {
             if shared.uplink.is_complete() {
                 was_complete.store(true, Ordering::Relaxed);
             }
             let is_linked = was_complete.load(Ordering::Relaxed) && shared.uplink.is_mostly_complete();
-            !leaving.is_cancelled() && is_linked
+            !leaving.is_cancelled() && is_linked && acme.as_ref().is_none_or(|acme| acme.has_loaded())
         }
     }
 
@@ -181,9 +221,17 @@ impl Handle {
         /// What may be under way in each direction.
         const BYTES_MAX: usize = 1024 * 1024;
         let (near, far) = tokio::io::duplex(BYTES_MAX);
-        let admitted = self.shared.admission.admit([127, 0, 0, 1].into(), TransportLabel::Starttls, Instant::now());
+        let admitted = self.shared.admission.admit(
+            [127, 0, 0, 1].into(),
+            crate::metrics::TransportLabel::Starttls,
+            Instant::now(),
+        );
         if let Some(admitted) = admitted {
-            self.shared.serve(crate::connection::Transport::Memory(far), admitted, false);
+            self.shared.serve(
+                crate::connection::Transport::Memory(far),
+                admitted,
+                crate::connection::Encryption::Starttls,
+            );
         }
         near
     }
@@ -224,6 +272,7 @@ impl Handle {
         let deadline = Instant::now() + leaving.within;
         let left = async {
             drain::drain(&self.shared, &self.accepting, &leaving).await;
+            self.web.finish_transfers(deadline - leaving.within / 10).await;
             self.shutdown().await;
         };
         if timeout_at(deadline, left).await.is_err() {
@@ -236,6 +285,7 @@ impl Handle {
         self.leaving.cancel();
         self.accepting.cancel();
         drain::shutdown(&self.shared).await;
+        self.web.stop().await;
         self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;

@@ -67,6 +67,12 @@ pub enum TransportLabel {
     Starttls,
     /// TLS from the first byte.
     DirectTls,
+    /// A stream over WebSocket.
+    WebSocket,
+    /// A BOSH session, whose requests also use HTTP connections.
+    Bosh,
+    /// An HTTP connection that is not a WebSocket.
+    Http,
 }
 
 /// Label of connections.
@@ -123,6 +129,8 @@ pub enum LimitLabel {
     Idle,
     /// New accounts of one address per hour.
     Registrations,
+    /// HTTP requests of one address per second.
+    RequestRate,
 }
 
 /// Label of limits.
@@ -186,6 +194,12 @@ pub struct Metrics {
     pub draining: Gauge,
     /// The time until a router accepts a message.
     pub(crate) ack: Histogram,
+    /// HTTP requests, by route and status class.
+    pub(crate) web_requests: Family<Labels<2>, Counter>,
+    /// Bytes of files, by direction.
+    pub(crate) file_bytes: Family<Labels<1>, Counter>,
+    /// ACME orders, by result.
+    pub(crate) acme_orders: Family<ByResult, Counter>,
     per_stanza: PerStanza,
     errors: Family<Labels<1>, Counter>,
     closed: Family<Labels<1>, Counter>,
@@ -257,7 +271,13 @@ impl Metrics {
 
     /// Starts the usual series at zero, so that their first increase is visible.
     fn create_series(&self) {
-        for transport in [TransportLabel::Starttls, TransportLabel::DirectTls] {
+        use TransportLabel::{Bosh, DirectTls, Http, Starttls, WebSocket};
+        self.web_requests.get_or_create_owned(&[("route", "upload"), ("status", "5xx")]);
+        self.acme_orders.get_or_create_owned(&ByResult { result: ResultLabel::Failure });
+        for direction in ["in", "out"] {
+            self.file_bytes.get_or_create_owned(&[("direction", direction)]);
+        }
+        for transport in [Starttls, DirectTls, WebSocket, Bosh, Http] {
             self.connections.get_or_create_owned(&ByTransport { transport });
             self.accepted.get_or_create_owned(&ByTransport { transport });
         }
@@ -340,6 +360,9 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
     counters.into_iter().for_each(|(name, help, counter)| registry.register(name, help, counter));
     let help = "Resumptions refused without asking a router, by reason";
     registry.register("xmpp_session_resumptions_refused", help, m.resumptions_refused);
+    registry.register("vesta_web_requests", "Requests to the web listener, by route and status class", m.web_requests);
+    registry.register("vesta_web_file_bytes", "Bytes of files uploaded (in) and downloaded (out)", m.file_bytes);
+    registry.register("vesta_acme_orders", "Certificate orders by ACME, by result", m.acme_orders);
     let registry = registry.sub_registry_with_prefix("xmpp_server");
     registry.register("active_connections", "Open client connections, by transport", m.connections);
     registry.register("accepted_connections", "Client connections accepted, by transport", m.accepted);

@@ -1,6 +1,6 @@
 //! Reads the PROXY protocol header (versions 1 and 2) in which a load balancer passes on the client's address.
 //!
-//! The header is optional. A client begins with XML or a TLS record, and neither looks like a header. No byte after the header
+//! The header is optional. A client begins with XML, a TLS record or an HTTP request, and none looks like a header. No byte after the header
 //! is consumed.
 
 use std::io;
@@ -10,6 +10,8 @@ use ppp::{v1, v2};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
+/// The pause before looking again at a beginning that is still ambiguous. Peeking does not wait for further bytes.
+const PEEK_PAUSE: std::time::Duration = std::time::Duration::from_millis(20);
 /// The longest version 1 header, by the specification.
 const V1_BYTES_MAX: usize = 107;
 /// The fixed part of a version 2 header. Its last two bytes are the length of the rest.
@@ -22,12 +24,16 @@ const V2_REST_BYTES_MAX: usize = 4096;
 /// # Errors
 /// The header is malformed or too long, or the connection ends inside it.
 pub(crate) async fn client_address(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
-    let mut first = [0];
-    stream.peek(&mut first).await?;
-    match first[0] {
-        b'P' => read_v1(stream).await,
-        b'\r' => read_v2(stream).await,
-        _ => Ok(None),
+    // Four bytes tell PROXY from POST, PUT and PROPFIND.
+    let mut first = [0; 4];
+    loop {
+        let count = stream.peek(&mut first).await?;
+        match &first[..count] {
+            b"PROX" => return read_v1(stream).await,
+            [b'\r', ..] => return read_v2(stream).await,
+            b"P" | b"PR" | b"PRO" => tokio::time::sleep(PEEK_PAUSE).await,
+            _ => return Ok(None),
+        }
     }
 }
 
@@ -127,7 +133,7 @@ mod tests {
         for header in [
             b"PROXY TCP4 nowhere 10.0.0.1 1 2\r\n".to_vec(),
             b"PROXY TCP4 192.0.2.7".to_vec(),
-            vec![b'P'; 200],
+            b"PROXY".repeat(40),
             vec![b'\r'; 16],
             v2(1, 0x11, &[1, 2, 3]),
             v2(1, 0x11, &[0; V2_REST_BYTES_MAX + 1]),

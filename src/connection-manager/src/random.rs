@@ -12,6 +12,11 @@ pub(crate) fn bytes<const N: usize>() -> [u8; N] {
     bytes
 }
 
+/// Lower-case hexadecimal, for tokens.
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
 /// A random number between 0 and 1.
 pub(crate) fn fraction() -> f64 {
     (number() >> 11) as f64 / (1u64 << 53) as f64

@@ -347,7 +347,8 @@ impl Engine {
     }
 
     /// In-band registration before authentication (XEP-0077): the IQ's answer. The account is the one that the request
-    /// names, or the host's own bare JID where it names none.
+    /// names, or the host's own bare JID where it names none. If it is in a service's domain, the IQ is a connection manager's own
+    /// request ([`Service::call`](crate::service::Service::call)).
     pub async fn register(
         &self,
         account: &mut Account,
@@ -355,9 +356,14 @@ impl Engine {
         stanza: &Envelope,
         ports: &dyn Ports,
     ) -> Envelope {
-        let answer = match self.context(account, None, ports) {
-            Some(mut context) => registration(&mut context, host, stanza).await,
-            None => Err(Condition::ServiceUnavailable.into()),
+        let served = self.services.get(account.jid.domain());
+        let answer = match (self.context(account, None, ports), served) {
+            (Some(mut context), None) => registration(&mut context, host, stanza).await,
+            (Some(mut context), Some(served)) => match stanza.payload_element() {
+                Ok(Some(request)) => served.service.call(&mut context, &request).await,
+                _ => Err(Condition::BadRequest.into()),
+            },
+            (None, _) => Err(Condition::ServiceUnavailable.into()),
         };
         match answer {
             Ok(payload) => stanza.result(payload.as_ref()),

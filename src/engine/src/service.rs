@@ -12,7 +12,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
 
 use crate::DeliveryClass;
 use crate::hooks::{AccountError, Context, IqAnswer};
@@ -33,6 +34,12 @@ pub trait Service: Send + Sync + 'static {
 
     /// An IQ to an entity or to the service, in the service's own name: an administrator asks, who may do everything.
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer;
+
+    /// A connection manager's own request to an entity or to the service. No client can send one. It may be repeated when the
+    /// shard's leader changes.
+    async fn call(&self, _context: &mut Context<'_>, _request: &Element) -> IqAnswer {
+        Err(Condition::ServiceUnavailable.into())
+    }
 
     /// The localpart of the entity that processes a stanza to the service's domain, if it is not the service itself. This spreads
     /// things without an address of their own over the shards. The result must depend on nothing but the stanza.

@@ -13,6 +13,22 @@ pub const ELSEWHERE: &[Spec] = &[
         note: "read and written by modules and by the client library",
     },
     Spec {
+        number: 124,
+        title: "Bidirectional-streams Over Synchronous HTTP (BOSH)",
+        version: "1.11.2",
+        status: Status::Partial,
+        since: "0.1.1",
+        note: "without pausing, key sequences and multiple streams",
+    },
+    Spec {
+        number: 156,
+        title: "Discovering Alternative XMPP Connection Methods",
+        version: "1.4.0",
+        status: Status::Complete,
+        since: "0.1.1",
+        note: "host-meta as XML and JSON",
+    },
+    Spec {
         number: 198,
         title: "Stream Management",
         version: "1.6.3",
@@ -20,6 +36,7 @@ pub const ELSEWHERE: &[Spec] = &[
         since: "0.1.0",
         note: "a stanza is counted when all that it brought forth is done, durable where it has to be; resumption at any connection manager",
     },
+    Spec { number: 206, title: "XMPP Over BOSH", version: "1.4", status: Status::Complete, since: "0.1.1", note: "" },
     Spec {
         number: 352,
         title: "Client State Indication",
@@ -59,5 +76,13 @@ pub const ELSEWHERE: &[Spec] = &[
         status: Status::Complete,
         since: "0.1.0",
         note: "",
+    },
+    Spec {
+        number: 487,
+        title: "Host Meta 2 - One Method To Rule Them All",
+        version: "0.1.0",
+        status: Status::Partial,
+        since: "0.1.1",
+        note: "if `web.public_ips` is set; without key pinning",
     },
 ];

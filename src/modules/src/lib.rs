@@ -27,6 +27,7 @@
 //! | [`xep0215_external_services`] | STUN and TURN servers | `external_services` |
 //! | [`xep0292_vcard4`] | vCard4 requests | `vcard4` |
 //! | [`xep0357_push`] | push notifications | `push` |
+//! | [`xep0363_upload`] | slots for HTTP file upload | `upload` |
 //! | [`xep0377_spam_reports`] | spam reports | `spam_reports` |
 //! | [`xep0398_avatars`] | avatars in PEP, vCards and presence | `avatars` |
 //! | [`xep0401_invitations`] | invitation links | `invitations` |
@@ -34,6 +35,7 @@
 //! | [`xep0433_channel_search`] | room search | `channel_search` |
 //! | [`xep0490_displayed`] | read state across devices | `displayed` |
 //! | [`groups`] | groups shown in rosters | `groups` |
+//! | [`shared_state`] | values and leases that connection managers share | `shared_state` |
 //! | [`strangers`] | refuses messages from strangers, off by default | `strangers` |
 //!
 //! To add one: a file named `xepNNNN_name.rs` or a folder of that name, a field of [`Config`], a line in the list below, and
@@ -45,6 +47,7 @@ mod entity;
 pub mod groups;
 mod paging;
 mod refusal;
+pub mod shared_state;
 pub mod strangers;
 mod switch;
 #[cfg(test)]
@@ -72,6 +75,7 @@ pub mod xep0280_carbons;
 pub mod xep0292_vcard4;
 pub mod xep0313_archive;
 pub mod xep0357_push;
+pub mod xep0363_upload;
 pub mod xep0377_spam_reports;
 pub mod xep0398_avatars;
 pub mod xep0401_invitations;
@@ -136,6 +140,8 @@ pub struct Config {
     pub vcard4: xep0292_vcard4::Config,
     /// XEP-0357: push notifications.
     pub push: xep0357_push::Config,
+    /// XEP-0363: HTTP file upload. `[files]` says where the files are stored.
+    pub upload: xep0363_upload::Config,
     /// XEP-0377: spam reports.
     pub spam_reports: xep0377_spam_reports::Config,
     /// XEP-0398: conversion between PEP avatars and vCard photos.
@@ -150,6 +156,8 @@ pub struct Config {
     pub displayed: xep0490_displayed::Config,
     /// Groups shown in rosters.
     pub groups: groups::Config,
+    /// Values and leases that connection managers share. `[acme]` needs it, and so does the deletion of expired files.
+    pub shared_state: Switch,
     /// A policy against messages from strangers.
     pub strangers: strangers::Config,
 }
@@ -223,6 +231,8 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
             config.external_services.enabled,
             Arc::new(xep0215_external_services::ExternalServices(config.external_services.clone())),
         ),
+        (config.upload.enabled, Arc::new(xep0363_upload::Upload::new(&config.upload))),
+        (config.shared_state.enabled, Arc::new(shared_state::SharedState)),
         (config.groups.enabled, Arc::new(groups::Groups::new(&config.groups))),
         (config.search.enabled, search),
         (config.channel_search.enabled && config.muc.enabled, Arc::new(channel_search)),

@@ -80,3 +80,8 @@ pub(crate) fn users<'w, const N: usize>(world: &'w World, names: [&str; N]) -> [
 pub(crate) fn chat(actor: &Actor<'_>, to: &str) {
     actor.sends(&format!("<message type='chat' to='{to}'><body>words</body></message>"));
 }
+
+/// The response to a connection manager's request to a service's entity.
+pub(crate) fn call(world: &World, entity: &str, payload: &str) -> String {
+    xml(&world.register(entity, "example.com", &format!("<iq type='set' id='call'>{payload}</iq>")))
+}

@@ -5,9 +5,11 @@
 //! | [`command`] | `vesta …`: what each command does |
 //! | [`config`] | the configuration file, its documentation, its checks |
 //! | [`compose`] | the roles, put together from the configuration |
+//! | `chat_page` | the installation of Converse.js |
 //! | `kubernetes` | the calls to the Kubernetes API |
 //! | [`telemetry`] | logs, and the export of traces, metrics and logs |
 
+mod chat_page;
 mod clock;
 pub mod command;
 pub mod compose;

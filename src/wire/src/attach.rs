@@ -43,10 +43,13 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | version | what came with it |
 /// |---|---|
 /// | 5 | release 0.1.0 |
-/// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots |
+/// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests and call services |
 pub const VERSION: u32 = 6;
 /// The oldest version that can still be talked to: that of the release before. Who says an older one is refused.
 pub const OLDEST: u32 = 5;
+
+/// The first version with [`ToRouter::Relay`].
+pub const RELAY_VERSION: u32 = 6;
 
 /// Number of a request within its link, chosen by the manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -100,7 +103,8 @@ pub enum ToRouter {
         /// The stream, for the session's record.
         stream: StreamId,
     },
-    /// In-band registration before authentication (XEP-0077). Answered by [`ToManager::Registered`].
+    /// In-band registration before authentication (XEP-0077), or the manager's own request to a service's entity. Answered by
+    /// [`ToManager::Registered`].
     Register {
         /// To be repeated in the answer.
         request: RequestId,
@@ -196,8 +200,36 @@ pub enum ToRouter {
         /// The last one delivered.
         sequence: Sequence,
     },
+    /// To be passed on to another connection manager. Only routers of version [`RELAY_VERSION`] or later can read this frame.
+    Relay(Relay),
     /// Sent when nothing else was for a while; answered by [`ToManager::Pong`].
     Ping,
+}
+
+/// A message between two connection managers, which have no link to each other. Delivery is best effort.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Relay {
+    /// The other manager's [`ManagerName::incarnation`]: the recipient on the way to the router, the sender on the way from it.
+    pub peer: u64,
+    /// Chosen by the requester, and repeated in the response.
+    pub id: u64,
+    /// The kind of message.
+    pub kind: RelayKind,
+    /// Opaque to routers.
+    pub payload: bytes::Bytes,
+}
+
+/// The kinds of [`Relay`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RelayKind {
+    /// Asks for a response.
+    Request,
+    /// The response to a request.
+    Response,
+    /// Checks that the recipient of a pending request is still linked. The router does not pass it on.
+    Probe,
+    /// From the router: the recipient of a request or probe is not linked to it.
+    Unreachable,
 }
 
 /// What comes from a session's client, in order.
@@ -378,6 +410,8 @@ pub enum ToManager {
         /// What to tell the client.
         error: StreamError,
     },
+    /// From another connection manager, or the router's report that it cannot pass a [`ToRouter::Relay`] on.
+    Relay(Relay),
     /// To [`ToRouter::Ping`].
     Pong,
     /// Samples all traces that involve an account. Only managers of version 6 or later can read this frame.

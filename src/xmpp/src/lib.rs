@@ -13,6 +13,7 @@
 //! | [`stanza_error`], [`stream_error`], [`sasl::failure`] | the three families of errors | RFC 6120 §8.3, §4.9, §6.5 |
 //! | [`sasl`] | PLAIN and SCRAM, both sides | RFC 4616, 5802, 7677, 9266 |
 //! | [`negotiation`] | how a stream comes up, both sides | RFC 6120 §4–7 |
+//! | [`framing`] | a stream as separate XML documents, for WebSocket and BOSH | RFC 7395, XEP-0206 |
 //! | [`management`] | acknowledged stanzas | XEP-0198 |
 //! | [`client_state`] | clients that nobody looks at | XEP-0352 |
 //! | [`payload`] | typed payloads, one file per specification | the specification named in each file |
@@ -20,6 +21,7 @@
 pub mod client_state;
 pub mod element;
 pub mod envelope;
+pub mod framing;
 pub mod hash;
 pub mod jid;
 pub mod management;

@@ -156,3 +156,11 @@ pub const JINGLE_MESSAGE: &str = "urn:xmpp:jingle-message:0";
 pub const PREAUTH: &str = "urn:xmpp:pars:0";
 /// XEP-0445: the stream feature for registration with an invitation.
 pub const REGISTER_TOKEN_FEATURE: &str = "urn:xmpp:ibr-token:0";
+/// RFC 7395 §3.3.2: `<open/>` and `<close/>`.
+pub const FRAMING: &str = "urn:ietf:params:xml:ns:xmpp-framing";
+/// XEP-0124: the `<body/>` of BOSH.
+pub const HTTP_BIND: &str = "http://jabber.org/protocol/httpbind";
+/// XEP-0206: XMPP's attributes on that `<body/>`.
+pub const XBOSH: &str = "urn:xmpp:xbosh";
+/// XEP-0363: HTTP file upload.
+pub const HTTP_UPLOAD: &str = "urn:xmpp:http:upload:0";

@@ -24,7 +24,14 @@ impl Certificate {
     /// # Panics
     /// The files can't be written.
     pub fn make(directory: &Path) -> Self {
-        let names = vec![DOMAIN.to_owned(), format!("*.{DOMAIN}")];
+        Self::make_for(directory, vec![DOMAIN.to_owned(), format!("*.{DOMAIN}")])
+    }
+
+    /// Makes one for other names.
+    ///
+    /// # Panics
+    /// The files can't be written.
+    pub fn make_for(directory: &Path, names: Vec<String>) -> Self {
         let pair = KeyPair::generate().expect("a key");
         let params = CertificateParams::new(names).expect("plain names");
         let made = params.self_signed(&pair).expect("a certificate");

@@ -28,3 +28,4 @@ mod tidy;
 mod traces;
 mod transcripts;
 mod verona;
+mod web;

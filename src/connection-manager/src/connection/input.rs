@@ -20,7 +20,7 @@ use vesta_xmpp::{Envelope, Jid, StanzaType, StreamError, ns};
 
 use super::Shared;
 use super::limits::Bucket;
-use super::transport::Transport;
+use super::transport::{Transport, framing_error};
 use crate::metrics::LimitLabel;
 use crate::uplink::session::{Ending, Session};
 
@@ -114,7 +114,7 @@ impl Input {
             shared.metrics.bytes_in.inc_by(bytes.len() as u64);
             self.take(bytes, session, shared)
         }));
-        Poll::Ready(taken.unwrap_or(Some(End::Lost)))
+        Poll::Ready(taken.unwrap_or_else(|error| Some(framing_error(&error).map_or(End::Lost, End::failed))))
     }
 
     fn take(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &Shared) -> Option<End> {

@@ -142,6 +142,23 @@ impl Admission {
         Some(Admitted { admission: self.clone(), network, is_loopback: ip.is_loopback(), is_exempt, transport })
     }
 
+    /// Checks an HTTP request against the bans. One that costs a database read also counts against the address's connection rate.
+    pub(crate) fn check_request(&self, ip: IpAddr, is_costly: bool, now: Instant) -> Result<(), LimitLabel> {
+        let (ip, network) = (ip.to_canonical(), network_of(ip));
+        let rate = self.limits.connection_rate;
+        let limit = if self.limits.exempt.iter().any(|range| range.contains(&ip)) {
+            return Ok(());
+        } else if self.watch.is_banned(network, now) {
+            LimitLabel::Banned
+        } else if is_costly && !self.table.lock().address(&self.limits, network, now).bucket.try_take(rate, now) {
+            LimitLabel::RequestRate
+        } else {
+            return Ok(());
+        };
+        self.metrics.limit(limit);
+        Err(limit)
+    }
+
     /// Counts a connection whose client address is not known yet. `None` if the process is at its connection limit.
     pub(crate) fn reserve(self: &Arc<Self>) -> Option<Reservation> {
         let taken = self.table.lock().take_slot(&self.limits);
@@ -178,11 +195,7 @@ impl Table {
         if self.connections >= limits.connections_max {
             return Err(LimitLabel::Connections);
         }
-        if self.addresses.len() >= self.tidy_at {
-            self.tidy(limits, now);
-        }
-        let fresh = || Address { connections: 0, bucket: Bucket::new(limits.connection_rate, now) };
-        let address = self.addresses.entry(network).or_insert_with(fresh);
+        let address = self.address(limits, network, now);
         if address.connections.saturating_add(elsewhere) >= limits.connections_per_address {
             return Err(LimitLabel::ConnectionsPerAddress);
         }
@@ -192,6 +205,14 @@ impl Table {
         address.connections += 1;
         self.connections += 1;
         Ok(())
+    }
+
+    fn address(&mut self, limits: &LimitsConfig, network: IpAddr, now: Instant) -> &mut Address {
+        if self.addresses.len() >= self.tidy_at {
+            self.tidy(limits, now);
+        }
+        let fresh = || Address { connections: 0, bucket: Bucket::new(limits.connection_rate, now) };
+        self.addresses.entry(network).or_insert_with(fresh)
     }
 
     fn tidy(&mut self, limits: &LimitsConfig, now: Instant) {
@@ -213,6 +234,16 @@ pub(crate) struct Admitted {
 }
 
 impl Admitted {
+    /// Counts the connection under another transport from now on.
+    pub(crate) fn upgraded_to(mut self, transport: TransportLabel) -> Self {
+        let metrics = &self.admission.metrics;
+        metrics.connections.get_or_create(&ByTransport { transport: self.transport }).dec();
+        metrics.connections.get_or_create(&ByTransport { transport }).inc();
+        metrics.accepted.get_or_create(&ByTransport { transport }).inc();
+        self.transport = transport;
+        self
+    }
+
     /// How long an attempt at an account has to wait for its outcome (T11).
     pub(crate) async fn delay(&self, account: &BareJid) -> Duration {
         let failures = self.admission.watch.failures(self.network, account).await;

@@ -6,7 +6,8 @@
 //! | [`registrations`] | the rate limit on new accounts |
 //! | [`turns`] | whose turn it is while many log in |
 //! | [`memory`] | whether there is room for more |
-//! | [`transport`] | TCP or TLS |
+//! | [`transport`] | TCP, TLS, WebSocket or a pipe |
+//! | [`websocket`] | RFC 7395 frames, as a byte stream |
 //! | [`negotiate`] | until a resource is bound: everything that costs memory lives here |
 //! | [`whitespace`] | whitespace between negotiation steps |
 //! | [`established`] | from then on: small, because most sessions are idle most of the time |
@@ -23,6 +24,7 @@ mod output;
 mod registrations;
 mod transport;
 mod turns;
+mod websocket;
 mod whitespace;
 
 use std::collections::BTreeMap;
@@ -43,14 +45,16 @@ use crate::uplink::Uplink;
 use crate::uplink::session::ResumptionConfig;
 use limits::{Admission, Admitted};
 use negotiate::Negotiation;
-pub(crate) use transport::Transport;
+pub(crate) use transport::{Encryption, Transport};
+pub(crate) use turns::Step;
 use turns::Turns;
+pub(crate) use websocket::WebSocket;
 
 /// What all connections share.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) limits: LimitsConfig,
-    pub(crate) trusted_proxies: Vec<IpNet>,
+    trusted_proxies: Vec<IpNet>,
     pub(crate) offer: Arc<Offer>,
     pub(crate) certificates: Arc<Certificates>,
     pub(crate) host_offers: Arc<BTreeMap<String, HostOffer>>,
@@ -107,15 +111,19 @@ impl Shared {
     }
 
     /// Takes a connection that was let in.
-    pub(crate) fn serve(self: &Arc<Self>, transport: Transport, admitted: Admitted, direct_tls: bool) {
+    pub(crate) fn serve(self: &Arc<Self>, transport: Transport, admitted: Admitted, encryption: Encryption) {
         let shared = self.clone();
         self.connections.spawn(async move {
             let negotiation = Negotiation::new(shared.clone(), transport, admitted);
-            if let Some(established) = Box::pin(negotiation.run(direct_tls)).await {
+            if let Some(established) = Box::pin(negotiation.run(encryption)).await {
                 // A task of its own: a task keeps the size of the largest shape that it ever has.
                 shared.connections.spawn(established.run());
             }
         });
+    }
+
+    pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {
+        self.trusted_proxies.iter().any(|range| range.contains(&address.to_canonical()))
     }
 
     /// Whether an entity is of a virtual host, or of a service below one: only a server speaks in its name (T25).

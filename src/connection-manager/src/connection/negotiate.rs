@@ -26,7 +26,7 @@ use super::Shared;
 use super::close::{self, END_TAG};
 use super::established::Established;
 use super::limits::Admitted;
-use super::transport::Transport;
+use super::transport::{Encryption, Transport, framing_error};
 use super::turns::{Crowded, Step};
 use super::whitespace;
 use crate::metrics::{LimitLabel, ResultLabel};
@@ -99,8 +99,8 @@ enum Over {
 }
 
 impl From<io::Error> for Over {
-    fn from(_: io::Error) -> Self {
-        Over::Lost
+    fn from(error: io::Error) -> Self {
+        framing_error(&error).map_or(Over::Lost, Over::Failed)
     }
 }
 
@@ -128,11 +128,11 @@ impl Negotiation {
     }
 
     /// Runs to a bound session, or to the connection's end.
-    pub(super) async fn run(mut self, direct_tls: bool) -> Option<Established> {
+    pub(super) async fn run(mut self, encryption: Encryption) -> Option<Established> {
         let at_most = self.shared.limits.authentication_timeout * AT_MOST;
         let stop = self.shared.stop.clone();
         let outcome = tokio::select! {
-            outcome = tokio::time::timeout(at_most, self.negotiate(direct_tls)) => {
+            outcome = tokio::time::timeout(at_most, self.negotiate(encryption)) => {
                 outcome.unwrap_or_else(|_| Err(Over::Failed(too_late())))
             }
             () = stop.cancelled() => Err(Over::Failed(StreamCondition::SystemShutdown.into())),
@@ -150,9 +150,13 @@ impl Negotiation {
         None
     }
 
-    async fn negotiate(&mut self, direct_tls: bool) -> Result<(), Over> {
-        if direct_tls {
-            let bindings = self.direct_tls().await?;
+    async fn negotiate(&mut self, encryption: Encryption) -> Result<(), Over> {
+        let bindings = match encryption {
+            Encryption::Starttls => None,
+            Encryption::Direct => Some(self.direct_tls().await?),
+            Encryption::External => Some(ChannelBindings::default()),
+        };
+        if let Some(bindings) = bindings {
             self.step(Event::TlsEstablished(bindings)).await?;
         }
         loop {
@@ -274,6 +278,9 @@ impl Negotiation {
     fn restart(&mut self) {
         let limits = if self.authenticated { self.shared.limits_after() } else { self.shared.limits_before() };
         self.scanner = Scanner::new(limits);
+        if let Some(transport) = &mut self.transport {
+            transport.set_element_limit(limits.stanza_bytes);
+        }
         self.at_stream_start = true;
     }
 

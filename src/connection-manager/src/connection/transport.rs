@@ -1,4 +1,4 @@
-//! TCP or TLS.
+//! The byte stream under a client's XML stream.
 
 use std::io;
 use std::pin::Pin;
@@ -8,14 +8,33 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
+use vesta_xmpp::StreamError;
+
+use super::websocket::WebSocket;
+
+/// How a stream gets its encryption.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Encryption {
+    /// The client may ask for STARTTLS.
+    Starttls,
+    /// The connection begins with a TLS handshake.
+    Direct,
+    /// The HTTP layer, or a proxy in front of it, has done the handshake. Browsers cannot use channel binding.
+    External,
+}
+
+/// The stream error that a failed read carries, if the client has broken the rules of its framing.
+pub(super) fn framing_error(error: &io::Error) -> Option<StreamError> {
+    error.get_ref()?.downcast_ref().cloned()
+}
 
 /// A client's socket. The TLS state lives on the heap: it is larger than everything else of an idle session.
 #[derive(Debug)]
 pub(crate) enum Transport {
     Tcp(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
-    /// In a simulation.
-    #[cfg(feature = "testing")]
+    WebSocket(Box<WebSocket>),
+    /// A BOSH session, or a simulation.
     Memory(tokio::io::DuplexStream),
 }
 
@@ -23,14 +42,25 @@ pub(crate) enum Transport {
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 impl Transport {
+    fn socket(&self) -> Option<&TcpStream> {
+        match self {
+            Transport::Tcp(stream) => Some(stream),
+            Transport::Tls(stream) => Some(stream.get_ref().0),
+            Transport::WebSocket(stream) => stream.inner().socket(),
+            Transport::Memory(_) => None,
+        }
+    }
+
+    /// Tells a framing that buffers whole elements how large they may be.
+    pub(super) fn set_element_limit(&mut self, bytes: usize) {
+        if let Transport::WebSocket(stream) = self {
+            stream.set_message_limit(bytes);
+        }
+    }
+
     /// Waits until the peer has closed its side, without reading what it may have sent before.
     pub(super) async fn closed(&self) {
-        let stream = match self {
-            Transport::Tcp(stream) => stream,
-            Transport::Tls(stream) => stream.get_ref().0,
-            #[cfg(feature = "testing")]
-            Transport::Memory(_) => return std::future::pending().await,
-        };
+        let Some(stream) = self.socket() else { return std::future::pending().await };
         while stream.ready(Interest::READABLE).await.is_ok_and(|ready| !ready.is_read_closed()) {
             tokio::time::sleep(LOOK_EVERY).await;
         }
@@ -42,7 +72,7 @@ macro_rules! delegate {
         match $self.get_mut() {
             Transport::Tcp(stream) => Pin::new(stream).$method($($argument),*),
             Transport::Tls(stream) => Pin::new(&mut **stream).$method($($argument),*),
-            #[cfg(feature = "testing")]
+            Transport::WebSocket(stream) => Pin::new(&mut **stream).$method($($argument),*),
             Transport::Memory(stream) => Pin::new(stream).$method($($argument),*),
         }
     };

@@ -32,7 +32,7 @@ const NEWEST: f64 = 0.1;
 
 /// Work at a login, the most advanced first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(crate) enum Step {
     /// A session goes on.
     Resume,
     /// A session begins.
@@ -47,7 +47,7 @@ const STEPS: usize = 4;
 
 /// There is no room for it, or no turn in good time: its client is to come back later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Crowded;
+pub(crate) struct Crowded;
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -136,7 +136,7 @@ impl Turns {
     }
 
     /// Does `work` when it is its turn.
-    pub(super) async fn work<T>(&self, step: Step, work: impl Future<Output = T>) -> Result<T, Crowded> {
+    pub(crate) async fn work<T>(&self, step: Step, work: impl Future<Output = T>) -> Result<T, Crowded> {
         let place = self.place(step).await?;
         let (mut work, begun) = (pin!(work), Instant::now());
         let usual = self.state.lock().waiting[step as usize].usual;

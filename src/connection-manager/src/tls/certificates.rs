@@ -28,6 +28,8 @@ const EXPIRES_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
 pub(crate) struct HostTls {
     /// The host's certificate and our policy.
     pub(crate) config: Arc<ServerConfig>,
+    /// The same for HTTPS.
+    pub(crate) web: Arc<ServerConfig>,
     /// The channel binding `tls-server-end-point` (RFC 5929 §4.1), where it is defined for the certificate.
     pub(crate) end_point: Option<Vec<u8>>,
     /// When the certificate expires, in seconds since 1970.
@@ -88,6 +90,19 @@ impl Certificates {
     pub(crate) fn expiries(&self) -> Vec<(String, i64)> {
         let hosts = self.files.iter().zip(&self.loaded);
         hosts.filter_map(|(files, loaded)| Some((files.host.clone(), loaded.load().expires_at?))).collect()
+    }
+
+    /// Uses a new certificate for a host that has none configured. It replaces the self-signed one on disk, if there is one.
+    pub(crate) fn install(&self, host: &str, chain: &str, key: &str) -> Result<(), TlsError> {
+        let Some(at) = self.files.iter().position(|files| files.host == host) else { return Ok(()) };
+        let files = &self.files[at];
+        self.loaded[at].store(Arc::new(parse(&self.provider, files, chain.as_bytes(), key.as_bytes())?));
+        if files.key.exists() {
+            let mut seen = self.seen.lock();
+            self_signed::replace(files, chain, key)?;
+            seen[at] = fingerprint(files);
+        }
+        Ok(())
     }
 
     /// Looks at all files and reads those again that have changed. A bad file leaves the old certificate in force.
@@ -169,7 +184,9 @@ fn parse(
     config.ticketer = Ticketer::new().map_err(pair)?;
     // One is enough: a client comes back over one connection, and is given the next ticket there.
     config.send_tls13_tickets = 1;
-    Ok(HostTls { config: Arc::new(config), end_point, expires_at })
+    let mut web = config.clone();
+    web.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Ok(HostTls { config: Arc::new(config), web: Arc::new(web), end_point, expires_at })
 }
 
 fn parse_chain(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
@@ -256,7 +273,7 @@ fn covers(name: &str, host: &str) -> bool {
 }
 
 /// The virtual host as clients name it in a ClientHello: A-labels.
-fn server_name(host: &str) -> String {
+pub(crate) fn server_name(host: &str) -> String {
     idna::domain_to_ascii(host).unwrap_or_else(|_| host.to_ascii_lowercase())
 }
 

@@ -88,6 +88,17 @@ pub(crate) async fn accept(
     Ok((stream, bindings))
 }
 
+/// Completes the handshake of an HTTPS connection.
+pub(crate) async fn accept_web(
+    certificates: &Certificates,
+    started: Box<StartHandshake<TcpStream>>,
+) -> io::Result<Box<TlsStream<TcpStream>>> {
+    let host = certificates.for_server_name(started.client_hello().server_name());
+    let mut stream = Box::new(started.into_stream(host.web.clone()).await?);
+    stream.get_mut().1.set_buffer_limit(Some(BUFFER_BYTES));
+    Ok(stream)
+}
+
 /// RFC 9266 §2. Only for TLS 1.3: under 1.2 it is no safe binding without the extended master secret (§4.2).
 fn exported_key(connection: &rustls::ServerConnection) -> Option<Vec<u8>> {
     if connection.protocol_version() != Some(ProtocolVersion::TLSv1_3) {

@@ -33,6 +33,15 @@ pub(crate) fn ensure(data: &Path, host: &str) -> Result<HostCertificate, TlsErro
     Ok(files)
 }
 
+/// Overwrites the files. Both are written before either is renamed, so that a full disk leaves the old pair.
+pub(super) fn replace(files: &HostCertificate, certificate: &str, key: &str) -> Result<(), TlsError> {
+    write(&files.key.with_extension("new"), key, 0o600)?;
+    write(&files.certificate.with_extension("new"), certificate, 0o644)?;
+    [&files.key, &files.certificate].into_iter().try_for_each(|path| {
+        fs::rename(path.with_extension("new"), path).map_err(|source| TlsError::File { path: path.clone(), source })
+    })
+}
+
 /// Certificate and key as PEM: ECDSA P-256, the host as its only name.
 pub(super) fn generate(host: &str) -> Result<(String, String), TlsError> {
     let failed =

@@ -75,6 +75,7 @@ impl Uplink {
                 tracing::info!(%account, seconds, "tracing an account on request");
                 trace_account(account.as_str(), Duration::from_secs(seconds.into()));
             }
+            ToManager::Relay(relay) => self.relays.receive(link, relay),
             ToManager::Pong => {}
         }
     }

@@ -17,6 +17,8 @@ use super::session::Session;
 pub(super) struct RouterLink {
     /// The router at the other end.
     pub(super) node: NodeId,
+    /// Its protocol version.
+    pub(super) version: u32,
     sender: mpsc::Sender<ToRouter>,
     /// Sessions that found the link full. Each is in here about once: the number of sessions bounds it.
     stalled: Mutex<VecDeque<Arc<Session>>>,
@@ -58,9 +60,10 @@ pub(super) struct Reply {
 }
 
 impl RouterLink {
-    pub(super) fn new(node: NodeId, sender: mpsc::Sender<ToRouter>) -> Arc<Self> {
+    pub(super) fn new(node: NodeId, version: u32, sender: mpsc::Sender<ToRouter>) -> Arc<Self> {
         Arc::new(Self {
             node,
+            version,
             sender,
             stalled: Mutex::default(),
             stall: Notify::new(),
@@ -146,6 +149,11 @@ impl RouterLink {
         }
     }
 
+    /// Sends a frame when there is capacity. `None`: the link is lost.
+    pub(super) async fn send(&self, frame: ToRouter) -> Option<()> {
+        self.sender.send(frame).await.ok()
+    }
+
     /// Sends a request and waits for its answer. `None`: the link is lost, or the router can't serve it.
     pub(super) async fn request(&self, frame: impl FnOnce(RequestId) -> ToRouter) -> Option<Reply> {
         let request = RequestId(self.next_request.fetch_add(1, Ordering::Relaxed));
@@ -194,7 +202,7 @@ mod tests {
     #[tokio::test]
     async fn sessions_that_found_the_link_full_go_on_in_order_when_it_has_room() {
         let (sender, mut receiver) = mpsc::channel(2);
-        let link = RouterLink::new(NodeId(1), sender);
+        let link = RouterLink::new(NodeId(1), vesta_wire::attach::VERSION, sender);
         let bound = |number| BoundSession {
             session: SessionId { shard: ShardId(0), number },
             epoch: Epoch(1),
@@ -227,7 +235,7 @@ mod tests {
     #[test]
     fn a_router_hears_that_a_session_is_not_here_before_it_gets_the_receipt_for_a_stanza() {
         let (sender, mut receiver) = mpsc::channel(1);
-        let link = RouterLink::new(NodeId(1), sender);
+        let link = RouterLink::new(NodeId(1), vesta_wire::attach::VERSION, sender);
         link.try_reserve().expect("a new link has room").send(ToRouter::Ping);
         link.disown(SessionId { shard: ShardId(0), number: 1 }, Epoch(1));
         link.came(1, true);

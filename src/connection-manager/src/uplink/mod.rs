@@ -7,6 +7,7 @@
 //! | [`link`] | a link while it is up: who waits for room, who for an answer |
 //! | [`routes`] | which router leads which shard |
 //! | [`requests`] | SASL steps, binding and registration, asked until answered |
+//! | [`relay`] | requests to other connection managers |
 //! | [`session`] | where a connection and the links meet |
 //! | [`window`] | what came from a client and is not yet accepted |
 //! | [`outgoing`] | what waits to be written to a client |
@@ -27,6 +28,7 @@ mod management;
 pub(crate) mod outgoing;
 mod peer;
 mod registry;
+pub(crate) mod relay;
 mod requests;
 mod resumption;
 mod routes;
@@ -67,6 +69,7 @@ pub(crate) struct Uplink {
     /// Counts changes of the routes, for those who wait for one.
     changes: watch::Sender<u64>,
     sessions: Registry,
+    relays: relay::Relays,
     /// Shards whose presumed leader said that it is none: their sessions are announced again when it says that it leads, or a little later.
     unsettled: Mutex<HashSet<ShardId>>,
     /// Shards whose clients are asked to go on elsewhere, since nobody within reach leads them.
@@ -101,6 +104,7 @@ impl Uplink {
             routes: RwLock::default(),
             changes: watch::Sender::new(0),
             sessions: Registry::new(),
+            relays: Default::default(),
             unsettled: Mutex::default(),
             given_up: RwLock::default(),
             routers: Mutex::default(),

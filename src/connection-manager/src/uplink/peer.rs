@@ -74,7 +74,7 @@ impl Uplink {
         if version < OLDEST {
             return Err(refused("is too old for this connection manager: upgrade it"));
         }
-        let link = RouterLink::new(node, ends.sender.clone());
+        let link = RouterLink::new(node, version, ends.sender.clone());
         {
             let mut routes = self.routes.write();
             if !routes.set_shards(shards) {

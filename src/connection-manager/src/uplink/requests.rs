@@ -10,7 +10,7 @@ use vesta_wire::attach::{RequestId, ToManager, ToRouter};
 use vesta_xmpp::management::{Counters, Refusal};
 use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, StanzaError};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, ns};
 
 use super::backoff::Backoff;
 use super::link::Reply;
@@ -104,6 +104,25 @@ impl Uplink {
         match reply.map(|reply| reply.frame) {
             Some(ToManager::Registered { stanza, .. }) => Some(Arc::unwrap_or_clone(stanza)),
             _ => stanza.error(&unavailable()),
+        }
+    }
+
+    /// Sends this manager's own request to the entity `local` of the service `subdomain.host`, and returns the response's payload.
+    ///
+    /// # Errors
+    /// The service's, or `resource-constraint` if no router answers in time.
+    pub(crate) async fn call(
+        &self,
+        (local, subdomain, host): (Option<&str>, &str, &str),
+        request: &Element,
+    ) -> Result<Option<Element>, StanzaError> {
+        let entity = Jid::from_parts(local, &format!("{subdomain}.{host}"), None);
+        let entity = entity.ok().and_then(|jid| jid.as_bare()).ok_or(Condition::JidMalformed)?;
+        let response = self.register(entity, Envelope::iq(IqType::Set, "call", Some(request))).await;
+        let response = response.and_then(|it| it.to_element().ok()).ok_or(Condition::InternalServerError)?;
+        match response.child(ns::CLIENT, "error") {
+            Some(error) => Err(StanzaError::from_element(error)),
+            None => Ok(response.children().next().cloned()),
         }
     }
 

@@ -23,6 +23,11 @@ impl Routes {
         shards > 0 && *self.shards.get_or_insert(shards) == shards
     }
 
+    /// The links that are up.
+    pub(super) fn links(&self) -> Vec<Arc<RouterLink>> {
+        self.links.values().cloned().collect()
+    }
+
     /// The shard of a bare JID; `None` until a first router has said how many there are.
     pub(super) fn shard_of(&self, bare: &str) -> Option<ShardId> {
         Some(shard_of(bare, self.shards?))

@@ -127,6 +127,11 @@ impl<'a> Context<'a> {
         self.ports.fence().generation
     }
 
+    /// A random key that all routers share, created in the database on first use. It never changes, so it can be cached.
+    pub async fn deployment_secret(&self, name: &str) -> Result<Secret, StoreError> {
+        accounts::deployment_secret(self.ports, name).await
+    }
+
     /// The codec of archive ids.
     pub async fn load_archive_ids(&self) -> Result<ArchiveIds, StoreError> {
         self.ports.load_archive_ids().await

@@ -198,6 +198,7 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
                 }
             }
         }
+        ToRouter::Relay(relay) => router.managers.relay(handle, relay),
         ToRouter::Ping => handle.send(ToManager::Pong),
         ToRouter::Hello { .. } => {
             tracing::warn!(manager = %handle.name, "ignoring a second hello frame from a connection manager")

@@ -15,7 +15,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 use vesta_engine::SessionKey;
 use vesta_telemetry::Level;
-use vesta_wire::attach::{Target, ToManager, VERSION};
+use vesta_wire::attach::{Relay, RelayKind, Target, ToManager, VERSION};
 use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, StreamError};
@@ -396,6 +396,26 @@ impl Managers {
 
     pub fn link(&self, name: &ManagerName) -> Option<Arc<ManagerHandle>> {
         self.known.lock().get(name)?.links.last().cloned()
+    }
+
+    /// Passes a message on to another manager. It is dropped if that manager's link is full, and the requester then times out.
+    pub fn relay(&self, sender: &ManagerHandle, relay: Relay) {
+        let recipient = {
+            let known = self.known.lock();
+            known.iter().find(|(name, _)| name.incarnation == relay.peer).and_then(|(_, it)| it.links.last().cloned())
+        };
+        let (link, relay) = match (&recipient, relay.kind) {
+            (Some(recipient), RelayKind::Request | RelayKind::Response) => {
+                (&**recipient, Relay { peer: sender.name.incarnation, ..relay })
+            }
+            (None, RelayKind::Request | RelayKind::Probe) => {
+                (sender, Relay { kind: RelayKind::Unreachable, payload: Default::default(), ..relay })
+            }
+            _ => return,
+        };
+        if link.sender.try_send(ToManager::Relay(relay)).is_err() {
+            tracing::debug!(manager = %link.name, "dropped a relayed message because the link is full or closed");
+        }
     }
 
     pub fn is_newest(&self, link: &Arc<ManagerHandle>) -> bool {

@@ -2,6 +2,7 @@
 
 mod ban;
 mod certificates;
+mod chat_page;
 mod cluster;
 mod config;
 mod ctl;
@@ -49,6 +50,9 @@ enum Action {
     /// Create the certificates for mutual TLS between nodes.
     #[command(subcommand)]
     Certificates(certificates::CertificatesAction),
+    /// Install the files of the chat page.
+    #[command(subcommand)]
+    ChatPage(chat_page::ChatPageAction),
     /// Create or update the database schema, and exit. Servers also do this at start-up if their database role may.
     Migrate(RunArguments),
 }
@@ -130,6 +134,7 @@ impl Command {
             Action::Ctl(ctl) => ctl.run(),
             Action::Config(action) => action.run(),
             Action::Certificates(action) => action.run(),
+            Action::ChatPage(action) => action.run(),
             Action::Migrate(arguments) => migrate(&arguments),
         }
     }

@@ -93,20 +93,42 @@ fn greet(settings: &Settings, arguments: &RunArguments, roles: Roles, node: &Nod
     if let Some(manager) = node.manager() {
         let addresses = manager.addresses();
         tracing::info!(starttls = ?addresses.starttls, direct_tls = ?addresses.direct_tls, "clients can connect");
+        if !addresses.http.is_empty() || !addresses.https.is_empty() {
+            tracing::info!(http = ?addresses.http, https = ?addresses.https, "web clients can connect");
+        }
     }
-    if !fresh || roles != Roles::All {
+    if roles != Roles::All {
         return;
     }
+    let mut text = if fresh { first_steps(settings, arguments) } else { String::new() };
+    text.extend(chat_hint(settings, arguments, node));
+    // A server goes on when nobody reads its greeting.
+    let _ = std::io::stdout().write_all(text.as_bytes());
+}
+
+/// The chat page's URL, and the command that installs it if that is still needed.
+fn chat_hint(settings: &Settings, arguments: &RunArguments, node: &Node) -> Option<String> {
+    let (chat, addresses) = (crate::compose::chat(settings, &arguments.data)?, node.manager()?.addresses());
+    let http = addresses.http.first().map(|address| format!("http://localhost:{}", address.port()));
+    let https =
+        addresses.https.first().map(|address| format!("https://{}:{}", settings.hosts[0].domain, address.port()));
+    let local = http.or(https)?;
+    let url = settings.web.public_url.as_deref().unwrap_or(&local).trim_end_matches('/');
+    Some(match vesta_connection_manager::web::is_chat_installed(&chat.directory) {
+        true => format!("Chat in your browser at {url}/chat/\n"),
+        false => format!("Chat in your browser at {url}/chat/ after you have run:\n    {}\n", chat.install_command),
+    })
+}
+
+fn first_steps(settings: &Settings, arguments: &RunArguments) -> String {
     let data = &arguments.data;
     let domain = &settings.hosts[0].domain;
     let option =
         if data == std::path::Path::new(DEFAULT_DATA) { String::new() } else { format!(" --data {}", data.display()) };
-    let text = format!(
+    format!(
         "Made the data directory {} with a database and a self-signed certificate for {domain}.\n\
          Add a user in a second shell:\n    vesta ctl{option} user add romeo@{domain}\n\
          (from a checkout: cargo run --release -- ctl{option} user add romeo@{domain})\n",
         data.display()
-    );
-    // A server goes on when nobody reads its greeting.
-    let _ = std::io::stdout().write_all(text.as_bytes());
+    )
 }

@@ -23,6 +23,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Config {
     config.trusted_proxies = clients.trusted_proxies.iter().map(|range| range.0).collect();
     config.starttls = clients.starttls.clone();
     config.direct_tls = clients.direct_tls.clone();
+    config.acme = super::web::acme(settings);
     config.require_tls = clients.require_tls;
     // Whether a host offers it is decided where the request is answered; the feature is the listener's.
     config.registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
@@ -67,7 +68,7 @@ pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
         let (certificate, key) = (host.certificate.clone()?, host.key.clone()?);
         Some(HostCertificate { host: host.domain.clone(), certificate, key })
     });
-    given.collect()
+    given.chain(super::web::certificate(settings)).collect()
 }
 
 fn limits(settings: &Settings) -> LimitsConfig {

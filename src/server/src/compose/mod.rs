@@ -12,6 +12,7 @@ mod recovery;
 mod redis;
 mod router;
 mod scaling;
+mod web;
 
 use std::path::PathBuf;
 
@@ -22,6 +23,7 @@ pub use manager::host_certificates;
 pub use metrics::{MetricSources, queues};
 pub use node::{Node, SOCKET};
 pub use router::{forget_cluster, migrate};
+pub use web::chat;
 
 /// Why a role can't be started. All of them are for the operator to put right.
 #[derive(Debug, thiserror::Error)]

@@ -109,7 +109,7 @@ impl Node {
     }
 
     async fn start_all(&mut self, metrics: Metrics, router_metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
-        let engine = router::engine(&self.settings, true)?;
+        let engine = router::engine(&self.settings, Roles::All)?;
         let store = router::open_store(&self.settings, &self.data, true).await?;
         let dialers = Dialers { raft: Arc::new(Alone), forward: Arc::new(Alone), cluster: Arc::new(Alone) };
         let config = router::alone(&self.settings);
@@ -133,7 +133,7 @@ impl Node {
             self.statefulset = Some(StatefulSet { api: Api::of_pod()?, name });
         }
         let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
-        let engine = router::engine(&self.settings, true)?;
+        let engine = router::engine(&self.settings, Roles::SessionRouter)?;
         let store = router::open_store(&self.settings, &self.data, false).await?;
         let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
@@ -193,7 +193,8 @@ impl Node {
             return Err(ComposeError::Setting { key: "cluster.join", reason });
         }
         let dialer = Arc::new(GrpcDialer::new(self.security()?, self.tasks.clone(), self.stop.clone()));
-        let (engine, routers) = (router::engine(&self.settings, false)?, manager::routers(&self.settings));
+        let (engine, routers) =
+            (router::engine(&self.settings, Roles::ConnectionManager)?, manager::routers(&self.settings));
         let connections = self.open_to_clients(&engine, Some(routers), dialer, metrics)?.connection_counter();
         if self.settings.kubernetes.pod_deletion_cost {
             self.spawn(scaling::publish_deletion_cost(Api::of_pod()?, identity::host_name(), connections));
@@ -210,6 +211,8 @@ impl Node {
         metrics: Metrics,
     ) -> Result<&Handle, ComposeError> {
         let mut config = manager::config(&self.settings, &self.data, engine);
+        let roles = if routers.is_some() { Roles::ConnectionManager } else { Roles::All };
+        config.web = super::web::config(&self.settings, &self.data, roles)?;
         config.routers = routers.unwrap_or(config.routers);
         let credentials = secrets::redis(&self.settings)?;
         let redis = credentials.as_ref().map(|credentials| manager::redis(credentials, &config.name)).transpose()?;

@@ -12,6 +12,7 @@ use vesta_router::raft::{RaftHost, RaftSettings, abort};
 use vesta_router::{Dialers, LogPlace, Parts, Router, RouterConfig, RouterMetrics};
 use vesta_storage::{Durability, PostgresOptions, SqlStore};
 
+use super::Roles;
 use super::{ComposeError, identity};
 use crate::clock;
 use crate::config::{Settings, load, secrets};
@@ -38,12 +39,15 @@ pub struct RouterParts {
 ///
 /// # Errors
 /// A host's modules are misconfigured.
-pub fn engine(settings: &Settings, has_secrets: bool) -> Result<Arc<Engine>, ComposeError> {
+pub fn engine(settings: &Settings, roles: Roles) -> Result<Arc<Engine>, ComposeError> {
     let started_at = clock::now();
     let mut hosts = Vec::new();
     for host in &settings.hosts {
         let mut config = load::modules_of(&settings.modules, host)?;
-        if has_secrets {
+        if config.upload.url.is_empty() {
+            config.upload.url = super::web::upload_url(settings, roles, &host.domain).unwrap_or_default();
+        }
+        if roles != Roles::ConnectionManager {
             secrets::complete_modules(&mut config)?;
         }
         hosts.push((Host { domain: host.domain.clone() }, vesta_modules::all(&config, started_at)));

@@ -76,3 +76,7 @@ pub(super) fn list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Soc
     }
     Ok(addresses)
 }
+
+pub(super) fn optional_list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<SocketAddr>>, D::Error> {
+    list(deserializer).map(Some)
+}

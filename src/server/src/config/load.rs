@@ -216,8 +216,12 @@ fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
             let text = format!("{}: `certificate` and `key` are needed both, or neither", host.domain);
             return invalid("hosts.certificate", text);
         }
-        modules_of(&settings.modules, host)?;
+        let upload = modules_of(&settings.modules, host)?.upload;
+        if !upload.url.is_empty() {
+            super::web::base_url("modules.upload.url", &upload.url)?;
+        }
     }
+    super::web::validate(&mut settings)?;
     if settings.cluster.shards == 0 || settings.cluster.shards > SHARDS_MAX {
         return invalid("cluster.shards", format!("1 to {SHARDS_MAX} are possible, 64 is a good number"));
     }

@@ -14,6 +14,7 @@ pub mod renamed;
 pub mod secrets;
 pub mod settings;
 mod variables;
+pub mod web;
 
 pub use live::LiveSettings;
 pub use load::{ConfigError, load};

@@ -44,6 +44,15 @@ pub fn redis(settings: &Settings) -> Result<Option<Credentials>, ConfigError> {
     Ok(Some(Credentials { url: url.trim().to_owned(), password }))
 }
 
+/// The id and secret of the S3 access key, if one is configured.
+///
+/// # Errors
+/// The file cannot be read or is empty.
+pub fn s3(settings: &Settings) -> Result<Option<(String, vesta_xmpp::Secret)>, ConfigError> {
+    let secret = read("files.s3_secret_file", settings.files.s3_secret_file.as_deref())?;
+    Ok(settings.files.s3_access_key_id.clone().zip(secret.map(|secret| secret.trim().into())))
+}
+
 /// The headers of OTLP requests.
 ///
 /// # Errors

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::address::{self, IpRange};
 use super::headers::Headers;
 use super::quantity::{Period, Size};
+use super::web::{Acme, Files, Web};
 
 /// The whole configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -28,6 +29,12 @@ pub struct Settings {
     pub redis: Redis,
     /// Client listeners and connections.
     pub clients: Clients,
+    /// The web listener: WebSocket, BOSH, file transfers and the chat page.
+    pub web: Web,
+    /// Where connection managers store uploaded files. `[modules.upload]` has the limits.
+    pub files: Files,
+    /// Certificates from Let's Encrypt or another ACME server.
+    pub acme: Acme,
     /// Limits on clients. An address is an IPv4 address or an IPv6 /64 network.
     pub limits: Limits,
     /// Passwords.
@@ -53,6 +60,9 @@ impl Default for Settings {
             storage: Storage::default(),
             redis: Redis::default(),
             clients: Clients::default(),
+            web: Web::default(),
+            files: Files::default(),
+            acme: Acme::default(),
             limits: Limits::default(),
             authentication: Authentication::default(),
             cluster: Cluster::default(),
@@ -142,8 +152,8 @@ pub struct Clients {
     /// Listen addresses for direct TLS (XEP-0368).
     #[serde(deserialize_with = "address::list")]
     pub direct_tls: Vec<SocketAddr>,
-    /// Address ranges of load balancers that may send a PROXY protocol header (version 1 or 2), such as `["10.0.0.0/24"]`. Limits
-    /// and bans then apply to the client address in the header. Every host in these ranges can claim any address.
+    /// Address ranges of load balancers that may send a PROXY protocol header (version 1 or 2) or `X-Forwarded-For`, such as
+    /// `["10.0.0.0/24"]`. Limits and bans then apply to the client address in the header. Every host in these ranges can claim any address.
     pub trusted_proxies: Vec<IpRange>,
     /// Requires TLS before login. `false` is for development, and allows SCRAM but never PLAIN over plaintext.
     pub require_tls: bool,
@@ -218,7 +228,8 @@ pub struct Limits {
     pub connections: usize,
     /// Most connections per address, across all connection managers that share a Redis. Further ones are closed.
     pub connections_per_address: u32,
-    /// New connections per second and address, with a burst of ten times as many. Further ones are closed.
+    /// New connections per second and address, with a burst of ten times as many. Further ones are closed. Each file transfer
+    /// counts too.
     pub connections_per_second: f64,
     /// Stanzas per second and client, with a burst of twice as many. Beyond that, the server reads more slowly.
     pub stanzas_per_second: f64,

@@ -123,6 +123,7 @@ impl From<ToRouter> for proto::ToRouter {
                 since_before,
             }),
             ToRouter::Taken { receipt, refused } => Frame::Taken(to_router::Taken { receipt, refused }),
+            ToRouter::Relay(relay) => Frame::Relay(relay.into()),
             ToRouter::Ping => Frame::Ping(to_router::Ping {}),
         };
         Self { frame: Some(frame) }
@@ -210,6 +211,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 since_before: state.since_before,
             },
             Frame::Taken(taken) => ToRouter::Taken { receipt: taken.receipt, refused: taken.refused },
+            Frame::Relay(relay) => ToRouter::Relay(relay.try_into()?),
             Frame::Ping(_) => ToRouter::Ping,
         })
     }
@@ -388,6 +390,7 @@ impl From<ToManager> for proto::ToManager {
             ToManager::TraceAccount { account, seconds } => {
                 Frame::TraceAccount(to_manager::TraceAccount { account: account.to_string(), seconds })
             }
+            ToManager::Relay(relay) => Frame::Relay(relay.into()),
             ToManager::Pong => Frame::Pong(to_manager::Pong {}),
         };
         Self { frame: Some(frame) }
@@ -458,6 +461,7 @@ impl TryFrom<proto::ToManager> for ToManager {
                 account: bare_jid(&order.account, "trace_account.account")?,
                 seconds: order.seconds,
             },
+            Frame::Relay(relay) => ToManager::Relay(relay.try_into()?),
             Frame::Pong(_) => ToManager::Pong,
         })
     }

@@ -10,6 +10,7 @@ mod common;
 mod formats;
 mod forward;
 mod raft;
+mod relay;
 pub(crate) mod stanza;
 #[cfg(test)]
 mod tests;

@@ -240,6 +240,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
         ),
         (any::<u64>(), vec(any::<u64>(), 0..3)).prop_map(|(receipt, refused)| ToRouter::Taken { receipt, refused }),
         Just(ToRouter::Ping),
+        relay().prop_map(ToRouter::Relay),
     ]
 }
 
@@ -334,6 +335,7 @@ fn to_manager() -> impl Strategy<Value = ToManager> {
         ),
         session().prop_map(|(session, epoch, sequence)| ToManager::Accepted { session, epoch, sequence }),
         (session(), stream_error()).prop_map(|((session, epoch, _), error)| ToManager::Close { session, epoch, error }),
+        relay().prop_map(ToManager::Relay),
         (bare(), any::<u32>()).prop_map(|(account, seconds)| ToManager::TraceAccount { account, seconds }),
         Just(ToManager::Pong),
     ]
@@ -553,4 +555,15 @@ fn a_prepared_address_is_taken_over_in_its_parts() {
     for text in ["", "@example.com", "a@", "a@/r", "example.com/", &"x".repeat(1024)] {
         Jid::from_prepared(text).expect_err(text);
     }
+}
+
+fn relay() -> impl Strategy<Value = crate::attach::Relay> {
+    use crate::attach::RelayKind::{Probe, Request, Response, Unreachable};
+    let kind = proptest::sample::select(vec![Request, Response, Probe, Unreachable]);
+    (any::<(u64, u64, Vec<u8>)>(), kind).prop_map(|((peer, id, payload), kind)| crate::attach::Relay {
+        peer,
+        id,
+        kind,
+        payload: payload.into(),
+    })
 }

@@ -73,7 +73,7 @@ impl Manager {
             ) => {
                 self.replies.insert(request, reply);
             }
-            Some(ToManager::Pong | ToManager::TraceAccount { .. }) => {}
+            Some(ToManager::Pong | ToManager::Relay(_) | ToManager::TraceAccount { .. }) => {}
         }
     }
 

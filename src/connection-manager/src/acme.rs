@@ -1,0 +1,210 @@
+//! Certificates by ACME (RFC 8555) with the HTTP-01 challenge.
+//!
+//! The account, the certificates and the pending challenges are [shared state](crate::shared_state). So the manager that gets a
+//! name's lease orders its certificate, any manager answers the challenge, and all install the result.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use instant_acme::{
+    Account, AuthorizationStatus, ChallengeType, Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
+};
+use vesta_xmpp::StanzaError;
+
+use crate::connection::Shared;
+use crate::metrics::{ByResult, ResultLabel};
+use crate::shared_state::SharedState;
+use crate::tls::certificates::server_name;
+
+/// Also the pause after a failed order. Let's Encrypt allows five failed validations per name and hour.
+const LEASE: Duration = Duration::from_secs(15 * 60);
+const ORDER_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// The check interval while a certificate is missing or due.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// Separates the chain from the key in a stored value. It does not occur in PEM.
+const SEPARATOR: char = '|';
+
+type Error = Box<dyn std::error::Error + Send + Sync>;
+
+/// Which certificates to order, and where.
+#[derive(Clone, Debug)]
+pub struct AcmeConfig {
+    /// Each of these names gets a certificate.
+    pub names: Vec<String>,
+    /// The URL of the ACME directory.
+    pub directory: String,
+    /// The account's contact address.
+    pub email: Option<String>,
+    /// PEM file with the CA of the directory's own certificate, if the system does not trust it.
+    pub ca: Option<PathBuf>,
+    /// Listen addresses that answer only challenges.
+    pub http: Vec<SocketAddr>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Acme {
+    config: AcmeConfig,
+    shared: Arc<Shared>,
+    has_loaded: AtomicBool,
+}
+
+/// The response to a pending challenge.
+pub(crate) async fn challenge_response(shared: &Shared, token: &str) -> Result<Option<String>, StanzaError> {
+    SharedState::of(shared).get(&challenge_key(token)).await
+}
+
+fn challenge_key(token: &str) -> String {
+    format!("acme challenge {token}")
+}
+
+impl Acme {
+    pub(crate) fn new(config: AcmeConfig, shared: Arc<Shared>) -> Self {
+        Self { config, shared, has_loaded: AtomicBool::new(false) }
+    }
+
+    /// Whether the stored certificates have been looked for. Before that, clients could get a self-signed one needlessly.
+    pub(crate) fn has_loaded(&self) -> bool {
+        self.has_loaded.load(Ordering::Relaxed)
+    }
+
+    pub(crate) async fn run(self: Arc<Self>) {
+        self.shared.uplink.complete().await;
+        let mut installed = vec![None; self.config.names.len()];
+        loop {
+            let mut due = Vec::new();
+            for (name, installed) in self.config.names.iter().zip(&mut installed) {
+                if let Err(error) = self.load(name, installed).await {
+                    tracing::warn!(name, %error, "cannot load the ACME certificate; retrying");
+                }
+                if installed.as_deref().is_none_or(is_due) {
+                    due.push(name);
+                }
+            }
+            self.has_loaded.store(true, Ordering::Relaxed);
+            let mut pause = if due.is_empty() { CHECK_INTERVAL } else { RETRY_INTERVAL };
+            for name in due {
+                if self.renew(name).await {
+                    pause = Duration::ZERO;
+                }
+            }
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Keys include the directory, so that a change from a staging server orders new certificates.
+    fn key(&self, kind: &str, name: &str) -> String {
+        format!("acme {kind} {} {name}", self.config.directory)
+    }
+
+    async fn load(&self, name: &str, installed: &mut Option<String>) -> Result<(), Error> {
+        let stored = SharedState::of(&self.shared).get(&self.key("certificate", name)).await?;
+        let Some(stored) = stored.filter(|stored| installed.as_ref() != Some(stored)) else { return Ok(()) };
+        let (chain, key) = stored.split_once(SEPARATOR).ok_or("the stored certificate has no key")?;
+        self.shared.certificates.install(name, chain, key)?;
+        tracing::info!(name, "installed a certificate from ACME");
+        *installed = Some(stored);
+        Ok(())
+    }
+
+    /// Orders a certificate unless another manager does. Returns whether a new one is stored.
+    async fn renew(&self, name: &str) -> bool {
+        // If the routers are unreachable, `load` has reported that.
+        if SharedState::of(&self.shared).lease(&self.key("lease", name), LEASE).await != Ok(true) {
+            return false;
+        }
+        tracing::info!(name, directory = self.config.directory, "ordering a certificate by ACME");
+        let outcome = tokio::time::timeout(ORDER_TIMEOUT, Box::pin(self.order(name))).await;
+        let outcome = outcome.unwrap_or_else(|_| Err("the order timed out".into()));
+        let result = if outcome.is_ok() { ResultLabel::Success } else { ResultLabel::Failure };
+        self.shared.metrics.acme_orders.get_or_create(&ByResult { result }).inc();
+        if let Err(error) = &outcome {
+            tracing::error!(name, %error, "the ACME order failed and is repeated in 15 minutes; check that port 80 of this name reaches acme.http");
+        }
+        outcome.is_ok()
+    }
+
+    async fn order(&self, name: &str) -> Result<(), Error> {
+        let state = SharedState::of(&self.shared);
+        let identifiers = [Identifier::Dns(server_name(name))];
+        let mut order = self.account().await?.new_order(&NewOrder::new(&identifiers)).await?;
+        let mut challenges = Vec::new();
+        let authorized = self.authorize(&mut order, &mut challenges).await;
+        for key in challenges {
+            state.put(&key, "").await?;
+        }
+        authorized?;
+        let key = order.finalize().await?;
+        let chain = order.poll_certificate(&RetryPolicy::new().timeout(ORDER_TIMEOUT)).await?;
+        Ok(state.put(&self.key("certificate", name), &format!("{chain}{SEPARATOR}{key}")).await?)
+    }
+
+    /// `published` collects the keys of the challenge responses.
+    async fn authorize(&self, order: &mut Order, published: &mut Vec<String>) -> Result<(), Error> {
+        let mut authorizations = order.authorizations();
+        while let Some(mut authorization) = authorizations.next().await.transpose()? {
+            if authorization.status == AuthorizationStatus::Valid {
+                continue;
+            }
+            let mut challenge = authorization.challenge(ChallengeType::Http01).ok_or("HTTP-01 is not offered")?;
+            let key = challenge_key(&challenge.token);
+            SharedState::of(&self.shared).put(&key, challenge.key_authorization().as_str()).await?;
+            published.push(key);
+            challenge.set_ready().await?;
+        }
+        if order.poll_ready(&RetryPolicy::new().timeout(ORDER_TIMEOUT)).await? == OrderStatus::Ready {
+            return Ok(());
+        }
+        let mut authorizations = order.authorizations();
+        let mut authorization = authorizations.next().await.ok_or("the order has no authorization")??;
+        let problem = authorization.refresh().await?.challenges.iter().find_map(|it| it.error.as_ref());
+        Err(problem.map_or_else(|| "the validation failed".into(), |problem| problem.to_string().into()))
+    }
+
+    async fn account(&self) -> Result<Account, Error> {
+        let builder = self.config.ca.as_ref().map_or_else(Account::builder, Account::builder_with_root)?;
+        let (state, key) = (SharedState::of(&self.shared), self.key("account", ""));
+        if let Some(credentials) = state.get(&key).await? {
+            return Ok(builder.from_credentials(serde_json::from_str(&credentials)?).await?);
+        }
+        let contact = self.config.email.as_ref().map(|email| format!("mailto:{email}"));
+        let contact = contact.as_deref();
+        let new =
+            NewAccount { contact: contact.as_slice(), terms_of_service_agreed: true, only_return_existing: false };
+        let (account, credentials) = builder.create(&new, self.config.directory.clone(), None).await?;
+        state.put(&key, &serde_json::to_string(&credentials)?).await?;
+        Ok(account)
+    }
+}
+
+/// Whether less than a third of the certificate's lifetime is left.
+fn is_due(chain: &str) -> bool {
+    let is_fresh = || {
+        let (_, pem) = x509_parser::pem::parse_x509_pem(chain.as_bytes()).ok()?;
+        let validity = pem.parse_x509().ok()?.validity().clone();
+        let lifetime = validity.not_after.timestamp() - validity.not_before.timestamp();
+        Some((validity.not_after.timestamp() - x509_parser::time::ASN1Time::now().timestamp()) * 3 > lifetime)
+    };
+    is_fresh() != Some(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn certificate_is_due_in_the_last_third_of_its_lifetime() {
+        let aged = |days: u64| {
+            let day = Duration::from_secs(24 * 3600);
+            let mut params = rcgen::CertificateParams::new(["example.com".to_owned()]).unwrap();
+            params.not_before = x509_parser::time::ASN1Time::now().to_datetime() - day * days as u32;
+            params.not_after = params.not_before + day * 90;
+            is_due(&params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem())
+        };
+        assert_eq!([0, 59, 61, 100].map(aged), [false, false, true, true]);
+        assert!(is_due("not a certificate"));
+    }
+}

@@ -1,0 +1,315 @@
+//! RFC 7395: presents a WebSocket as the byte stream that a TCP client would send and receive.
+//!
+//! tungstenite encodes and decodes the frame headers. Its connection type is not used, because it keeps its buffers, and an idle
+//! session must own none.
+
+use std::io::{self, Cursor};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tungstenite::protocol::frame::FrameHeader;
+use tungstenite::protocol::frame::coding::{CloseCode, Control, Data, OpCode};
+use vesta_xmpp::StreamError;
+use vesta_xmpp::framing::{self, Part};
+use vesta_xmpp::stream_error::StreamCondition;
+
+use super::transport::Transport;
+
+/// RFC 6455 §5.5.
+const CONTROL_BYTES_MAX: u64 = 125;
+/// A ping gets no pong while this much waits for a client that does not read.
+const PONG_BACKLOG_MAX: usize = 64 * 1024;
+
+/// A WebSocket after its HTTP handshake.
+#[derive(Debug)]
+pub(crate) struct WebSocket {
+    inner: Transport,
+    codec: Codec,
+}
+
+/// The frames of one connection, without I/O.
+#[derive(Debug, Default)]
+struct Codec {
+    message_limit: usize,
+    /// The beginning of a frame.
+    partial: Vec<u8>,
+    /// The fragments of a message, while one is incomplete.
+    fragments: Option<Vec<u8>>,
+    /// Stream bytes that the reader has not taken.
+    decoded: Vec<u8>,
+    /// Frames to send, of which `sent` bytes are written.
+    encoded: Vec<u8>,
+    sent: usize,
+    /// Set when the input has ended, to the code of our close frame. Further input is discarded.
+    ended: Option<CloseCode>,
+    /// Reported to the reader after the bytes that came before it.
+    error: Option<StreamError>,
+    has_sent_close: bool,
+}
+
+type Violation = (CloseCode, StreamError);
+
+fn violation(code: CloseCode, condition: StreamCondition, text: &str) -> Violation {
+    (code, StreamError::new(condition).with_text(text))
+}
+
+fn protocol_error() -> Violation {
+    violation(CloseCode::Protocol, StreamCondition::BadFormat, "invalid WebSocket frame")
+}
+
+impl Codec {
+    fn receive(&mut self, bytes: &mut [u8]) {
+        let mut partial = std::mem::take(&mut self.partial);
+        let is_continued = !partial.is_empty();
+        let input = if is_continued {
+            partial.extend_from_slice(bytes);
+            &mut partial[..]
+        } else {
+            bytes
+        };
+        let mut at = 0;
+        while self.ended.is_none() {
+            match self.frame(&mut input[at..]) {
+                Ok(Some(length)) => at += length,
+                Ok(None) if is_continued && at == 0 => return self.partial = partial,
+                Ok(None) => return self.partial = input[at..].to_vec(),
+                Err((code, error)) => (self.ended, self.error) = (Some(code), Some(error)),
+            }
+        }
+    }
+
+    /// Processes the frame at the start of `bytes`, and returns its length if it is complete.
+    fn frame(&mut self, bytes: &mut [u8]) -> Result<Option<usize>, Violation> {
+        let mut cursor = Cursor::new(&*bytes);
+        let Some((header, length)) = FrameHeader::parse(&mut cursor).map_err(|_| protocol_error())? else {
+            return Ok(None);
+        };
+        let start = cursor.position() as usize;
+        let mask = self.check(&header, length)?;
+        let Some(payload) = bytes.get_mut(start..start + length as usize) else { return Ok(None) };
+        unmask(payload, mask);
+        let end = start + payload.len();
+        match (header.opcode, self.fragments.take()) {
+            (OpCode::Data(_), None) if header.is_final => return self.message(payload).map(|()| Some(end)),
+            (OpCode::Data(_), fragments) => {
+                let mut message = fragments.unwrap_or_default();
+                message.extend_from_slice(payload);
+                match header.is_final {
+                    true => self.message(&message)?,
+                    false => self.fragments = Some(message),
+                }
+            }
+            (OpCode::Control(Control::Close), _) => {
+                self.ended = Some(CloseCode::Normal);
+                self.close();
+                return Ok(Some(end));
+            }
+            (OpCode::Control(control), fragments) => {
+                self.fragments = fragments;
+                if control == Control::Ping && self.encoded.len() < PONG_BACKLOG_MAX {
+                    self.send(OpCode::Control(Control::Pong), payload);
+                }
+            }
+        }
+        // Frames without XML become whitespace, so that they count as signs of life and against the byte rate.
+        let overhead = if matches!(header.opcode, OpCode::Control(_)) { end } else { start };
+        self.decoded.resize(self.decoded.len() + overhead, b' ');
+        Ok(Some(end))
+    }
+
+    /// Checks a header before its payload is buffered, and returns the mask.
+    fn check(&self, header: &FrameHeader, length: u64) -> Result<[u8; 4], Violation> {
+        let is_valid = match header.opcode {
+            OpCode::Data(Data::Binary) => {
+                return Err(violation(CloseCode::Unsupported, StreamCondition::BadFormat, "XMPP needs text frames"));
+            }
+            OpCode::Data(data) => (data == Data::Continue) == self.fragments.is_some(),
+            OpCode::Control(_) => header.is_final && length <= CONTROL_BYTES_MAX,
+        };
+        let mask = header.mask.filter(|_| is_valid && !(header.rsv1 || header.rsv2 || header.rsv3));
+        let buffered = self.fragments.as_ref().map_or(0, Vec::len);
+        if matches!(header.opcode, OpCode::Data(_)) && length > self.message_limit.saturating_sub(buffered) as u64 {
+            let text = format!("a message may have at most {} bytes", self.message_limit);
+            return Err(violation(CloseCode::Size, StreamCondition::PolicyViolation, &text));
+        }
+        mask.ok_or_else(protocol_error)
+    }
+
+    fn message(&mut self, message: &[u8]) -> Result<(), Violation> {
+        framing::read_message(message, &mut self.decoded).map_err(|error| (CloseCode::Normal, error))
+    }
+
+    /// Frames the complete parts at the start of `bytes`, and returns their length.
+    fn encode(&mut self, bytes: &[u8]) -> usize {
+        let (mut rest, mut document) = (bytes, Vec::new());
+        self.encoded.reserve(bytes.len() + bytes.len() / 4 + 32);
+        while let Some(part) = framing::next_part(&mut rest) {
+            // §3.8: pings take the place of whitespace keepalives.
+            let opcode =
+                if part == Part::Whitespace { OpCode::Control(Control::Ping) } else { OpCode::Data(Data::Text) };
+            document.clear();
+            part.write_document(&mut document);
+            self.send(opcode, &document);
+        }
+        bytes.len() - rest.len()
+    }
+
+    fn send(&mut self, opcode: OpCode, payload: &[u8]) {
+        if !self.has_sent_close {
+            let header = FrameHeader { opcode, ..FrameHeader::default() };
+            header.format(payload.len() as u64, &mut self.encoded).expect("writing to a vector cannot fail");
+            self.encoded.extend_from_slice(payload);
+        }
+    }
+
+    fn close(&mut self) {
+        let code = u16::from(self.ended.unwrap_or(CloseCode::Normal));
+        self.send(OpCode::Control(Control::Close), &code.to_be_bytes());
+        self.has_sent_close = true;
+    }
+}
+
+fn unmask(payload: &mut [u8], mask: [u8; 4]) {
+    let (words, rest) = payload.as_chunks_mut::<4>();
+    for word in words {
+        *word = (u32::from_ne_bytes(*word) ^ u32::from_ne_bytes(mask)).to_ne_bytes();
+    }
+    rest.iter_mut().zip(mask).for_each(|(byte, mask)| *byte ^= mask);
+}
+
+impl WebSocket {
+    /// `received` is what the HTTP server has read beyond the request.
+    pub(crate) fn new(inner: Transport, received: &[u8], message_limit: usize) -> Self {
+        let mut codec = Codec { message_limit, ..Codec::default() };
+        codec.receive(&mut received.to_vec());
+        Self { inner, codec }
+    }
+
+    pub(super) fn inner(&self) -> &Transport {
+        &self.inner
+    }
+
+    pub(super) fn set_message_limit(&mut self, bytes: usize) {
+        self.codec.message_limit = bytes;
+    }
+
+    fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Codec { encoded, sent, .. } = &mut self.codec;
+        while *sent < encoded.len() {
+            match ready!(Pin::new(&mut self.inner).poll_write(cx, &encoded[*sent..]))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                count => *sent += count,
+            }
+        }
+        (*encoded, *sent) = (Vec::new(), 0);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncRead for WebSocket {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let this = self.get_mut();
+        loop {
+            // Pongs and the answer to a close frame. Reading does not wait for them.
+            if !this.codec.encoded.is_empty()
+                && let Poll::Ready(Err(error)) = Pin::new(&mut *this).poll_flush(cx)
+            {
+                return Poll::Ready(Err(error));
+            }
+            let codec = &mut this.codec;
+            if !codec.decoded.is_empty() {
+                let count = codec.decoded.len().min(buffer.remaining());
+                buffer.put_slice(&codec.decoded[..count]);
+                codec.decoded = codec.decoded[count..].to_vec();
+                return Poll::Ready(Ok(()));
+            }
+            if let Some(error) = codec.error.take() {
+                return Poll::Ready(Err(io::Error::other(error)));
+            }
+            match codec.ended {
+                // Unread input would make the kernel reset the connection before the client has our error.
+                Some(code) if code != CloseCode::Normal => return Pin::new(&mut this.inner).poll_read(cx, buffer),
+                Some(_) => return Poll::Ready(Ok(())),
+                None => {}
+            }
+            let mut raw = ReadBuf::new(buffer.initialize_unfilled());
+            ready!(Pin::new(&mut this.inner).poll_read(cx, &mut raw))?;
+            if raw.filled().is_empty() {
+                return Poll::Ready(Ok(()));
+            }
+            codec.receive(raw.filled_mut());
+        }
+    }
+}
+
+impl AsyncWrite for WebSocket {
+    /// `bytes` must begin with a complete part of the stream.
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        ready!(self.poll_send(cx))?;
+        Poll::Ready(Ok(self.codec.encode(bytes)))
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_send(cx))?;
+        Pin::new(&mut self.inner).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.codec.close();
+        ready!(self.as_mut().poll_flush(cx))?;
+        Pin::new(&mut self.inner).poll_shutdown(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn frame(first: u8, payload: &str) -> Vec<u8> {
+        let mask = [1, 2, 3, 4];
+        let masked = payload.bytes().zip(mask.into_iter().cycle()).map(|(byte, mask)| byte ^ mask);
+        [first, 0x80 | payload.len() as u8].into_iter().chain(mask).chain(masked).collect()
+    }
+
+    fn codec() -> Codec {
+        Codec { message_limit: 20, ..Codec::default() }
+    }
+
+    #[test]
+    fn fragments_and_pings_are_decoded_however_the_bytes_are_split() {
+        let bytes = [frame(0x01, "<a>te"), frame(0x89, "hi"), frame(0x80, "xt</a>"), frame(0x81, "<b/>")].concat();
+        for size in 1..=bytes.len() {
+            let mut codec = codec();
+            bytes.clone().chunks_mut(size).for_each(|chunk| codec.receive(chunk));
+            assert_eq!(codec.decoded.trim_ascii(), b"<a>text</a>      <b/>");
+            assert_eq!(codec.encoded, b"\x8a\x02hi");
+            assert_eq!((codec.partial.capacity(), codec.fragments, codec.ended), (0, None, None));
+        }
+    }
+
+    #[test]
+    fn invalid_frames_end_the_input_with_their_close_code() {
+        let long = "<a>0123456789";
+        for (mut bytes, code) in [
+            (frame(0x82, "<a/>"), CloseCode::Unsupported),
+            (frame(0x80, "<a/>"), CloseCode::Protocol),
+            (frame(0xc1, "<a/>"), CloseCode::Protocol),
+            (frame(0x09, ""), CloseCode::Protocol),
+            (b"\x81\x04<a/>".to_vec(), CloseCode::Protocol),
+            ([frame(0x01, long), frame(0x80, long)].concat(), CloseCode::Size),
+            ([&b"\x81\xff"[..], &[0xff; 12]].concat(), CloseCode::Size),
+        ] {
+            let mut codec = codec();
+            codec.receive(&mut bytes);
+            assert_eq!((codec.ended, codec.error.is_some()), (Some(code), true), "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn keepalive_becomes_a_ping() {
+        let mut codec = codec();
+        assert_eq!(codec.encode(b" <iq/>"), 6);
+        assert_eq!(codec.encoded, b"\x89\x00\x81\x1b<iq xmlns='jabber:client'/>");
+    }
+}

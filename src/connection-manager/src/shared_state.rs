@@ -1,0 +1,47 @@
+//! Values and leases that all connection managers share. The routers' module `shared_state` stores them.
+
+use std::time::Duration;
+
+use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::{Element, StanzaError};
+
+use crate::connection::Shared;
+use crate::random::hex;
+
+const NAMESPACE: &str = "urn:vesta:shared-state";
+
+/// The state that is stored with a virtual host.
+#[derive(Clone, Copy)]
+pub(crate) struct SharedState<'a> {
+    shared: &'a Shared,
+    host: &'a str,
+}
+
+impl<'a> SharedState<'a> {
+    /// That of the first virtual host.
+    pub(crate) fn of(shared: &'a Shared) -> Self {
+        Self { shared, host: &shared.offer.hosts[0] }
+    }
+
+    pub(crate) async fn get(self, key: &str) -> Result<Option<String>, StanzaError> {
+        Ok(self.call(key, Element::new(NAMESPACE, "get")).await?.map(|value| value.text()))
+    }
+
+    /// An empty value removes the key.
+    pub(crate) async fn put(self, key: &str, value: &str) -> Result<(), StanzaError> {
+        self.call(key, Element::new(NAMESPACE, "put").with_text(value)).await.map(drop)
+    }
+
+    /// Takes a lease, unless one is running. It can be neither renewed nor returned, so it also limits how often a job is attempted.
+    pub(crate) async fn lease(self, key: &str, duration: Duration) -> Result<bool, StanzaError> {
+        let request = Element::new(NAMESPACE, "lease")
+            .with("holder", hex(&crate::random::bytes::<8>()))
+            .with("seconds", duration.as_secs().to_string());
+        Ok(self.call(key, request).await?.is_some())
+    }
+
+    async fn call(self, key: &str, request: Element) -> Result<Option<Element>, StanzaError> {
+        let entity = hex(&Hash::Sha256.of(key.as_bytes())[..16]);
+        self.shared.uplink.call((Some(&entity), "shared-state", self.host), &request).await
+    }
+}

@@ -1,0 +1,124 @@
+//! Requests to another connection manager, through any router that is linked to both.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::{mpsc, oneshot};
+use vesta_wire::attach::{RELAY_VERSION, Relay, RelayKind, ToRouter};
+use vesta_xmpp::hash::HashMap;
+
+use super::Uplink;
+use super::link::RouterLink;
+
+/// How often a pending request checks that its recipient and its router are still there.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+/// Requests from other managers that wait to be dispatched. Further ones are dropped, and time out.
+const INCOMING_MAX: usize = 4096;
+
+/// Why a request has no response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RelayError {
+    /// No router knows the recipient.
+    UnknownPeer,
+    /// No router is linked, or the one in use was lost. The request can be repeated.
+    NoRouter,
+}
+
+/// A request from another manager.
+#[derive(Debug)]
+pub(crate) struct Incoming {
+    link: Arc<RouterLink>,
+    request: Relay,
+}
+
+impl Incoming {
+    pub(crate) fn payload(&self) -> Bytes {
+        self.request.payload.clone()
+    }
+
+    /// If the link is lost, the requester notices that by itself.
+    pub(crate) async fn respond(self, payload: Bytes) {
+        self.link.send(ToRouter::Relay(Relay { kind: RelayKind::Response, payload, ..self.request })).await;
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Relays {
+    next_id: AtomicU64,
+    /// One entry per HTTP request in progress, so the connection limit bounds it.
+    pending: Mutex<HashMap<u64, oneshot::Sender<Option<Bytes>>>>,
+    incoming: OnceLock<mpsc::Sender<Incoming>>,
+}
+
+impl Relays {
+    pub(super) fn receive(&self, link: &Arc<RouterLink>, relay: Relay) {
+        if relay.kind == RelayKind::Request {
+            let incoming = Incoming { link: link.clone(), request: relay };
+            if self.incoming.get().is_none_or(|queue| queue.try_send(incoming).is_err()) {
+                tracing::debug!("dropped a request from another connection manager");
+            }
+        } else if let Some(requester) = self.pending.lock().remove(&relay.id) {
+            // The requester may have given up.
+            let _ = requester.send((relay.kind == RelayKind::Response).then_some(relay.payload));
+        }
+    }
+}
+
+/// Forgets a request when its future is dropped.
+struct Pending<'a>(&'a Relays, u64);
+
+impl Drop for Pending<'_> {
+    fn drop(&mut self) {
+        self.0.pending.lock().remove(&self.1);
+    }
+}
+
+impl Uplink {
+    /// The number by which other managers address this process.
+    pub(crate) fn incarnation(&self) -> u64 {
+        self.manager.incarnation
+    }
+
+    /// The requests from other managers. Only the first call's receiver gets them.
+    pub(crate) fn relayed_requests(&self) -> mpsc::Receiver<Incoming> {
+        let (sender, receiver) = mpsc::channel(INCOMING_MAX);
+        self.relays.incoming.get_or_init(|| sender);
+        receiver
+    }
+
+    /// Sends a request to the manager `peer`, and waits for its response. The caller sets the timeout.
+    pub(crate) async fn relay(&self, peer: u64, payload: Bytes) -> Result<Bytes, RelayError> {
+        let mut links = self.routes.read().links();
+        links.retain(|link| link.version >= RELAY_VERSION);
+        if links.is_empty() {
+            return Err(RelayError::NoRouter);
+        }
+        let first = (crate::random::number() % links.len() as u64) as usize;
+        links.rotate_left(first);
+        for link in links {
+            match self.relay_through(&link, peer, payload.clone()).await {
+                Err(RelayError::UnknownPeer) => {}
+                outcome => return outcome,
+            }
+        }
+        Err(RelayError::UnknownPeer)
+    }
+
+    async fn relay_through(&self, link: &RouterLink, peer: u64, payload: Bytes) -> Result<Bytes, RelayError> {
+        let id = self.relays.next_id.fetch_add(1, Ordering::Relaxed);
+        let (sender, mut response) = oneshot::channel();
+        self.relays.pending.lock().insert(id, sender);
+        let _pending = Pending(&self.relays, id);
+        let mut frame = Relay { peer, id, kind: RelayKind::Request, payload };
+        loop {
+            link.send(ToRouter::Relay(frame)).await.ok_or(RelayError::NoRouter)?;
+            if let Ok(response) = tokio::time::timeout(PROBE_INTERVAL, &mut response).await {
+                return response.ok().flatten().ok_or(RelayError::UnknownPeer);
+            }
+            frame = Relay { peer, id, kind: RelayKind::Probe, payload: Bytes::new() };
+        }
+    }
+}

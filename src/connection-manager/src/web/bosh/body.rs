@@ -1,0 +1,84 @@
+//! The `<body/>` that wraps each BOSH request and response.
+
+use bytes::Bytes;
+use vesta_xmpp::framing::{element_length, tag_length, without_declaration, write_attribute};
+use vesta_xmpp::{Element, ns};
+
+/// The longest start tag of a request.
+const START_TAG_BYTES_MAX: usize = 4096;
+/// XEP-0124 §14.1.
+const RID_MAX: u64 = (1 << 53) - 1;
+
+/// A request.
+#[derive(Debug)]
+pub(super) struct Body {
+    /// The element without its children.
+    pub(super) start: Element,
+    pub(super) rid: u64,
+    /// The children. The stream's scanner checks them.
+    pub(super) payload: Bytes,
+}
+
+impl Body {
+    pub(super) fn parse(request: &Bytes) -> Option<Self> {
+        let bytes = without_declaration(request.trim_ascii());
+        if element_length(bytes)? != bytes.len() {
+            return None;
+        }
+        let (tag, rest) = bytes.split_at(tag_length(bytes).filter(|length| *length <= START_TAG_BYTES_MAX)?);
+        let (payload, end_tag) = rest.split_at(rest.iter().rposition(|byte| *byte == b'<').unwrap_or(0));
+        let start = Element::parse(&[tag, end_tag].concat()).ok().filter(|start| start.is(ns::HTTP_BIND, "body"))?;
+        let rid = start.attribute("rid")?.parse().ok().filter(|rid| *rid <= RID_MAX)?;
+        Some(Self { start, rid, payload: request.slice_ref(payload) })
+    }
+
+    pub(super) fn attribute(&self, name: &str) -> Option<&str> {
+        self.start.attribute(name)
+    }
+
+    /// XEP-0206 §5.
+    pub(super) fn is_restart(&self) -> bool {
+        matches!(self.start.attribute_namespaced(ns::XBOSH, "restart"), Some("true" | "1"))
+    }
+}
+
+/// The terminal binding conditions (XEP-0124 §17.2).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Condition {
+    BadRequest,
+    HostUnknown,
+    ImproperAddressing,
+    ItemNotFound,
+    PolicyViolation,
+    RemoteConnectionFailed,
+    RemoteStreamError,
+}
+
+impl Condition {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Condition::BadRequest => "bad-request",
+            Condition::HostUnknown => "host-unknown",
+            Condition::ImproperAddressing => "improper-addressing",
+            Condition::ItemNotFound => "item-not-found",
+            Condition::PolicyViolation => "policy-violation",
+            Condition::RemoteConnectionFailed => "remote-connection-failed",
+            Condition::RemoteStreamError => "remote-stream-error",
+        }
+    }
+
+    pub(super) fn response(self) -> Bytes {
+        response([("type", "terminate"), ("condition", self.name())], &[])
+    }
+}
+
+pub(super) fn response<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a str)>, payload: &[u8]) -> Bytes {
+    let mut out = Vec::with_capacity(payload.len() + 128);
+    out.extend_from_slice(b"<body");
+    write_attribute("xmlns", ns::HTTP_BIND, &mut out);
+    attributes.into_iter().for_each(|(name, value)| write_attribute(name, value, &mut out));
+    for part in [b">", payload, b"</body>"] {
+        out.extend_from_slice(part);
+    }
+    out.into()
+}

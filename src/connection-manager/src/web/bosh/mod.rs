@@ -1,0 +1,153 @@
+//! BOSH (XEP-0124, XEP-0206). A session is a task that turns requests into the byte stream of an ordinary client connection.
+//!
+//! A session id begins with the incarnation of its manager. Any other manager relays the request there, so a load balancer needs no
+//! sticky sessions.
+
+mod body;
+mod session;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::response::{IntoResponse, Response};
+use bytes::{Buf, Bytes, BytesMut};
+use http::{StatusCode, header};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep_until, timeout};
+use vesta_xmpp::hash::HashMap;
+
+use self::body::{Body, Condition};
+use self::session::{Reply, Session, WAIT_MAX};
+use super::{Failure, Request, Web};
+use crate::connection::{Encryption, Transport};
+use crate::metrics::TransportLabel;
+use crate::random;
+use crate::uplink::relay::RelayError;
+
+/// The digits of a session id that name its manager.
+const MANAGER_DIGITS: usize = 16;
+/// The capacity of the pipe to the stream, in each direction.
+const PIPE_BYTES: usize = 64 * 1024;
+/// Requests that wait for a session's task.
+const QUEUE_LENGTH: usize = 4;
+/// A request may be this much larger than the largest stanza.
+const WRAPPER_BYTES: usize = 16 * 1024;
+/// The longest time from a request to its response.
+const RESPONSE_TIMEOUT: Duration = WAIT_MAX.saturating_add(Duration::from_secs(5));
+
+/// This manager's sessions, by id. Each counts as a connection, so the connection limits bound them.
+#[derive(Debug, Default)]
+pub(super) struct Sessions(Mutex<HashMap<String, mpsc::Sender<(Body, Reply)>>>);
+
+pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) -> Result<Response, Failure> {
+    let limits = &web.shared.limits;
+    let bytes = Limited::new(request.into_body(), limits.stanza_bytes_after + WRAPPER_BYTES).collect();
+    let response = match timeout(limits.authentication_timeout, bytes).await {
+        Ok(Ok(bytes)) => timeout(RESPONSE_TIMEOUT, route(web, client, bytes.to_bytes())).await.ok().flatten(),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => Some(Condition::PolicyViolation.response()),
+        Ok(Err(_)) | Err(_) => return Err(Failure::new(StatusCode::BAD_REQUEST, "The request is incomplete.")),
+    };
+    // XEP-0124 §14.3: after an HTTP error, the client sends the same request again.
+    let response = response.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, "Repeat the request."))?;
+    // A form on another site could make a browser display the response.
+    let headers = [
+        (header::CONTENT_TYPE, "text/xml; charset=utf-8"),
+        (header::CONTENT_SECURITY_POLICY, "default-src 'none'; sandbox"),
+        (header::CACHE_CONTROL, "no-store"),
+    ];
+    Ok((headers, response).into_response())
+}
+
+async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
+    let Some(body) = Body::parse(&bytes) else { return Some(Condition::BadRequest.response()) };
+    let Some(sid) = body.attribute("sid") else { return create(web, client, body).await };
+    let manager = sid.get(..MANAGER_DIGITS).and_then(|digits| u64::from_str_radix(digits, 16).ok());
+    let uplink = &web.shared.uplink;
+    match manager.filter(|manager| *manager != uplink.incarnation()) {
+        None => submit(web, body).await,
+        Some(manager) => match uplink.relay(manager, bytes).await {
+            Ok(response) => (!response.is_empty()).then_some(response),
+            Err(RelayError::UnknownPeer) => Some(Condition::ItemNotFound.response()),
+            Err(RelayError::NoRouter) => None,
+        },
+    }
+}
+
+/// Serves the requests that other managers have received for this one's sessions.
+pub(super) async fn serve_relayed(web: Arc<Web>) {
+    let mut requests = web.shared.uplink.relayed_requests();
+    while let Some(request) = requests.recv().await {
+        let task = web.clone();
+        web.spawn(async move {
+            let response = match Body::parse(&request.payload()) {
+                Some(body) => timeout(RESPONSE_TIMEOUT, submit(&task, body)).await.ok().flatten(),
+                None => Some(Condition::BadRequest.response()),
+            };
+            request.respond(response.unwrap_or_default()).await;
+        });
+    }
+}
+
+/// `None`: the session has too many requests, or this one was superseded by its own retransmission.
+async fn submit(web: &Web, body: Body) -> Option<Bytes> {
+    let session = body.attribute("sid").and_then(|sid| web.bosh.0.lock().get(sid).cloned());
+    let Some(session) = session else { return Some(Condition::ItemNotFound.response()) };
+    let (reply, response) = oneshot::channel();
+    session.try_send((body, reply)).ok()?;
+    response.await.ok()
+}
+
+async fn create(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<Bytes> {
+    let shared = &web.shared;
+    let Some(to) = body.attribute("to") else { return Some(Condition::ImproperAddressing.response()) };
+    let to = vesta_xmpp::jid::prepare_domain(to).ok();
+    if !shared.offer.hosts.iter().any(|host| Some(host.as_str()) == to.as_deref()) {
+        return Some(Condition::HostUnknown.response());
+    }
+    let Some(admitted) = shared.admission.admit(client, TransportLabel::Bosh, Instant::now()) else {
+        return Some(Condition::PolicyViolation.response());
+    };
+    let sid = format!("{:0MANAGER_DIGITS$x}{}", shared.uplink.incarnation(), random::hex(&random::bytes::<16>()));
+    let (reply, response) = oneshot::channel();
+    let session = Session::new(&sid, &body, reply, Instant::now());
+    let (near, far) = tokio::io::duplex(PIPE_BYTES);
+    shared.serve(Transport::Memory(far), admitted, Encryption::External);
+    let (sender, requests) = mpsc::channel(QUEUE_LENGTH);
+    web.bosh.0.lock().insert(sid.clone(), sender);
+    let task = web.clone();
+    web.spawn(async move {
+        run(session, requests, near).await;
+        task.bosh.0.lock().remove(&sid);
+    });
+    response.await.ok()
+}
+
+/// Dropping the pipe is a lost connection to the stream, so a session with stream management can be resumed.
+async fn run(mut session: Session, mut requests: mpsc::Receiver<(Body, Reply)>, pipe: DuplexStream) {
+    let (mut reader, mut writer) = tokio::io::split(pipe);
+    let mut output = BytesMut::new();
+    while !session.is_over() {
+        let (deadline, has_capacity) = (session.deadline(), session.has_capacity());
+        tokio::select! {
+            biased;
+            written = writer.write(&session.input), if !session.input.is_empty() => {
+                session.input.advance(written.unwrap_or(session.input.len()));
+            }
+            Some((body, reply)) = requests.recv(), if session.input.is_empty() => {
+                session.request(body, reply, Instant::now());
+            }
+            read = reader.read_buf(&mut output), if has_capacity => match read {
+                Ok(0) | Err(_) => session.stream_ended(Instant::now()),
+                Ok(_) => {
+                    let count = session.stream_wrote(&output, Instant::now());
+                    output.advance(count);
+                }
+            },
+            () = sleep_until(deadline) => session.expire(Instant::now()),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The chat page: a short page of our own that starts Converse.js, whose files are installed separately.
+
+use std::path::Path;
+
+use axum::body::Body;
+use axum::response::{Html, IntoResponse, Redirect, Response};
+use http::{StatusCode, header};
+use tower_http::services::ServeDir;
+
+use super::{Failure, Request, Web, caller};
+use crate::tls::certificates::server_name;
+
+const POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
+    connect-src * data: blob:; img-src * data: blob:; media-src * blob:; font-src 'self' data:; object-src 'none'; \
+    base-uri 'none'; frame-ancestors 'none'";
+
+/// Whether `directory` has the files of Converse.js.
+pub fn is_installed(directory: &Path) -> bool {
+    directory.join("dist/converse.min.js").exists()
+}
+
+pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response, Failure> {
+    let chat = web.config.chat.as_ref().ok_or_else(Failure::not_found)?;
+    match request.uri().path() {
+        // Relative, so that they also work under a proxy's path prefix.
+        "/" | "/chat" => {
+            let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
+            Ok(Redirect::temporary(&format!("chat/{query}")).into_response())
+        }
+        "/chat/" if !is_installed(&chat.directory) => {
+            let page = include_str!("missing.html").replace("{command}", &escape(&chat.install_command));
+            Ok((StatusCode::SERVICE_UNAVAILABLE, Html(page)).into_response())
+        }
+        "/chat/" => {
+            let page = include_str!("page.html").replace("{domain}", &escape(domain(web, &request)));
+            let page = page.replace("{registration}", &web.shared.offer.registration.to_string());
+            let headers = [(header::CONTENT_SECURITY_POLICY, POLICY), (header::REFERRER_POLICY, "no-referrer")];
+            Ok((headers, Html(page)).into_response())
+        }
+        "/chat/start.js" => Ok(([(header::CONTENT_TYPE, "text/javascript")], include_str!("start.js")).into_response()),
+        path => {
+            *request.uri_mut() = path["/chat".len()..].parse().map_err(|_| Failure::not_found())?;
+            let file = ServeDir::new(&chat.directory).append_index_html_on_directories(false).try_call(request).await;
+            Ok(file.map_err(|_| Failure::not_found())?.map(Body::new))
+        }
+    }
+}
+
+/// The virtual host that the page's own host name is, or is below. Otherwise the first one.
+fn domain<'a>(web: &'a Web, request: &Request) -> &'a str {
+    let requested = caller::authority(request).map(|it| format!(".{}", it.host().to_ascii_lowercase()));
+    let hosts = &web.shared.offer.hosts;
+    let matching = hosts.iter().filter(|host| {
+        requested.as_ref().is_some_and(|requested| requested.ends_with(&format!(".{}", server_name(host))))
+    });
+    matching.max_by_key(|host| host.len()).unwrap_or(&hosts[0])
+}
+
+fn escape(text: &str) -> String {
+    let mut escaped = Vec::new();
+    vesta_xmpp::escape_into(&mut escaped, text);
+    String::from_utf8_lossy(&escaped).into_owned()
+}

@@ -1,0 +1,69 @@
+//! The settings of the web listener.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use url::Url;
+use vesta_xmpp::Secret;
+
+/// The web listener. The default has no addresses.
+#[derive(Clone, Debug, Default)]
+pub struct WebConfig {
+    /// Listen addresses for HTTP. Their traffic counts as encrypted, because it comes from a proxy or from this machine.
+    pub http: Vec<SocketAddr>,
+    /// Listen addresses for HTTPS.
+    pub https: Vec<SocketAddr>,
+    /// Those addresses that are skipped with a warning if they are taken.
+    pub optional: Vec<SocketAddr>,
+    /// The URL at which clients reach the listener. `None`: the one that each request has used.
+    pub public_url: Option<Url>,
+    /// The addresses of that URL's host, for XEP-0487.
+    pub public_ips: Vec<IpAddr>,
+    /// Further origins whose pages may connect, or `*`.
+    pub origins: Vec<String>,
+    /// The chat page, if it is served.
+    pub chat: Option<ChatConfig>,
+    /// Uploaded files, if they are served.
+    pub files: Option<FilesConfig>,
+}
+
+/// The chat page.
+#[derive(Clone, Debug)]
+pub struct ChatConfig {
+    /// The directory with the files of Converse.js.
+    pub directory: PathBuf,
+    /// The command that installs them, shown while they are missing.
+    pub install_command: String,
+}
+
+/// Uploaded files.
+#[derive(Clone, Debug)]
+pub struct FilesConfig {
+    /// Where their bytes are.
+    pub storage: Storage,
+    /// How often the bytes of expired files are deleted.
+    pub sweep_interval: Duration,
+}
+
+/// Where uploaded files are stored.
+#[derive(Clone, Debug)]
+pub enum Storage {
+    /// A directory, created if it is missing.
+    Directory(PathBuf),
+    /// An S3 bucket.
+    S3(S3Config),
+}
+
+/// An S3 bucket. The `AWS_*` environment variables supply what is not set here.
+#[derive(Clone, Debug)]
+pub struct S3Config {
+    /// The bucket's name.
+    pub bucket: String,
+    /// The URL of an S3-compatible server.
+    pub endpoint: Option<String>,
+    /// The region.
+    pub region: Option<String>,
+    /// The access key's id and its secret.
+    pub credentials: Option<(String, Secret)>,
+}

@@ -1,0 +1,121 @@
+//! The bytes of uploaded files (XEP-0363). The routers' module `upload` has their records, and decides every request.
+//!
+//! An object is named `HOST/OWNER/ID`, all of which come from the configuration or from a router. No part of a URL becomes a path.
+
+mod download;
+mod sweep;
+mod upload;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::{StatusCode, Uri};
+use object_store::aws::AmazonS3Builder;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::{ClientOptions, ObjectStore, RetryConfig};
+use percent_encoding::percent_decode_str;
+use tokio::sync::Semaphore;
+use vesta_xmpp::{Element, StanzaError};
+
+pub(super) use self::download::download;
+pub(super) use self::sweep::sweep;
+pub(super) use self::upload::upload;
+use super::{Failure, FilesConfig, S3Config, Storage, Web};
+
+pub(super) const PREFIX: &str = "/upload/";
+
+const SUBDOMAIN: &str = "upload";
+const NAMESPACE: &str = "urn:vesta:upload";
+/// The buffers of all uploads together. Further uploads wait.
+const BUFFER_BYTES_MAX: usize = 256 << 20;
+/// How long a client or the storage may make no progress.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The opened storage.
+#[derive(Debug)]
+pub(crate) struct Files {
+    store: Arc<dyn ObjectStore>,
+    /// An upload is written in parts of this size.
+    part_bytes: usize,
+    /// One permit per byte of [`BUFFER_BYTES_MAX`].
+    buffers: Semaphore,
+    sweep_interval: Duration,
+}
+
+impl FilesConfig {
+    pub(crate) fn open(&self) -> Result<Files, String> {
+        let (store, part_bytes): (Arc<dyn ObjectStore>, _) = match &self.storage {
+            Storage::Directory(path) => {
+                std::fs::create_dir_all(path).map_err(|error| format!("{}: {error}", path.display()))?;
+                let store = LocalFileSystem::new_with_prefix(path).map_err(|error| error.to_string())?;
+                (Arc::new(store.with_automatic_cleanup(true).with_fsync(true)), 256 << 10)
+            }
+            // S3's smallest part.
+            Storage::S3(s3) => (Arc::new(s3_builder(s3).build().map_err(|error| error.to_string())?), 5 << 20),
+        };
+        Ok(Files { store, part_bytes, buffers: Semaphore::new(BUFFER_BYTES_MAX), sweep_interval: self.sweep_interval })
+    }
+}
+
+fn s3_builder(config: &S3Config) -> AmazonS3Builder {
+    // A download lasts as long as its client needs, so only stalls time out.
+    let client = ClientOptions::new().with_allow_http(true).with_timeout_disabled().with_read_timeout(STALL_TIMEOUT);
+    let retry = RetryConfig { max_retries: 3, ..RetryConfig::default() };
+    let mut builder =
+        AmazonS3Builder::from_env().with_bucket_name(&config.bucket).with_client_options(client).with_retry(retry);
+    if let Some(endpoint) = &config.endpoint {
+        builder = builder.with_endpoint(endpoint);
+    }
+    if let Some(region) = &config.region {
+        builder = builder.with_region(region);
+    }
+    if let Some((id, secret)) = &config.credentials {
+        builder = builder.with_access_key_id(id).with_secret_access_key(String::from_utf8_lossy(secret.expose()));
+    }
+    builder
+}
+
+/// A file whose URL is authentic.
+struct File {
+    host: String,
+    owner: String,
+    id: String,
+    name: String,
+}
+
+impl File {
+    /// Has a router verify `/upload/HOST/TOKEN/NAME`, and the signature of an upload.
+    async fn resolve(web: &Web, uri: &Uri, signature: Option<&str>) -> Result<Self, Failure> {
+        let decode = |segment| percent_decode_str(segment).decode_utf8().ok().filter(|it| is_xml_text(it));
+        let segments: Option<Vec<_>> = uri.path()[PREFIX.len()..].split('/').map(decode).collect();
+        let Some([host, token, name]) = segments.as_deref() else { return Err(Failure::not_found()) };
+        let host = web.shared.offer.hosts.iter().find(|known| *known == host).ok_or_else(Failure::not_found)?;
+        let request = Element::new(NAMESPACE, "resolve").with("token", token).with_optional("signature", signature);
+        let file = web.shared.uplink.call((None, SUBDOMAIN, host), &request).await?;
+        let attribute = |name| Some(file.as_ref()?.attribute(name)?.to_owned());
+        let (owner, id) = attribute("owner").zip(attribute("id")).ok_or_else(Failure::not_found)?;
+        Ok(Self { host: host.clone(), owner, id, name: name.to_string() })
+    }
+
+    fn request(&self, verb: &str) -> Element {
+        Element::new(NAMESPACE, verb).with("id", &self.id).with("name", &self.name)
+    }
+
+    async fn call(&self, web: &Web, request: Element) -> Result<Option<Element>, StanzaError> {
+        web.shared.uplink.call((Some(&self.owner), SUBDOMAIN, &self.host), &request).await
+    }
+
+    fn path(&self) -> Path {
+        Path::from_iter([self.host.as_str(), &self.owner, &self.id])
+    }
+}
+
+fn is_xml_text(text: &str) -> bool {
+    !text.contains(|character: char| character.is_control() || matches!(character, '\u{fffe}' | '\u{ffff}'))
+}
+
+fn storage_failure(error: impl std::fmt::Display) -> Failure {
+    tracing::error!(%error, "cannot use the storage for uploaded files; check [files] and its free space");
+    Failure::new(StatusCode::SERVICE_UNAVAILABLE, "The file storage is unavailable.")
+}

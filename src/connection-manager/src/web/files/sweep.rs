@@ -1,0 +1,57 @@
+//! Deletes the objects that have no record: their file has expired, its account is removed, or its upload was not completed.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_store::ObjectStoreExt;
+use object_store::path::Path;
+use vesta_xmpp::Element;
+
+use super::{Files, NAMESPACE, SUBDOMAIN};
+use crate::shared_state::SharedState;
+use crate::web::Web;
+
+/// How often each manager tries to take the lease.
+const LEASE_INTERVAL: Duration = Duration::from_secs(60);
+
+type Error = Box<dyn std::error::Error + Send + Sync>;
+
+pub(in crate::web) async fn sweep(web: Arc<Web>) {
+    let Some(files) = &web.files else { return };
+    loop {
+        tokio::time::sleep(files.sweep_interval.min(LEASE_INTERVAL)).await;
+        match SharedState::of(&web.shared).lease("file sweep", files.sweep_interval).await {
+            Ok(true) => {}
+            Ok(false) => continue,
+            Err(error) => {
+                tracing::debug!(%error, "cannot take the lease for deleting expired files; retrying");
+                continue;
+            }
+        }
+        for host in &web.shared.offer.hosts {
+            match sweep_host(&web, files, host).await {
+                Ok(0) => {}
+                Ok(count) => tracing::info!(host, count, "deleted expired files"),
+                Err(error) => tracing::warn!(host, %error, "cannot delete expired files; retrying at the next sweep"),
+            }
+        }
+    }
+}
+
+async fn sweep_host(web: &Web, files: &Files, host: &str) -> Result<usize, Error> {
+    let mut deleted = 0;
+    for owner in files.store.list_with_delimiter(Some(&Path::from_iter([host]))).await?.common_prefixes {
+        // Objects first: a record is older than its object, so the records then cover every object that must stay.
+        let objects = files.store.list_with_delimiter(Some(&owner)).await?.objects;
+        let list = Element::new(NAMESPACE, "list");
+        let list = web.shared.uplink.call((owner.filename(), SUBDOMAIN, host), &list).await?;
+        let list = list.ok_or("the router sent no list")?;
+        let live: HashSet<_> = list.children().filter_map(|file| file.attribute("id")).collect();
+        for object in objects.iter().filter(|it| it.location.filename().is_some_and(|id| !live.contains(id))) {
+            files.store.delete(&object.location).await?;
+            deleted += 1;
+        }
+    }
+    Ok(deleted)
+}

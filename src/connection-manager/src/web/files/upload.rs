@@ -1,0 +1,88 @@
+//! `PUT`: claims the slot, streams the body to the storage, and reports the outcome.
+
+use std::sync::Arc;
+
+use axum::response::{IntoResponse, Response};
+use http::{StatusCode, header};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use object_store::buffered::BufWriter;
+use tokio::io::AsyncWriteExt;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use super::{File, Files, STALL_TIMEOUT, storage_failure};
+use crate::random;
+use crate::web::{Failure, Request, Web};
+
+pub(in crate::web) async fn upload(web: &Arc<Web>, request: Request) -> Result<Response, Failure> {
+    // In a task, so that the slot is released even if the client disconnects.
+    let (sender, outcome) = oneshot::channel();
+    let task = web.clone();
+    web.spawn(async move {
+        let _ = sender.send(Box::pin(receive(&task, request)).await);
+    });
+    outcome.await.map_err(|_| Failure::new(StatusCode::SERVICE_UNAVAILABLE, "The server is stopping."))??;
+    Ok(StatusCode::CREATED.into_response())
+}
+
+async fn receive(web: &Web, request: Request) -> Result<(), Failure> {
+    let files = web.files.as_ref().ok_or_else(Failure::not_found)?;
+    let (head, body) = request.into_parts();
+    let value = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
+    let size = value(header::CONTENT_LENGTH).and_then(|length| length.parse::<u64>().ok());
+    let size = size.ok_or_else(|| Failure::new(StatusCode::LENGTH_REQUIRED, "The upload needs a Content-Length."))?;
+    let forbidden = |failure: Failure| match failure.0 {
+        StatusCode::NOT_FOUND => Failure::new(StatusCode::FORBIDDEN, "The slot is invalid or has expired."),
+        _ => failure,
+    };
+    let file = File::resolve(web, &head.uri, Some(head.uri.query().unwrap_or_default())).await.map_err(forbidden)?;
+    let attempt = random::hex(&random::bytes::<8>());
+    let step = |verb| file.request(verb).with("attempt", &attempt);
+    let claim = step("claim").with("size", size.to_string()).with_optional("type", value(header::CONTENT_TYPE));
+    file.call(web, claim).await.map_err(|error| forbidden(error.into()))?;
+    if let Err(failure) = store(web, files, &file, body, size).await {
+        if let Err(error) = file.call(web, step("release")).await {
+            tracing::debug!(%error, "cannot release an upload slot; the client needs a new one");
+        }
+        return Err(failure);
+    }
+    // If this fails, the sweep deletes the object.
+    file.call(web, step("stored")).await.map_err(|error| forbidden(error.into()))?;
+    Ok(())
+}
+
+async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64) -> Result<(), Failure> {
+    // One part is being filled while another is written.
+    let buffer_bytes = size.min(2 * files.part_bytes as u64) as u32;
+    let Ok(Ok(_buffers)) = timeout(STALL_TIMEOUT, files.buffers.acquire_many(buffer_bytes)).await else {
+        return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "Too many uploads are in progress."));
+    };
+    let mut writer =
+        BufWriter::with_capacity(files.store.clone(), file.path(), files.part_bytes).with_max_concurrency(1);
+    if let Err(failure) = copy(web, body, size, &mut writer).await {
+        if let Err(error) = writer.abort().await {
+            tracing::warn!(%error, "cannot delete the parts of an incomplete upload");
+        }
+        return Err(failure);
+    }
+    writer.shutdown().await.map_err(storage_failure)
+}
+
+async fn copy(web: &Web, mut body: Incoming, size: u64, writer: &mut BufWriter) -> Result<(), Failure> {
+    let wrong_length = || Failure::new(StatusCode::BAD_REQUEST, format!("The upload must have {size} bytes."));
+    let counter = web.shared.metrics.file_bytes.get_or_create_owned(&[("direction", "in")]);
+    let mut missing = size;
+    loop {
+        let frame = timeout(STALL_TIMEOUT, body.frame()).await;
+        let frame = frame.map_err(|_| Failure::new(StatusCode::REQUEST_TIMEOUT, "The upload has stalled."))?;
+        let Some(frame) = frame.transpose().map_err(|_| wrong_length())? else {
+            return if missing == 0 { Ok(()) } else { Err(wrong_length()) };
+        };
+        let Some(bytes) = frame.data_ref() else { continue };
+        missing = missing.checked_sub(bytes.len() as u64).ok_or_else(wrong_length)?;
+        counter.inc_by(bytes.len() as u64);
+        // Copied, because a few bytes could otherwise keep a whole receive buffer alive.
+        writer.write_all(bytes).await.map_err(storage_failure)?;
+    }
+}

@@ -1,0 +1,136 @@
+//! The web listener: everything that clients do over HTTP.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `config` | the settings |
+//! | `server` | connections: admission, TLS, HTTP/1.1 and 2, timeouts |
+//! | `routes` | which handler a path has |
+//! | `caller` | the client's address and origin |
+//! | `websocket`, `bosh` | XMPP streams: RFC 7395; XEP-0124 and XEP-0206 |
+//! | `host_meta` | their discovery: XEP-0156 and XEP-0487 |
+//! | `files` | XEP-0363: upload, download and deletion |
+//! | `chat` | the chat page |
+
+mod bosh;
+mod caller;
+mod chat;
+mod config;
+mod files;
+mod host_meta;
+mod routes;
+mod server;
+mod websocket;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::response::{IntoResponse, Response};
+use http::StatusCode;
+use tokio::time::{Instant, timeout, timeout_at};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use vesta_xmpp::StanzaError;
+use vesta_xmpp::stanza_error::Condition;
+
+pub use self::chat::is_installed as is_chat_installed;
+pub use self::config::{ChatConfig, FilesConfig, S3Config, Storage, WebConfig};
+pub(crate) use self::server::Scheme;
+use crate::connection::Shared;
+
+/// How long the last responses may take at shutdown.
+const STOP_TIMEOUT: Duration = Duration::from_millis(500);
+
+type Request = http::Request<hyper::body::Incoming>;
+
+/// An error response, with a sentence for the person who sees it.
+#[derive(Debug)]
+struct Failure(StatusCode, String);
+
+impl Failure {
+    fn new(status: StatusCode, text: impl Into<String>) -> Self {
+        Self(status, text.into())
+    }
+
+    fn not_found() -> Self {
+        Self::new(StatusCode::NOT_FOUND, "Not found.")
+    }
+}
+
+/// The error of a request to a router.
+impl From<StanzaError> for Failure {
+    fn from(error: StanzaError) -> Self {
+        let status = match error.condition {
+            Condition::ItemNotFound | Condition::ServiceUnavailable | Condition::JidMalformed => {
+                return Self::not_found();
+            }
+            Condition::BadRequest | Condition::NotAcceptable => StatusCode::BAD_REQUEST,
+            Condition::Conflict => StatusCode::CONFLICT,
+            _ => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Self::new(status, error.text.unwrap_or_else(|| error.condition.name().into()))
+    }
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        (self.0, self.1 + "\n").into_response()
+    }
+}
+
+/// The state of the web listener.
+#[derive(Debug)]
+pub(crate) struct Web {
+    pub(crate) shared: Arc<Shared>,
+    config: WebConfig,
+    files: Option<files::Files>,
+    bosh: bosh::Sessions,
+    /// Cancelled when the listeners close. Connections then finish their requests and close.
+    accepting: CancellationToken,
+    stop: CancellationToken,
+    /// HTTP connections.
+    connections: TaskTracker,
+    tasks: TaskTracker,
+}
+
+impl Web {
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        config: WebConfig,
+        files: Option<files::Files>,
+        accepting: CancellationToken,
+    ) -> Arc<Self> {
+        let (bosh, stop, connections, tasks) = Default::default();
+        Arc::new(Self { shared, config, files, bosh, accepting, stop, connections, tasks })
+    }
+
+    /// Starts the background tasks.
+    pub(crate) fn start(self: &Arc<Self>) {
+        if self.config.http.is_empty() && self.config.https.is_empty() {
+            return;
+        }
+        self.spawn(bosh::serve_relayed(self.clone()));
+        self.spawn(files::sweep(self.clone()));
+    }
+
+    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(task));
+    }
+
+    /// Lets requests that are in progress complete, until `deadline`.
+    pub(crate) async fn finish_transfers(&self, deadline: Instant) {
+        self.connections.close();
+        if timeout_at(deadline, self.connections.wait()).await.is_err() {
+            tracing::info!(connections = self.connections.len(), "closing HTTP connections that are still in use");
+        }
+    }
+
+    pub(crate) async fn stop(&self) {
+        self.connections.close();
+        self.tasks.close();
+        // Connections that take longer are cut below.
+        let _ = timeout(STOP_TIMEOUT, self.connections.wait()).await;
+        self.stop.cancel();
+        self.connections.wait().await;
+        self.tasks.wait().await;
+    }
+}

@@ -1,0 +1,126 @@
+//! Maps a request to its handler, and applies what all handlers share: bans, the origin check, CORS and metrics.
+
+use std::sync::Arc;
+
+use axum::response::{IntoResponse, Response};
+use http::header::{self, HeaderValue};
+use http::{Method, StatusCode};
+use tokio::time::Instant;
+
+use super::server::{Connection, Scheme};
+use super::{Failure, Request, Web, bosh, caller, chat, files, host_meta, websocket};
+use crate::metrics::LimitLabel;
+
+const CHALLENGES: &str = "/.well-known/acme-challenge/";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Route {
+    WebSocket,
+    Bosh,
+    HostMeta { is_json: bool },
+    Upload,
+    Download,
+    Challenge,
+    Chat,
+    Unknown,
+}
+
+impl Route {
+    fn of(request: &Request, scheme: Scheme) -> Self {
+        let path = request.uri().path();
+        match path.strip_suffix('/').unwrap_or(path) {
+            _ if path.starts_with(CHALLENGES) => Route::Challenge,
+            _ if scheme == Scheme::AcmeOnly => Route::Unknown,
+            "/ws" | "/xmpp-websocket" => Route::WebSocket,
+            "/http-bind" => Route::Bosh,
+            "/.well-known/host-meta" => Route::HostMeta { is_json: false },
+            "/.well-known/host-meta.json" => Route::HostMeta { is_json: true },
+            _ if path.starts_with(files::PREFIX) && request.method() == Method::PUT => Route::Upload,
+            _ if path.starts_with(files::PREFIX) => Route::Download,
+            "" | "/chat" => Route::Chat,
+            _ if path.starts_with("/chat/") => Route::Chat,
+            _ => Route::Unknown,
+        }
+    }
+
+    /// Its metric label, and the methods that it allows.
+    fn describe(self) -> (&'static str, &'static str) {
+        match self {
+            Route::WebSocket => ("websocket", "GET"),
+            Route::Bosh => ("bosh", "POST, OPTIONS"),
+            Route::HostMeta { .. } => ("host_meta", "GET, HEAD, OPTIONS"),
+            Route::Upload => ("upload", "GET, HEAD, PUT, OPTIONS"),
+            Route::Download => ("download", "GET, HEAD, PUT, OPTIONS"),
+            Route::Challenge => ("acme", "GET"),
+            Route::Chat => ("chat", "GET, HEAD"),
+            Route::Unknown => ("unknown", ""),
+        }
+    }
+}
+
+pub(super) async fn respond(web: &Arc<Web>, connection: &Connection, request: Request) -> Response {
+    let route = Route::of(&request, connection.scheme);
+    // Files and discovery are public, and no route uses cookies.
+    let allowed_origin = match route {
+        Route::HostMeta { .. } | Route::Upload | Route::Download => Some(HeaderValue::from_static("*")),
+        Route::Bosh if caller::is_origin_allowed(web, &request) => request.headers().get(header::ORIGIN).cloned(),
+        _ => None,
+    };
+    let mut response = dispatch(web, connection, route, request).await.into_response();
+    let status = ["1xx", "2xx", "3xx", "4xx", "5xx"][usize::from(response.status().as_u16() / 100).clamp(1, 5) - 1];
+    web.shared.metrics.web_requests.get_or_create(&[("route", route.describe().0), ("status", status)]).inc();
+    let headers = response.headers_mut();
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    if let Some(origin) = allowed_origin {
+        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+    }
+    response
+}
+
+async fn dispatch(
+    web: &Arc<Web>,
+    connection: &Connection,
+    route: Route,
+    request: Request,
+) -> Result<Response, Failure> {
+    let client = caller::address(connection.peer, request.headers(), |it| web.shared.is_trusted_proxy(it));
+    let is_costly = matches!(route, Route::Upload | Route::Download | Route::Challenge);
+    web.shared.admission.check_request(client, is_costly, Instant::now()).map_err(|limit| match limit {
+        LimitLabel::Banned => Failure::new(StatusCode::FORBIDDEN, "This address is banned."),
+        _ => Failure::new(StatusCode::TOO_MANY_REQUESTS, "Too many requests from this address."),
+    })?;
+    if matches!(route, Route::WebSocket | Route::Bosh) && !caller::is_origin_allowed(web, &request) {
+        let text = "Pages of this origin may not connect. The operator can add it to web.origins.";
+        return Err(Failure::new(StatusCode::FORBIDDEN, text));
+    }
+    let methods = route.describe().1;
+    if route != Route::Unknown && !methods.split(", ").any(|method| method == request.method()) {
+        let text = format!("This address takes {methods}.\n");
+        return Ok((StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, methods)], text).into_response());
+    }
+    match route {
+        Route::Unknown => Err(Failure::not_found()),
+        _ if request.method() == Method::OPTIONS => Ok(preflight(methods)),
+        Route::WebSocket => websocket::upgrade(web, connection, client, request),
+        Route::Bosh => bosh::respond(web, client, request).await,
+        Route::HostMeta { is_json } => host_meta::respond(web, connection, &request, is_json),
+        Route::Upload => files::upload(web, request).await,
+        Route::Download => files::download(web, request.into_parts().0).await,
+        Route::Challenge => challenge(web, request.uri().path()[CHALLENGES.len()..].to_owned()).await,
+        Route::Chat => chat::respond(web, request).await,
+    }
+}
+
+fn preflight(methods: &'static str) -> Response {
+    let headers = [
+        (header::ACCESS_CONTROL_ALLOW_METHODS, methods),
+        (header::ACCESS_CONTROL_ALLOW_HEADERS, "Content-Type, Range"),
+        (header::ACCESS_CONTROL_MAX_AGE, "86400"),
+    ];
+    (StatusCode::NO_CONTENT, headers).into_response()
+}
+
+async fn challenge(web: &Web, token: String) -> Result<Response, Failure> {
+    let response = crate::acme::challenge_response(&web.shared, &token).await?;
+    response.map(IntoResponse::into_response).ok_or_else(Failure::not_found)
+}

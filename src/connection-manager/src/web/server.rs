@@ -1,0 +1,154 @@
+//! HTTP connections: admission, TLS, the protocol version, timeouts and graceful shutdown.
+
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use hyper::server::conn::{http1, http2};
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Web, routes};
+use crate::connection::limits::Admitted;
+use crate::connection::{Step, Transport};
+use crate::metrics::{LimitLabel, ResultLabel, TransportLabel};
+use crate::tls;
+
+/// A connection without a new request for this long is closed. Proxies commonly close theirs after 60 s.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+/// How long the requests in progress may then take.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
+/// The largest request head, and the buffer size for bodies.
+const BUFFER_BYTES: usize = 64 * 1024;
+/// Concurrent requests on one HTTP/2 connection.
+const STREAMS_MAX: u32 = 32;
+
+/// The kinds of web listener.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scheme {
+    Http,
+    Https,
+    /// Plain HTTP from the Internet, which only answers ACME challenges.
+    AcmeOnly,
+}
+
+/// What the requests of one connection share.
+pub(super) struct Connection {
+    pub(super) peer: IpAddr,
+    pub(super) scheme: Scheme,
+    /// `None` for a trusted proxy, whose requests come from many clients, and after an upgrade to WebSocket.
+    pub(super) admitted: Mutex<Option<Admitted>>,
+    requests: AtomicU64,
+}
+
+/// Runs the streams of HTTP/2 connections as tasks of the web listener.
+#[derive(Clone)]
+struct Executor(Arc<Web>);
+
+impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executor {
+    fn execute(&self, future: F) {
+        self.0.spawn(future);
+    }
+}
+
+impl Web {
+    /// Serves a new connection, unless a limit refuses it.
+    pub(crate) fn accept(self: &Arc<Self>, stream: TcpStream, peer: IpAddr, scheme: Scheme) {
+        let admission = &self.shared.admission;
+        let (admitted, reservation) = match self.shared.is_trusted_proxy(peer) {
+            true => (None, admission.reserve()),
+            false => (admission.admit(peer, TransportLabel::Http, Instant::now()), None),
+        };
+        if admitted.is_none() && reservation.is_none() {
+            return;
+        }
+        let connection = Arc::new(Connection { peer, scheme, admitted: admitted.into(), requests: AtomicU64::new(0) });
+        let web = self.clone();
+        self.connections.spawn(self.stop.clone().run_until_cancelled_owned(async move {
+            web.serve(stream, connection).await;
+            drop(reservation);
+        }));
+    }
+
+    async fn serve(self: Arc<Self>, stream: TcpStream, connection: Arc<Connection>) {
+        let (transport, is_http2) = match connection.scheme {
+            Scheme::Https => {
+                let Some(stream) = Box::pin(self.handshake(stream)).await else { return };
+                let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+                (Transport::Tls(stream), is_http2)
+            }
+            Scheme::Http | Scheme::AcmeOnly => (Transport::Tcp(stream), false),
+        };
+        let (web, of_request) = (self.clone(), connection.clone());
+        let service = service_fn(move |request| {
+            of_request.requests.fetch_add(1, Ordering::Relaxed);
+            let (web, connection) = (web.clone(), of_request.clone());
+            Box::pin(async move { Ok::<_, Infallible>(routes::respond(&web, &connection, request).await) })
+        });
+        let io = TokioIo::new(transport);
+        let outcome = if is_http2 {
+            let mut builder = http2::Builder::new(Executor(self.clone()));
+            let server = builder.max_concurrent_streams(STREAMS_MAX).serve_connection(io, service);
+            self.drive(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
+        } else {
+            let server = http1::Builder::new().max_buf_size(BUFFER_BYTES).serve_connection(io, service).with_upgrades();
+            self.drive(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
+        };
+        if let Some(Err(error)) = outcome {
+            tracing::debug!(%error, "HTTP connection failed");
+        }
+    }
+
+    /// Runs a connection to its end. `None`: it timed out.
+    async fn drive<F: Future>(
+        &self,
+        connection: &Connection,
+        mut server: Pin<&mut F>,
+        shut_down: impl FnOnce(Pin<&mut F>),
+    ) -> Option<F::Output> {
+        let requests = || connection.requests.load(Ordering::Relaxed);
+        let idle = pin!(async {
+            let (mut seen, mut pause) = (0, self.shared.limits.authentication_timeout);
+            loop {
+                sleep(pause).await;
+                if std::mem::replace(&mut seen, requests()) == seen {
+                    return;
+                }
+                pause = IDLE_TIMEOUT;
+            }
+        });
+        tokio::select! {
+            outcome = &mut server => return Some(outcome),
+            () = idle => {}
+            () = self.accepting.cancelled() => {}
+        }
+        if requests() == 0 {
+            return None;
+        }
+        shut_down(server.as_mut());
+        timeout(TRANSFER_TIMEOUT, server).await.ok()
+    }
+
+    /// Waits in the same queue as the handshakes of other clients.
+    async fn handshake(&self, stream: TcpStream) -> Option<Box<tokio_rustls::server::TlsStream<TcpStream>>> {
+        let shared = &self.shared;
+        let limit = shared.limits.handshake_timeout;
+        let outcome = match timeout(limit, tls::hello(stream)).await {
+            Ok(Ok(hello)) => {
+                let accept = async { timeout(limit, tls::accept_web(&shared.certificates, hello)).await };
+                shared.turns.work(Step::Handshake, accept).await.ok()?
+            }
+            Ok(Err(error)) => Ok(Err(error)),
+            Err(elapsed) => Err(elapsed),
+        };
+        let outcome = outcome.inspect_err(|_| shared.metrics.limit(LimitLabel::Handshake)).ok()?;
+        shared.metrics.handshake(if outcome.is_ok() { ResultLabel::Success } else { ResultLabel::Failure });
+        outcome.inspect_err(|error| tracing::debug!(%error, "TLS handshake failed")).ok()
+    }
+}

@@ -1,0 +1,124 @@
+//! Durable values and leases for connection managers, which have no database. They hold ACME certificates here, and decide by a
+//! lease which manager runs a periodic job.
+//!
+//! Each value or lease is one entity of an internal service. Only [`Service::call`] reaches it:
+//!
+//! | request | response |
+//! |---|---|
+//! | `<get/>` | `<value>text</value>`, or nothing |
+//! | `<put>text</put>` | nothing. Empty text removes the value |
+//! | `<lease holder='' seconds=''/>` | `<granted/>`, or nothing while another holder has it |
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::StoreError;
+use vesta_engine::hooks::{AccountError, Context, Hooks, IqAnswer};
+use vesta_engine::module::{Module, Spec};
+use vesta_engine::service::Service;
+use vesta_engine::store::Change;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope};
+
+use crate::entity::{address, stored};
+
+const SUBDOMAIN: &str = "shared-state";
+const NAMESPACE: &str = "urn:vesta:shared-state";
+const KEY: &str = "value";
+
+/// The module.
+pub struct SharedState;
+
+impl Module for SharedState {
+    fn name(&self) -> &'static str {
+        "shared_state"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        if let Some(service) = address(None, SUBDOMAIN, &hooks.host().domain) {
+            hooks.service(service.domain().to_owned(), self);
+        }
+    }
+}
+
+#[async_trait]
+impl Service for SharedState {
+    async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
+        if let Some(error) = stanza.error(&Condition::ServiceUnavailable.into()) {
+            context.respond(error);
+        }
+    }
+
+    async fn administer(&self, _: &mut Context<'_>, _: &Arc<Envelope>) -> IqAnswer {
+        Err(Condition::ServiceUnavailable.into())
+    }
+
+    async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
+        context.fence_off().await?;
+        let current = context.store().data(&context.account.jid, KEY).await?.map(|it| stored(&it)).transpose()?;
+        match (request.name(), request.text()) {
+            ("get", _) => return Ok(current),
+            ("put", text) if text.is_empty() => context.remove_entity().await?,
+            ("put", text) => put(context, &Element::new(NAMESPACE, "value").with_text(text)).await?,
+            ("lease", _) => return lease(context, request, current).await,
+            _ => return Err(Condition::BadRequest.into()),
+        }
+        Ok(None)
+    }
+
+    async fn account_removed(&self, _: &Context<'_>, _: &str) -> Result<(), AccountError> {
+        Ok(())
+    }
+}
+
+async fn put(context: &mut Context<'_>, value: &Element) -> Result<(), StoreError> {
+    context.create_entity().await?;
+    context.write(vec![Change::DataPut { key: KEY.into(), value: value.to_bytes("") }]).await
+}
+
+async fn lease(context: &mut Context<'_>, request: &Element, current: Option<Element>) -> IqAnswer {
+    let number = |element: &Element, name| element.attribute(name)?.parse::<u64>().ok();
+    let (holder, seconds) = request.attribute("holder").zip(number(request, "seconds")).ok_or(Condition::BadRequest)?;
+    let now = context.now().0 / 1000;
+    if current.is_some_and(|it| number(&it, "until") > Some(now) && it.attribute("holder") != Some(holder)) {
+        return Ok(None);
+    }
+    let until = now.saturating_add(seconds).to_string();
+    put(context, &Element::new(NAMESPACE, "lease").with("holder", holder).with("until", until)).await?;
+    Ok(Some(Element::new(NAMESPACE, "granted")))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::transcript::{asks, call, users, world};
+
+    const ENTITY: &str = "key@shared-state.example.com";
+
+    #[test]
+    fn value_is_stored_and_removed_and_no_client_can_read_it() {
+        let world = world("");
+        call(&world, ENTITY, "<put xmlns='urn:vesta:shared-state'>secret</put>");
+        assert!(call(&world, ENTITY, "<get xmlns='urn:vesta:shared-state'/>").contains(">secret<"));
+        let [romeo] = users(&world, ["romeo"]);
+        world.forget_received();
+        asks(&romeo, "get", ENTITY, "<get xmlns='urn:vesta:shared-state'/>", "service-unavailable !secret");
+        call(&world, ENTITY, "<put xmlns='urn:vesta:shared-state'/>");
+        assert!(!call(&world, ENTITY, "<get xmlns='urn:vesta:shared-state'/>").contains("secret"));
+    }
+
+    #[test]
+    fn lease_has_one_holder_until_it_expires() {
+        let world = world("");
+        let takes = |holder| {
+            let request = format!("<lease xmlns='urn:vesta:shared-state' holder='{holder}' seconds='60'/>");
+            call(&world, ENTITY, &request).contains("granted")
+        };
+        assert_eq!([takes("a"), takes("b"), takes("a")], [true, false, true]);
+        world.advance(61_000);
+        assert_eq!([takes("b"), takes("a")], [true, false]);
+    }
+}

@@ -1,0 +1,102 @@
+//! XEP-0363: HTTP File Upload (version 1.2.0): slots, quotas and expiry. Connection managers transfer and store the bytes.
+//!
+//! An account's file records are one entity of the service, named by the hash of the account's JID. A manager keeps no state about a
+//! slot. It asks through [`Service::call`](vesta_engine::service::Service::call):
+//!
+//! | to | request | response |
+//! |---|---|---|
+//! | the service | `<resolve token='' signature=''/>` | `<file owner='' id=''/>` if the URL is authentic. Only uploads have a signature |
+//! | the owner | `<claim id='' attempt='' name='' size='' type=''/>` | nothing, if the slot is unused and the upload matches it |
+//! | the owner | `<stored id='' attempt=''/>`, `<release id='' attempt=''/>` | nothing. The upload is complete, or has failed |
+//! | the owner | `<get id='' name=''/>` | `<file size='' type='' until=''/>` |
+//! | the owner | `<list/>` | a `<file id=''/>` for each file whose bytes must be kept |
+
+mod records;
+mod service;
+#[cfg(test)]
+mod tests;
+mod token;
+
+use std::sync::{Arc, OnceLock};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::hooks::{DiscoItem, Hooks};
+use vesta_engine::module::{Module, Spec, Status};
+
+use crate::entity::address;
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 363,
+    title: "HTTP File Upload",
+    version: "1.2.0",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "",
+};
+
+const SUBDOMAIN: &str = "upload";
+/// The namespace of stored records and of the connection managers' requests.
+const INTERNAL: &str = "urn:vesta:upload";
+
+/// Key `upload`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables the service `upload.DOMAIN`, if there is a URL for it.
+    pub enabled: bool,
+    /// The URL at which clients reach the web listener for files, such as `https://files.example.com`. Default: `web.public_url`.
+    pub url: String,
+    /// Largest file.
+    pub file_bytes_max: u64,
+    /// Total size of one account's files and unused slots.
+    pub account_bytes_max: u64,
+    /// How long a file is kept. 0 means until its account is removed.
+    pub keep_seconds: u64,
+    /// How long a client has to begin its upload.
+    pub slot_seconds: u64,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            enabled: true,
+            url: String::new(),
+            file_bytes_max: 100 << 20,
+            account_bytes_max: 1 << 30,
+            keep_seconds: 30 * 24 * 3600,
+            slot_seconds: 300,
+        }
+    }
+}
+
+/// The module.
+pub struct Upload {
+    config: Config,
+    signer: OnceLock<token::Signer>,
+}
+
+impl Upload {
+    /// With `config`.
+    pub fn new(config: &Config) -> Self {
+        Self { config: config.clone(), signer: OnceLock::new() }
+    }
+}
+
+impl Module for Upload {
+    fn name(&self) -> &'static str {
+        "upload"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        let service = address(None, SUBDOMAIN, &hooks.host().domain);
+        let Some(service) = service.filter(|_| !self.config.url.is_empty()) else { return };
+        hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("File upload".into()) });
+        hooks.service(service.domain().to_owned(), self);
+    }
+}

@@ -1,0 +1,137 @@
+//! The stored record of a file, and its way from an unused slot to a stored file. Times are seconds since 1970.
+
+use vesta_engine::StoreError;
+use vesta_engine::hooks::{Context, IqAnswer};
+use vesta_engine::store::Change;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, StanzaError};
+
+use super::{Config, INTERNAL};
+use crate::entity::stored;
+
+const PREFIX: &str = "file:";
+/// How long an upload that has begun may take.
+const TRANSFER_SECONDS: u64 = 6 * 3600;
+
+#[derive(Clone, Debug)]
+pub(super) struct Record {
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) size: u64,
+    pub(super) media_type: Option<String>,
+    /// When the unused slot expires.
+    pub(super) slot_until: u64,
+    /// When the record expires in its current state.
+    pub(super) until: u64,
+    /// The upload that has claimed the slot.
+    pub(super) attempt: Option<String>,
+    pub(super) is_stored: bool,
+}
+
+pub(super) fn now(context: &Context<'_>) -> u64 {
+    context.now().0 / 1000
+}
+
+impl Record {
+    fn parse(value: &[u8]) -> Result<Self, StoreError> {
+        let element = stored(value)?;
+        let text = |name| element.attribute(name).map(str::to_owned);
+        let number = |name| element.attribute(name)?.parse().ok();
+        let record = || {
+            Some(Self {
+                id: text("id")?,
+                name: text("name")?,
+                size: number("size")?,
+                media_type: text("type"),
+                slot_until: number("slot-until")?,
+                until: number("until")?,
+                attempt: text("attempt"),
+                is_stored: element.attribute("stored").is_some(),
+            })
+        };
+        record().ok_or_else(|| StoreError::Broken("a file's record is incomplete".into()))
+    }
+
+    fn to_element(&self) -> Element {
+        Element::new(INTERNAL, "file")
+            .with("id", &self.id)
+            .with("name", &self.name)
+            .with("size", self.size.to_string())
+            .with_optional("type", self.media_type.as_ref())
+            .with("slot-until", self.slot_until.to_string())
+            .with("until", self.until.to_string())
+            .with_optional("attempt", self.attempt.as_ref())
+            .with_optional("stored", self.is_stored.then_some("true"))
+    }
+
+    pub(super) async fn save(&self, context: &Context<'_>) -> Result<(), StoreError> {
+        let value = self.to_element().to_bytes("");
+        context.write(vec![Change::DataPut { key: format!("{PREFIX}{}", self.id), value }]).await
+    }
+
+    /// T43: a slot is bound to its name, size and media type.
+    fn check_upload(&self, request: &Element) -> Result<(), StanzaError> {
+        let essence = |media_type: &str| media_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+        let refuse = |text: String| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
+        if request.attribute("name") != Some(&self.name) {
+            return Err(Condition::ItemNotFound.into());
+        }
+        if request.attribute("size") != Some(&self.size.to_string()) {
+            return refuse(format!("The slot is for a file of {} bytes.", self.size));
+        }
+        match (&self.media_type, request.attribute("type")) {
+            (Some(wanted), Some(sent)) if essence(wanted) != essence(sent) => {
+                refuse(format!("The slot is for a file of type {wanted}."))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The entity's records that have not expired. Deletes the others.
+pub(super) async fn live(context: &Context<'_>) -> Result<Vec<Record>, StoreError> {
+    context.fence_off().await?;
+    let (mut live, mut expired) = (Vec::new(), Vec::new());
+    for (key, value) in context.store().data_with_prefix(&context.account.jid, PREFIX).await? {
+        match Record::parse(&value)? {
+            record if record.until > now(context) => live.push(record),
+            _ => expired.push(Change::DataRemove { key }),
+        }
+    }
+    if !expired.is_empty() {
+        context.write(expired).await?;
+    }
+    Ok(live)
+}
+
+/// Answers a connection manager's request about one file.
+pub(super) async fn answer(context: &Context<'_>, config: &Config, request: &Element) -> IqAnswer {
+    context.fence_off().await?;
+    let key = format!("{PREFIX}{}", request.attribute("id").ok_or(Condition::BadRequest)?);
+    let record = context.store().data(&context.account.jid, &key).await?.map(|it| Record::parse(&it)).transpose()?;
+    let now = now(context);
+    let mut record = record.filter(|record| record.until > now).ok_or(Condition::ItemNotFound)?;
+    let attempt = request.attribute("attempt");
+    let is_claimant = attempt.is_some() && attempt == record.attempt.as_deref();
+    match request.name() {
+        "get" if record.is_stored && request.attribute("name") == Some(&record.name) => {
+            return Ok(Some(record.to_element()));
+        }
+        "get" => return Err(Condition::ItemNotFound.into()),
+        "claim" if record.attempt.is_none() => {
+            record.check_upload(request)?;
+            record.attempt = Some(attempt.ok_or(Condition::BadRequest)?.to_owned());
+            record.until = now + TRANSFER_SECONDS;
+        }
+        // A retransmission.
+        "claim" | "stored" if is_claimant && (record.is_stored || request.name() == "claim") => return Ok(None),
+        "stored" if is_claimant => {
+            record.is_stored = true;
+            record.until = if config.keep_seconds == 0 { u64::MAX } else { now.saturating_add(config.keep_seconds) };
+        }
+        "release" if is_claimant && !record.is_stored => (record.attempt, record.until) = (None, record.slot_until),
+        _ => return Err(StanzaError::new(Condition::Conflict).with_text("The slot has been used.")),
+    }
+    record.save(context).await?;
+    Ok(None)
+}

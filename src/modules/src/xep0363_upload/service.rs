@@ -1,0 +1,181 @@
+//! The service `upload.DOMAIN`: discovery, slot requests, and the dispatch of connection managers' requests.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use vesta_engine::StoreError;
+use vesta_engine::hooks::{AccountError, Context, IqAnswer};
+use vesta_engine::service::{Service, is_service_itself};
+use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::payload::disco::{Identity, Info, Items};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
+
+use super::records::{self, Record};
+use super::token::{self, FileId, Signer};
+use super::{INTERNAL, SUBDOMAIN, Upload};
+use crate::entity::{address, hashed};
+use crate::refusal::{Refusal, respond};
+
+/// Files and unused slots per account.
+const FILES_MAX: usize = 5_000;
+/// The longest file name or media type.
+const NAME_BYTES_MAX: usize = 255;
+const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
+
+#[async_trait]
+impl Service for Upload {
+    fn locate(&self, stanza: &Envelope) -> Option<String> {
+        let is_request = stanza.payload.as_ref()?.is(ns::HTTP_UPLOAD, "request");
+        Some(hashed(stanza.from.as_ref().filter(|_| is_request)?.bare_str()))
+    }
+
+    async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
+        if !stanza.kind.may_be_answered() || matches!(stanza.kind, StanzaType::Presence(_)) {
+            return;
+        }
+        let is_query = stanza.kind == StanzaType::Iq(IqType::Get) && stanza.to.as_ref().is_some_and(Jid::is_domain);
+        let outcome = match (stanza.payload_element().ok().flatten().filter(|_| is_query), &stanza.from) {
+            (Some(request), Some(from)) if request.is(ns::HTTP_UPLOAD, "request") => {
+                self.grant_slot(context, from, &request).await.map(Some)
+            }
+            (Some(query), _) if query.attribute("node").is_some() => Err(Condition::ItemNotFound.into()),
+            (Some(query), _) if query.is(ns::DISCO_INFO, "query") => Ok(Some(self.info().to_element())),
+            (Some(query), _) if query.is(ns::DISCO_ITEMS, "query") => Ok(Some(Items::default().to_element())),
+            _ => Err(Condition::ServiceUnavailable.into()),
+        };
+        respond(context, &stanza, outcome);
+    }
+
+    async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
+        if !request.payload_element().ok().flatten().is_some_and(|payload| payload.is(INTERNAL, "purge")) {
+            return Err(Condition::BadRequest.into());
+        }
+        context.remove_entity().await?;
+        Ok(None)
+    }
+
+    async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
+        let file = |id: &str| Element::new(INTERNAL, "file").with("id", id);
+        if is_service_itself(&context.account.jid) {
+            let token = request.attribute("token").ok_or(Condition::BadRequest)?;
+            let verified = self.signer(context).await?.verify(token, request.attribute("signature"));
+            let FileId { owner, id } = verified.ok_or(Condition::ItemNotFound)?;
+            return Ok(Some(file(&token::format(id)).with("owner", token::format(owner))));
+        }
+        if request.name() != "list" {
+            return records::answer(context, &self.config, request).await;
+        }
+        let live = records::live(context).await?;
+        if live.is_empty() {
+            context.remove_entity().await?;
+        }
+        Ok(Some(Element::new(INTERNAL, "list").with_children(live.iter().map(|record| file(&record.id)))))
+    }
+
+    /// Without their records the files can't be downloaded, and the next sweep deletes their bytes.
+    async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
+        let account = &context.account.jid;
+        let entity = address(Some(&hashed(account.as_str())), SUBDOMAIN, account.domain());
+        if let Some(entity) = entity.filter(|entity| entity.domain() == domain) {
+            context.administer(&entity, Element::new(INTERNAL, "purge")).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Upload {
+    fn info(&self) -> Info {
+        let limit = Field::new("max-file-size", [self.config.file_bytes_max.to_string()]);
+        Info {
+            node: None,
+            identities: vec![Identity::new("store", "file").with_name("File upload")],
+            features: [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::HTTP_UPLOAD].map(str::to_owned).into(),
+            forms: vec![Form::of_type(FormKind::Result, ns::HTTP_UPLOAD).with(limit)],
+        }
+    }
+
+    async fn signer(&self, context: &Context<'_>) -> Result<&Signer, StoreError> {
+        if let Some(signer) = self.signer.get() {
+            return Ok(signer);
+        }
+        let secret = context.deployment_secret("upload").await?;
+        Ok(self.signer.get_or_init(|| Signer(secret)))
+    }
+
+    /// §4.
+    async fn grant_slot(&self, context: &mut Context<'_>, from: &Jid, request: &Element) -> Result<Element, Refusal> {
+        if from.domain() != context.host.domain || from.is_domain() {
+            return Err(StanzaError::new(Condition::Forbidden)
+                .with_text("Only this domain's users may upload.")
+                .into());
+        }
+        let id = hashed(&context.random_id());
+        let record = self.read_request(request, id, records::now(context))?;
+        self.check_quota(&records::live(context).await?, record.size)?;
+        let numbers = context.account.jid.local().and_then(token::parse).zip(token::parse(&record.id));
+        let file = numbers.map(|(owner, id)| FileId { owner, id }).ok_or(Condition::InternalServerError)?;
+        let signer = self.signer(context).await?;
+        context.create_entity().await?;
+        record.save(context).await?;
+        context.count("upload", "slot", 1);
+        let [host, name] = [&context.host.domain, &record.name].map(|it| utf8_percent_encode(it, PATH_SEGMENT));
+        let url = format!("{}/upload/{host}/{}/{name}", self.config.url.trim_end_matches('/'), signer.token(file));
+        let put = Element::new(ns::HTTP_UPLOAD, "put").with("url", format!("{url}?{}", signer.signature(file)));
+        let get = Element::new(ns::HTTP_UPLOAD, "get").with("url", url);
+        Ok(Element::new(ns::HTTP_UPLOAD, "slot").with_children([put, get]))
+    }
+
+    fn read_request(&self, request: &Element, id: String, now: u64) -> Result<Record, Refusal> {
+        let bad_request = |text: &str| StanzaError::new(Condition::BadRequest).with_text(text);
+        let size = request.attribute("size").and_then(|size| size.trim().parse::<u64>().ok()).filter(|size| *size > 0);
+        let size = size.ok_or_else(|| bad_request("The size must be a positive number of bytes."))?;
+        let limit = self.config.file_bytes_max;
+        if size > limit {
+            let maximum = Element::new(ns::HTTP_UPLOAD, "max-file-size").with_text(limit.to_string());
+            let detail = Element::new(ns::HTTP_UPLOAD, "file-too-large").with_child(maximum);
+            let text = format!("The file is too large. The limit is {limit} bytes.");
+            return Err(Refusal::new(Condition::NotAcceptable, detail).with_text(text));
+        }
+        // The name never becomes a path here, but it may on a recipient's device.
+        let name = request.attribute("filename").unwrap_or_default();
+        let is_unsafe = |character: char| character.is_control() || matches!(character, '/' | '\\');
+        if matches!(name, "" | "." | "..") || name.len() > NAME_BYTES_MAX || name.contains(is_unsafe) {
+            let text = "The file name must be 1 to 255 bytes, without slashes or control characters, and not . or ..";
+            return Err(bad_request(text).into());
+        }
+        let media_type = request.attribute("content-type").filter(|it| !it.is_empty());
+        let is_header_value = |text: &str| text.bytes().all(|byte| (b' '..=b'~').contains(&byte));
+        if media_type.is_some_and(|it| it.len() > NAME_BYTES_MAX || !is_header_value(it)) {
+            return Err(bad_request("The content type is not a media type.").into());
+        }
+        let (name, media_type) = (name.to_owned(), media_type.map(str::to_owned));
+        let until = now.saturating_add(self.config.slot_seconds);
+        Ok(Record { id, name, size, media_type, slot_until: until, until, attempt: None, is_stored: false })
+    }
+
+    fn check_quota(&self, records: &[Record], size: u64) -> Result<(), Refusal> {
+        let quota = self.config.account_bytes_max;
+        let mut total = records.iter().fold(size, |total, record| total.saturating_add(record.size));
+        if total <= quota && records.len() < FILES_MAX {
+            return Ok(());
+        }
+        let text = format!("Your quota of {quota} bytes or {FILES_MAX} files is used up.");
+        let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
+        let mut by_expiry: Vec<_> = records.iter().map(|record| (record.until, record.size)).collect();
+        by_expiry.sort_unstable();
+        let fits_at = by_expiry.into_iter().find_map(|(until, size)| {
+            total -= size;
+            (total <= quota).then_some(until)
+        });
+        Err(match fits_at.and_then(|seconds| seconds.checked_mul(1000)) {
+            Some(at) => {
+                let stamp = DateTime::from_unix_ms(at).to_string();
+                Refusal::new(error, Element::new(ns::HTTP_UPLOAD, "retry").with("stamp", stamp))
+            }
+            None => error.into(),
+        })
+    }
+}

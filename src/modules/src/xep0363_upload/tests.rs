@@ -1,0 +1,144 @@
+use vesta_engine::engine::AdminCommand;
+use vesta_engine::testing::{Actor, World};
+
+use crate::transcript::{asks, between, call, users, world};
+
+const SERVICE: &str = "upload.example.com";
+
+fn with_uploads(more: &str) -> World {
+    world(&format!("[upload]\nurl = 'https://files.example.com/'\n{more}"))
+}
+
+#[track_caller]
+fn request(user: &Actor<'_>, attributes: &str, pattern: &str) -> String {
+    asks(user, "get", SERVICE, &format!("<request xmlns='urn:xmpp:http:upload:0' {attributes}/>"), pattern)
+}
+
+/// A slot for `a b.png` of 100 bytes, as a connection manager sees it.
+struct Slot<'w> {
+    world: &'w World,
+    token: String,
+    signature: String,
+    owner: String,
+    id: String,
+}
+
+impl<'w> Slot<'w> {
+    fn new(world: &'w World, user: &Actor<'_>) -> Self {
+        let slot = request(user, "filename='a b.png' size='100' content-type='image/png'", "/a%20b.png? <get");
+        let token = between(&slot, "https://files.example.com/upload/example.com/", '/').to_owned();
+        let signature = between(&slot, ".png?", '\'').to_owned();
+        let file = resolve(world, &token, &signature);
+        let file = file.split_once("<file").unwrap().1;
+        let [owner, id] = ["owner='", "id='"].map(|name| between(file, name, '\'').to_owned());
+        Self { world, token, signature, owner, id }
+    }
+
+    fn call(&self, verb: &str, attributes: &str) -> String {
+        let request = format!("<{verb} xmlns='urn:vesta:upload' id='{}' {attributes}/>", self.id);
+        let response = call(self.world, &format!("{}@{SERVICE}", self.owner), &request);
+        match response.split_once("<error") {
+            Some((_, error)) => between(error, "><", ' ').to_owned(),
+            None => "ok".into(),
+        }
+    }
+
+    fn claim(&self, attempt: &str) -> String {
+        self.call("claim", &format!("attempt='{attempt}' name='a b.png' size='100' type='IMAGE/png; x=y'"))
+    }
+
+    fn upload(&self) {
+        assert_eq!([self.claim("1"), self.call("stored", "attempt='1'")], ["ok", "ok"]);
+    }
+
+    fn get(&self) -> String {
+        self.call("get", "name='a b.png'")
+    }
+}
+
+fn resolve(world: &World, token: &str, signature: &str) -> String {
+    call(world, SERVICE, &format!("<resolve xmlns='urn:vesta:upload' token='{token}' signature='{signature}'/>"))
+}
+
+#[test]
+fn service_announces_its_size_limit() {
+    let world = with_uploads("");
+    let [romeo] = users(&world, ["romeo"]);
+    world.forget_received();
+    asks(&romeo, "get", "example.com", "<query xmlns='http://jabber.org/protocol/disco#items'/>", SERVICE);
+    let info = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
+    asks(&romeo, "get", SERVICE, info, "category='store' max-file-size 104857600");
+}
+
+#[test]
+fn slot_is_good_for_one_upload() {
+    let world = with_uploads("");
+    let [romeo] = users(&world, ["romeo"]);
+    world.forget_received();
+    let slot = Slot::new(&world, &romeo);
+    assert_eq!(slot.call("claim", "attempt='1' name='a b.png' size='101'"), "not-acceptable");
+    assert_eq!(slot.call("claim", "attempt='1' name='a b.png' size='100' type='text/html'"), "not-acceptable");
+    assert_eq!([slot.claim("failed"), slot.claim("failed"), slot.claim("other")], ["ok", "ok", "conflict"]);
+    assert_eq!([slot.get(), slot.call("release", "attempt='failed'")], ["item-not-found", "ok"]);
+    slot.upload();
+    assert_eq!([slot.claim("2"), slot.call("release", "attempt='1'"), slot.get()], ["conflict", "conflict", "ok"]);
+    assert_eq!(slot.call("get", "name='a b.html'"), "item-not-found");
+}
+
+#[test]
+fn token_hides_the_owner_and_cannot_be_altered() {
+    let world = with_uploads("");
+    let [romeo] = users(&world, ["romeo"]);
+    world.forget_received();
+    let Slot { token, signature, owner, .. } = Slot::new(&world, &romeo);
+    assert!(!token.contains(&owner));
+    for at in [0, 40, 95] {
+        let mut altered = token.clone();
+        altered.replace_range(at..=at, if &token[at..=at] == "0" { "1" } else { "0" });
+        assert!(resolve(&world, &altered, &signature).contains("item-not-found"));
+    }
+    for wrong in ["", &token[64..], "é"] {
+        assert!(resolve(&world, &token, wrong).contains("item-not-found"));
+    }
+}
+
+#[test]
+fn invalid_requests_are_refused() {
+    let world = with_uploads("file_bytes_max = 1000");
+    let [romeo] = users(&world, ["romeo"]);
+    world.forget_received();
+    request(&romeo, "filename='a' size='1001'", "not-acceptable file-too-large >1000<");
+    for attributes in ["filename='..' size='1'", "filename='../a' size='1'", "size='1'", "filename='a' size='-1'"] {
+        request(&romeo, attributes, "bad-request");
+    }
+    request(&romeo, "filename='a' size='1' content-type='a&#10;b: c'", "bad-request");
+}
+
+#[test]
+fn slots_and_files_expire_and_free_the_quota() {
+    let world = with_uploads("account_bytes_max = 250\nkeep_seconds = 1000");
+    let [romeo] = users(&world, ["romeo"]);
+    world.forget_received();
+    let (file, unused) = (Slot::new(&world, &romeo), Slot::new(&world, &romeo));
+    file.upload();
+    request(&romeo, "filename='a' size='100'", "resource-constraint <retry");
+    world.advance(301_000);
+    assert_eq!([unused.claim("1"), file.get()], ["item-not-found", "ok"]);
+    request(&romeo, "filename='a' size='100'", "<slot");
+    world.advance(700_000);
+    assert_eq!(file.get(), "item-not-found");
+}
+
+#[test]
+fn files_go_with_their_account() {
+    let world = with_uploads("");
+    let [romeo] = users(&world, ["romeo"]);
+    world.forget_received();
+    let slot = Slot::new(&world, &romeo);
+    slot.upload();
+    let list = || call(&world, &format!("{}@{SERVICE}", slot.owner), "<list xmlns='urn:vesta:upload'/>");
+    assert!(list().contains(&slot.id));
+    world.administer("romeo@example.com", AdminCommand::Remove).unwrap();
+    assert_eq!(slot.get(), "item-not-found");
+    assert!(!list().contains(&slot.id));
+}

@@ -1,0 +1,59 @@
+//! The signed token in a file's URL: the file's id, its owner, and a MAC of both, in hexadecimal.
+//!
+//! The owner is masked. Otherwise a link would tell the occupants of an anonymous room who has sent it.
+
+use vesta_xmpp::Secret;
+use vesta_xmpp::sasl::{Hash, scram};
+
+/// A file: the entity that has its record, and its id there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct FileId {
+    pub(super) owner: u128,
+    pub(super) id: u128,
+}
+
+const DIGITS: usize = 32;
+
+pub(super) fn format(number: u128) -> String {
+    format!("{number:0DIGITS$x}")
+}
+
+/// The inverse of [`format()`].
+pub(super) fn parse(text: &str) -> Option<u128> {
+    u128::from_str_radix(text, 16).ok().filter(|number| format(*number) == text)
+}
+
+pub(super) struct Signer(pub(super) Secret);
+
+impl Signer {
+    pub(super) fn token(&self, file: FileId) -> String {
+        [file.id, file.owner ^ self.mask(file.id), self.mac("get", file)].map(format).concat()
+    }
+
+    /// The signature that permits the upload. Those who get the link do not have it.
+    pub(super) fn signature(&self, file: FileId) -> String {
+        format(self.mac("put", file))
+    }
+
+    /// The file, if the token and the optional signature are authentic.
+    pub(super) fn verify(&self, token: &str, signature: Option<&str>) -> Option<FileId> {
+        let (id, rest) = token.split_at_checked(DIGITS)?;
+        let (masked, mac) = rest.split_at_checked(DIGITS)?;
+        let id = parse(id)?;
+        let file = FileId { owner: parse(masked)? ^ self.mask(id), id };
+        // Comparing integers takes constant time.
+        let is_signed = signature.is_none_or(|signature| parse(signature) == Some(self.mac("put", file)));
+        (parse(mac)? == self.mac("get", file) && is_signed).then_some(file)
+    }
+
+    fn mask(&self, id: u128) -> u128 {
+        self.mac("mask", FileId { owner: 0, id })
+    }
+
+    /// HMAC-SHA-256, truncated to 128 bits.
+    fn mac(&self, purpose: &str, file: FileId) -> u128 {
+        let message = [purpose.as_bytes(), &file.owner.to_be_bytes(), &file.id.to_be_bytes()].concat();
+        let mac = scram::server_signature(Hash::Sha256, &self.0, &message);
+        mac.iter().take(16).fold(0, |number, byte| number << 8 | u128::from(*byte))
+    }
+}

@@ -1,0 +1,78 @@
+//! Installs the release of Converse.js that `converse.lock` pins, with its licence.
+
+use std::io::{self, Read};
+use std::path::{Component, Path, PathBuf};
+use std::time::Duration;
+
+use aws_lc_rs::digest;
+use serde::Deserialize;
+
+/// The chat page's directory in the default data directory.
+pub const DEFAULT_DIRECTORY: &str = "./vesta-data/chat";
+
+const ARCHIVE_BYTES_MAX: usize = 64 << 20;
+const TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The pinned release.
+#[derive(Deserialize)]
+pub struct Release {
+    pub version: String,
+    pub url: String,
+    sha512: String,
+}
+
+impl Release {
+    pub fn pinned() -> Self {
+        toml::from_str(include_str!("../converse.lock")).expect("the lock file is part of the source")
+    }
+
+    pub async fn download(&self) -> io::Result<Vec<u8>> {
+        let fetch = async {
+            let client = reqwest::Client::builder().timeout(TIMEOUT).build()?;
+            let (mut response, mut archive) = (client.get(&self.url).send().await?.error_for_status()?, Vec::new());
+            while archive.len() <= ARCHIVE_BYTES_MAX
+                && let Some(chunk) = response.chunk().await?
+            {
+                archive.extend_from_slice(&chunk);
+            }
+            Ok::<_, reqwest::Error>(archive)
+        };
+        fetch.await.map_err(io::Error::other)
+    }
+
+    pub fn read(path: &Path) -> io::Result<Vec<u8>> {
+        let mut archive = Vec::new();
+        std::fs::File::open(path)?.take(ARCHIVE_BYTES_MAX as u64).read_to_end(&mut archive)?;
+        Ok(archive)
+    }
+
+    /// Verifies the archive, and unpacks what a browser needs. The main script comes last, because it marks the page as installed.
+    pub fn install(&self, archive: &[u8], directory: &Path) -> io::Result<()> {
+        let hash = digest::digest(&digest::SHA512, archive);
+        if hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>() != self.sha512 {
+            return Err(io::Error::other(format!("the archive is not {}: its checksum differs", self.url)));
+        }
+        let mut files = Vec::new();
+        for entry in tar::Archive::new(flate2::read::GzDecoder::new(archive)).entries()? {
+            let mut entry = entry?;
+            if let Some(path) = wanted(&entry.path()?).filter(|_| entry.header().entry_type().is_file()) {
+                let mut content = Vec::new();
+                entry.read_to_end(&mut content)?;
+                files.push((directory.join(path), content));
+            }
+        }
+        files.sort_by_key(|(path, _)| path.ends_with("converse.min.js"));
+        files.into_iter().try_for_each(|(path, content)| {
+            path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+            std::fs::write(path, content)
+        })
+    }
+}
+
+/// Where an entry of the archive is installed. Source maps, type declarations and unminified bundles are left out.
+fn wanted(entry: &Path) -> Option<PathBuf> {
+    let path = entry.strip_prefix("package").ok()?;
+    let name = path.to_str().filter(|_| path.components().all(|part| matches!(part, Component::Normal(_))))?;
+    let is_unused = [".map", ".ts", "/converse.js", "/converse.css"].iter().any(|end| name.ends_with(end));
+    (matches!(name, "LICENSE" | "COPYRIGHT") || (name.starts_with("dist/") && !is_unused)).then(|| path.into())
+}

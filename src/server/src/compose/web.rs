@@ -1,0 +1,129 @@
+//! The web listener's configuration, from the server's. `vesta serve` has defaults here that a cluster's nodes do not have.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use url::Url;
+use vesta_connection_manager::web::{ChatConfig, FilesConfig, S3Config, Storage, WebConfig};
+use vesta_connection_manager::{AcmeConfig, HostCertificate};
+
+use super::Roles;
+use crate::config::{ConfigError, Settings, secrets};
+
+/// Where packages and the image install the chat page.
+const SYSTEM_CHAT_DIRECTORY: &str = "/usr/share/vesta/chat";
+
+/// The listen addresses for HTTP and HTTPS, and whether they are the defaults.
+fn listeners(settings: &Settings, roles: Roles) -> (Vec<SocketAddr>, Vec<SocketAddr>, bool) {
+    let loopback = |port| vec![SocketAddr::from((Ipv4Addr::LOCALHOST, port))];
+    match (settings.web.http.clone(), settings.web.https.clone()) {
+        (None, None) if roles == Roles::All => (loopback(7070), loopback(7443), true),
+        (http, https) => (http.unwrap_or_default(), https.unwrap_or_default(), false),
+    }
+}
+
+/// # Errors
+/// The S3 secret cannot be read.
+pub fn config(settings: &Settings, data: &Path, roles: Roles) -> Result<WebConfig, ConfigError> {
+    let (http, https, is_default) = listeners(settings, roles);
+    let has_listener = !http.is_empty() || !https.is_empty();
+    let Settings { web, files, .. } = settings;
+    let storage = match (&files.s3_bucket, &files.directory) {
+        _ if !has_listener || !has_storage(settings, roles) => None,
+        (Some(bucket), _) => Some(Storage::S3(S3Config {
+            bucket: bucket.clone(),
+            endpoint: files.s3_endpoint.clone(),
+            region: files.s3_region.clone(),
+            credentials: secrets::s3(settings)?,
+        })),
+        (None, directory) => Some(Storage::Directory(directory.clone().unwrap_or_else(|| data.join("files")))),
+    };
+    Ok(WebConfig {
+        optional: if is_default { [&http[..], &https].concat() } else { Vec::new() },
+        http,
+        https,
+        public_url: public_url(settings),
+        public_ips: web.public_ips.clone(),
+        origins: web.origins.clone(),
+        chat: chat(settings, data),
+        files: storage.map(|storage| FilesConfig { storage, sweep_interval: files.sweep_interval.0 }),
+    })
+}
+
+/// The chat page, if it is enabled.
+pub fn chat(settings: &Settings, data: &Path) -> Option<ChatConfig> {
+    let system = || Some(PathBuf::from(SYSTEM_CHAT_DIRECTORY)).filter(|path| path.exists());
+    let directory = settings.web.chat_directory.clone().or_else(system).unwrap_or_else(|| data.join("chat"));
+    let install_command = match directory.to_string_lossy() {
+        _ if directory == Path::new(crate::chat_page::DEFAULT_DIRECTORY) => "vesta chat-page install".into(),
+        path => format!("vesta chat-page install --directory '{}'", path.replace('\'', r"'\''")),
+    };
+    settings.web.chat.then_some(ChatConfig { directory, install_command })
+}
+
+fn has_storage(settings: &Settings, roles: Roles) -> bool {
+    roles == Roles::All || settings.files.s3_bucket.is_some() || settings.files.directory.is_some()
+}
+
+fn public_url(settings: &Settings) -> Option<Url> {
+    settings.web.public_url.as_ref()?.parse().ok()
+}
+
+/// The default of `modules.upload.url`. `None` if clients of this domain could not reach it, or if files cannot be stored.
+pub fn upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
+    let (http, https, _) = listeners(settings, roles);
+    let public = https.iter().find(|address| !address.ip().is_loopback());
+    match (&settings.web.public_url, public, http.first()) {
+        _ if !has_storage(settings, roles) => None,
+        (Some(url), ..) => Some(url.clone()),
+        _ if roles != Roles::All => None,
+        (None, Some(https), _) => Url::parse(&format!("https://{domain}:{}", https.port())).ok().map(Into::into),
+        (None, None, Some(http)) if domain == "localhost" => Some(format!("http://localhost:{}", http.port())),
+        _ => None,
+    }
+}
+
+/// The DNS name in `web.public_url`, if it is not a virtual host's domain.
+fn own_name(settings: &Settings) -> Option<String> {
+    let name = vesta_xmpp::jid::prepare_domain(public_url(settings)?.domain()?).ok()?.into_owned();
+    settings.hosts.iter().all(|host| host.domain != name).then_some(name)
+}
+
+/// The files of `web.certificate`.
+pub fn certificate(settings: &Settings) -> Option<HostCertificate> {
+    let (certificate, key) = (settings.web.certificate.clone()?, settings.web.key.clone()?);
+    Some(HostCertificate { host: own_name(settings)?, certificate, key })
+}
+
+/// The certificates to order.
+pub fn acme(settings: &Settings) -> Option<AcmeConfig> {
+    let Settings { acme, web, .. } = settings;
+    let hosts = settings.hosts.iter().filter(|host| host.certificate.is_none()).map(|host| host.domain.clone());
+    // Without an HTTPS listener, a proxy has that name's certificate.
+    let needs_own = web.certificate.is_none() && web.https.as_ref().is_some_and(|https| !https.is_empty());
+    acme.enabled.then(|| AcmeConfig {
+        names: hosts.chain(own_name(settings).filter(|_| needs_own)).collect(),
+        directory: acme.directory.clone(),
+        email: acme.email.clone(),
+        ca: acme.ca.clone(),
+        http: acme.http.clone(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn uploads_are_offered_only_with_a_reachable_url_and_a_storage() {
+        let url =
+            |toml: &str, roles, domain| upload_url(&toml::from_str(toml).unwrap(), roles, domain).unwrap_or_default();
+        assert_eq!(url("", Roles::All, "localhost"), "http://localhost:7070");
+        assert_eq!(url("", Roles::All, "example.com"), "");
+        assert_eq!(url("web.https = [':443']", Roles::All, "example.com"), "https://example.com/");
+        let public = "web.public_url = 'https://chat.example.com/'\n";
+        assert_eq!(url(public, Roles::SessionRouter, "example.com"), "");
+        let with_bucket = format!("{public}files.s3_bucket = 'b'");
+        assert_eq!(url(&with_bucket, Roles::SessionRouter, "example.com"), "https://chat.example.com/");
+    }
+}

@@ -1,0 +1,155 @@
+//! The tables `[web]`, `[files]` and `[acme]`.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+use super::quantity::Period;
+use super::{ConfigError, Settings, address};
+
+/// The web listener.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Web {
+    /// Listen addresses for plain HTTP. Clients may send passwords here, so expose it only to a proxy that terminates TLS. Default:
+    /// `["127.0.0.1:7070"]` for `vesta serve` unless `https` is set, and none in a cluster.
+    #[serde(deserialize_with = "address::optional_list")]
+    pub http: Option<Vec<SocketAddr>>,
+    /// Listen addresses for HTTPS. Default: `["127.0.0.1:7443"]` for `vesta serve` unless `http` is set, and none in a cluster.
+    #[serde(deserialize_with = "address::optional_list")]
+    pub https: Option<Vec<SocketAddr>>,
+    /// The URL at which clients reach this listener, such as `https://chat.example.com`. Links to uploaded files begin with it.
+    /// Default for `vesta serve`: each host's domain with the port of a public `https` address.
+    pub public_url: Option<String>,
+    /// The IP addresses of that URL's host. If set, `host-meta.json` has the form of XEP-0487, whose clients skip SRV records.
+    pub public_ips: Vec<IpAddr>,
+    /// PEM file with the certificate for the host of `public_url`, if that is not a virtual host. Reloaded when it changes.
+    pub certificate: Option<PathBuf>,
+    /// PEM file with the certificate's private key.
+    pub key: Option<PathBuf>,
+    /// Origins of other sites whose pages may use WebSocket and BOSH, such as `["https://app.example.net"]`, or `["*"]` for all.
+    /// Pages on a virtual host's domain and on the listener's own host name always may.
+    pub origins: Vec<String>,
+    /// Serves the chat page at `/chat/`.
+    pub chat: bool,
+    /// The directory that `vesta chat-page install` has filled. Default: `/usr/share/vesta/chat` if it exists, otherwise `chat` in
+    /// the data directory.
+    pub chat_directory: Option<PathBuf>,
+}
+
+impl Default for Web {
+    fn default() -> Self {
+        let (http, https, public_url, public_ips, certificate, key, origins, chat_directory) = Default::default();
+        Self { http, https, public_url, public_ips, certificate, key, origins, chat: true, chat_directory }
+    }
+}
+
+/// Where uploaded files are stored.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Files {
+    /// A directory. Default: `files` in the data directory for `vesta serve`. A cluster offers uploads only with `s3_bucket`, or with
+    /// a directory that all connection managers share. Routers need to see the key too.
+    pub directory: Option<PathBuf>,
+    /// The name of an S3 bucket that only this deployment uses.
+    pub s3_bucket: Option<String>,
+    /// The URL of an S3-compatible server. Default: Amazon's.
+    pub s3_endpoint: Option<String>,
+    /// The bucket's region.
+    pub s3_region: Option<String>,
+    /// The id of the access key. Default: the `AWS_*` environment variables, or the role of the pod or machine.
+    pub s3_access_key_id: Option<String>,
+    /// File that contains the access key's secret.
+    pub s3_secret_file: Option<PathBuf>,
+    /// How often one connection manager deletes the bytes of expired files and of removed accounts. Their links stop working at once.
+    pub sweep_interval: Period,
+}
+
+impl Default for Files {
+    fn default() -> Self {
+        let (directory, s3_bucket, s3_endpoint, s3_region, s3_access_key_id, s3_secret_file) = Default::default();
+        let sweep_interval = Period::seconds(3600);
+        Self { directory, s3_bucket, s3_endpoint, s3_region, s3_access_key_id, s3_secret_file, sweep_interval }
+    }
+}
+
+/// Certificates by ACME.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Acme {
+    /// Orders and renews a certificate for each virtual host that has none configured, and for the host of `web.public_url`. This
+    /// accepts the ACME server's terms of service.
+    pub enabled: bool,
+    /// The URL of the ACME directory.
+    pub directory: String,
+    /// The contact address of the ACME account.
+    pub email: Option<String>,
+    /// Listen addresses that answer only HTTP-01 challenges. Port 80 of each name must lead here, or to `web.http`.
+    #[serde(deserialize_with = "address::list")]
+    pub http: Vec<SocketAddr>,
+    /// PEM file with the CA of a private ACME server's own certificate.
+    pub ca: Option<PathBuf>,
+}
+
+impl Default for Acme {
+    fn default() -> Self {
+        Self {
+            enabled: false,
+            directory: "https://acme-v02.api.letsencrypt.org/directory".into(),
+            email: None,
+            http: vec![SocketAddr::from(([0, 0, 0, 0], 80)), SocketAddr::from(([0u16; 8], 80))],
+            ca: None,
+        }
+    }
+}
+
+/// Parses an `http` or `https` URL that paths can be appended to.
+///
+/// # Errors
+/// It is not one. The error names `key`.
+pub fn base_url(key: &'static str, text: &str) -> Result<Url, ConfigError> {
+    let is_base = |url: &Url| matches!(url.scheme(), "http" | "https") && url.query().or(url.fragment()).is_none();
+    Url::parse(text.trim()).ok().filter(is_base).ok_or_else(|| ConfigError::Invalid {
+        key,
+        reason: format!("{text:?} is not a URL such as \"https://chat.example.com\""),
+    })
+}
+
+/// Checks the three tables, and brings URLs into their canonical form.
+pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
+    let Settings { web, files, acme, .. } = settings;
+    if let Some(url) = &mut web.public_url {
+        *url = base_url("web.public_url", url)?.into();
+    }
+    for origin in web.origins.iter_mut().filter(|origin| *origin != "*") {
+        *origin = base_url("web.origins", origin)?.origin().ascii_serialization();
+    }
+    if let Some(endpoint) = &files.s3_endpoint {
+        base_url("files.s3_endpoint", endpoint)?;
+    }
+    base_url("acme.directory", &acme.directory)?;
+    let rules = [
+        ("web.certificate", web.certificate.is_some() != web.key.is_some(), "set both web.certificate and web.key"),
+        ("web.certificate", web.certificate.is_some() && web.public_url.is_none(), "it needs web.public_url"),
+        (
+            "files.s3_bucket",
+            files.s3_bucket.is_some() && files.directory.is_some(),
+            "set either this or files.directory",
+        ),
+        ("files.s3_endpoint", files.s3_endpoint.is_some() && files.s3_bucket.is_none(), "it needs files.s3_bucket"),
+        (
+            "files.s3_secret_file",
+            files.s3_access_key_id.is_some() != files.s3_secret_file.is_some(),
+            "set both files.s3_access_key_id and files.s3_secret_file",
+        ),
+        ("files.sweep_interval", files.sweep_interval.0.as_secs() == 0, "at least one second"),
+        ("acme.enabled", acme.enabled && !settings.modules.shared_state.enabled, "it needs modules.shared_state"),
+    ];
+    match rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
+        Some((key, _, reason)) => Err(ConfigError::Invalid { key, reason: reason.into() }),
+        None => Ok(()),
+    }
+}

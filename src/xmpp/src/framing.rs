@@ -1,0 +1,286 @@
+//! Converts between an XML stream and a series of separate XML documents, as WebSocket (RFC 7395) and BOSH (XEP-0206) carry them.
+//!
+//! This module only finds where elements begin and end. The [scanner](crate::scan) still checks every byte of the stream.
+
+use memchr::{memchr, memmem};
+
+use crate::stream_error::StreamCondition;
+use crate::{Element, StreamError, escape_into, ns};
+
+/// The WebSocket subprotocol (RFC 7395 §3.1).
+pub const SUBPROTOCOL: &str = "xmpp";
+/// The end tag of a stream.
+pub const STREAM_END: &[u8] = b"</stream:stream>";
+/// The message that stands for it. Strophe.js compares this text literally, including its quotes and spaces.
+pub const CLOSE: &[u8] = b"<close xmlns=\"urn:ietf:params:xml:ns:xmpp-framing\" />";
+
+const STREAM_START: &[u8] = b"<stream:stream";
+
+/// A top-level part of a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part<'a> {
+    /// The stream's start tag, without its name and closing bracket.
+    Open(&'a [u8]),
+    /// A first-level element.
+    Element(&'a [u8]),
+    /// Whitespace between elements: a keepalive.
+    Whitespace,
+    /// The stream's end tag.
+    Close,
+}
+
+/// Takes the next part from a stream that Vesta's own code has written. `None` if `stream` holds no complete part.
+pub fn next_part<'a>(stream: &mut &'a [u8]) -> Option<Part<'a>> {
+    let trimmed = stream.trim_ascii_start();
+    if trimmed.len() < stream.len() {
+        *stream = trimmed;
+        return Some(Part::Whitespace);
+    }
+    let bytes = without_declaration(stream);
+    let (part, length) = if bytes.starts_with(STREAM_END) {
+        (Part::Close, STREAM_END.len())
+    } else if bytes.starts_with(STREAM_START) {
+        let length = tag_length(bytes)?;
+        (Part::Open(&bytes[STREAM_START.len()..length - 1]), length)
+    } else {
+        let length = element_length(bytes)?;
+        (Part::Element(&bytes[..length]), length)
+    };
+    *stream = &bytes[length..];
+    Some(part)
+}
+
+impl Part<'_> {
+    /// Appends the part as a document that declares all its namespaces. Whitespace appends nothing.
+    pub fn write_document(&self, out: &mut Vec<u8>) {
+        match *self {
+            Part::Open(_) => {
+                let mut open = Element::new(ns::FRAMING, "open");
+                if let Some(header) = self.header() {
+                    for (name, value) in header_attributes(&header) {
+                        match name {
+                            "xml:lang" => open.set_namespaced(ns::XML, "lang", value),
+                            _ => open.set(name, value),
+                        }
+                    }
+                }
+                open.write(out, "");
+            }
+            Part::Element(element) => write_with_namespaces(element, out),
+            Part::Whitespace => {}
+            Part::Close => out.extend_from_slice(CLOSE),
+        }
+    }
+
+    /// The attributes of a [`Part::Open`], as an element.
+    pub fn header(&self) -> Option<Element> {
+        let Part::Open(attributes) = self else { return None };
+        Element::parse(&[b"<header", *attributes, b"/>"].concat()).ok()
+    }
+}
+
+/// Appends the stream bytes that a WebSocket message stands for.
+///
+/// # Errors
+/// The message is not exactly one element, or is an `<open/>` in the wrong namespace (RFC 7395 §3.3).
+pub fn read_message(message: &[u8], stream: &mut Vec<u8>) -> Result<(), StreamError> {
+    let message = without_declaration(message.trim_ascii());
+    if message.is_empty() {
+        stream.push(b' ');
+        return Ok(());
+    }
+    let invalid_namespace = || {
+        StreamError::new(StreamCondition::InvalidNamespace)
+            .with_text(format!("a stream over WebSocket begins with <open xmlns='{}'/>", ns::FRAMING))
+    };
+    let not_one_element = || {
+        StreamError::new(StreamCondition::NotWellFormed)
+            .with_text("each WebSocket message must be exactly one XML element")
+    };
+    if message.starts_with(STREAM_START) {
+        return Err(invalid_namespace());
+    }
+    if element_length(message) != Some(message.len()) {
+        return Err(not_one_element());
+    }
+    match name(message) {
+        b"open" | b"close" => {
+            let element = Element::parse(message).map_err(|_| not_one_element())?;
+            match (element.namespace(), element.name()) {
+                (ns::FRAMING, "open") => write_stream_start(header_attributes(&element), stream),
+                (ns::FRAMING, _) => stream.extend_from_slice(STREAM_END),
+                _ => return Err(invalid_namespace()),
+            }
+        }
+        _ => stream.extend_from_slice(message),
+    }
+    Ok(())
+}
+
+/// The attributes of `element` that belong on a stream header (RFC 6120 §4.7).
+pub fn header_attributes(element: &Element) -> impl Iterator<Item = (&'static str, &str)> {
+    let plain = ["from", "to", "id", "version"].into_iter().filter_map(|name| Some((name, element.attribute(name)?)));
+    plain.chain(element.attribute_namespaced(ns::XML, "lang").map(|lang| ("xml:lang", lang)))
+}
+
+/// Appends the start tag of a stream between a client and a server.
+pub fn write_stream_start<'a>(attributes: impl IntoIterator<Item = (&'static str, &'a str)>, out: &mut Vec<u8>) {
+    out.extend_from_slice(STREAM_START);
+    for (name, value) in [("xmlns", ns::CLIENT), ("xmlns:stream", ns::STREAM)].into_iter().chain(attributes) {
+        write_attribute(name, value, out);
+    }
+    out.push(b'>');
+}
+
+/// `bytes` without a leading XML declaration.
+pub fn without_declaration(bytes: &[u8]) -> &[u8] {
+    let end = bytes.starts_with(b"<?xml").then(|| memmem::find(bytes, b"?>")).flatten();
+    end.map_or(bytes, |end| bytes[end + 2..].trim_ascii_start())
+}
+
+/// The length of the element at the start of `bytes`. `None` if there is none, or if it is incomplete.
+pub fn element_length(bytes: &[u8]) -> Option<usize> {
+    let (mut at, mut depth) = (0, 0usize);
+    loop {
+        let rest = &bytes[at..];
+        match rest {
+            [b'<', b'!', b'[', ..] if depth > 0 => at += memmem::find(rest, b"]]>")? + 3,
+            // The scanner refuses comments and processing instructions.
+            [b'<', b'!' | b'?', ..] if depth > 0 => at += memchr(b'>', rest)? + 1,
+            [b'<', b'/', ..] => {
+                depth = depth.checked_sub(1)?;
+                at += memchr(b'>', rest)? + 1;
+            }
+            [b'<', ..] => {
+                let length = tag_length(rest)?;
+                depth += usize::from(rest[length - 2] != b'/');
+                at += length;
+            }
+            _ => return None,
+        }
+        if depth == 0 {
+            return Some(at);
+        }
+        at += memchr(b'<', &bytes[at..])?;
+    }
+}
+
+/// The length of the tag at the start of `bytes`, if it is complete. Attribute values may contain `>`.
+pub fn tag_length(bytes: &[u8]) -> Option<usize> {
+    let mut at = 1;
+    loop {
+        at += memchr::memchr3(b'>', b'\'', b'"', bytes.get(at..)?)?;
+        if bytes[at] == b'>' {
+            return Some(at + 1);
+        }
+        at += memchr(bytes[at], &bytes[at + 1..])? + 2;
+    }
+}
+
+fn name(element: &[u8]) -> &[u8] {
+    let is_end = |byte: &u8| byte.is_ascii_whitespace() || matches!(byte, b'/' | b'>');
+    element[1..].split(is_end).next().unwrap_or_default()
+}
+
+/// Declares what the element would inherit from the stream's header.
+fn write_with_namespaces(element: &[u8], out: &mut Vec<u8>) {
+    let name = name(element);
+    let (start, rest) = element.split_at(1 + name.len());
+    out.extend_from_slice(start);
+    if name.starts_with(b"stream:") {
+        write_attribute("xmlns:stream", ns::STREAM, out);
+    } else if !declares_default_namespace(rest) {
+        out.extend_from_slice(b" xmlns='jabber:client'");
+    }
+    out.extend_from_slice(rest);
+}
+
+fn declares_default_namespace(mut attributes: &[u8]) -> bool {
+    while let Some(at) = memchr::memchr3(b'>', b'\'', b'"', attributes).filter(|at| attributes[*at] != b'>') {
+        if attributes[..at].trim_ascii().strip_suffix(b"=").is_some_and(|name| name.trim_ascii() == b"xmlns") {
+            return true;
+        }
+        let Some(length) = memchr(attributes[at], &attributes[at + 1..]) else { break };
+        attributes = &attributes[at + length + 2..];
+    }
+    false
+}
+
+/// Appends ` name='value'`, with the value escaped.
+pub fn write_attribute(name: &str, value: &str, out: &mut Vec<u8>) {
+    out.push(b' ');
+    out.extend_from_slice(name.as_bytes());
+    out.extend_from_slice(b"='");
+    escape_into(out, value);
+    out.push(b'\'');
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn documents(mut stream: &[u8]) -> Vec<String> {
+        let write = |part: Part<'_>| {
+            let mut out = Vec::new();
+            part.write_document(&mut out);
+            String::from_utf8(out).unwrap()
+        };
+        std::iter::from_fn(|| next_part(&mut stream)).map(write).collect()
+    }
+
+    fn read(message: &str) -> Result<String, StreamCondition> {
+        let mut stream = Vec::new();
+        read_message(message.as_bytes(), &mut stream).map_err(|error| error.condition)?;
+        Ok(String::from_utf8(stream).unwrap())
+    }
+
+    #[test]
+    fn each_part_of_a_stream_becomes_a_document_with_its_namespaces() {
+        let stream = b"<?xml version='1.0'?><stream:stream xmlns='jabber:client' \
+            xmlns:stream='http://etherx.jabber.org/streams' from='a' xml:lang='en'><stream:features/> \
+            <message id=\"> xmlns='\"><body><![CDATA[</message>]]></body></message><r xmlns='urn:xmpp:sm:3'/></stream:stream>";
+        let documents = documents(stream);
+        let open = Element::parse(documents[0].as_bytes()).unwrap();
+        assert!(open.is(ns::FRAMING, "open"));
+        assert_eq!(header_attributes(&open).collect::<Vec<_>>(), [("from", "a"), ("xml:lang", "en")]);
+        assert_eq!(
+            documents[1..],
+            [
+                "<stream:features xmlns:stream='http://etherx.jabber.org/streams'/>",
+                "",
+                "<message xmlns='jabber:client' id=\"> xmlns='\"><body><![CDATA[</message>]]></body></message>",
+                "<r xmlns='urn:xmpp:sm:3'/>",
+                std::str::from_utf8(CLOSE).unwrap(),
+            ]
+        );
+    }
+
+    #[test]
+    fn incomplete_element_stays_in_the_stream() {
+        let element = b"<a b='>'><a/>text<![CDATA[</a>]]></a>";
+        for length in 0..element.len() {
+            let mut stream = &element[..length];
+            assert_eq!((next_part(&mut stream), stream.len()), (None, length));
+        }
+        assert_eq!(element_length(element), Some(element.len()));
+    }
+
+    #[test]
+    fn open_and_close_become_the_stream_tags() {
+        let open = read("<?xml version='1.0'?>\n<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='a&apos;>'/>");
+        assert!(open.unwrap().starts_with(
+            "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='a&apos;"
+        ));
+        assert_eq!(read("<close xmlns='urn:ietf:params:xml:ns:xmpp-framing'></close>").unwrap(), "</stream:stream>");
+    }
+
+    #[test]
+    fn message_must_be_one_element() {
+        for message in ["<a/><b/>", "<a>", "</a>", "text", "<a/>text", "<a b='/>", "<", "<>", "</stream:stream>"] {
+            assert_eq!(read(message), Err(StreamCondition::NotWellFormed), "{message}");
+        }
+        for message in ["<open to='a'/>", "<stream:stream to='a'>"] {
+            assert_eq!(read(message), Err(StreamCondition::InvalidNamespace), "{message}");
+        }
+    }
+}

@@ -1,0 +1,51 @@
+"""Converse.js on the chat page."""
+
+import pytest
+from playwright.sync_api import expect
+from server import PASSWORD
+
+
+def log_in(page, url, name):
+    page.goto(url)
+    page.fill("input[name=jid]", name)
+    page.fill("input[name=password]", PASSWORD)
+    page.press("input[name=password]", "Enter")
+    expect(page.locator("converse-user-profile")).to_contain_text(name)
+
+
+def say(page, text):
+    field = page.locator("textarea.chat-textarea:visible")
+    field.fill(text)
+    field.press("Enter")
+
+
+def sees(page, text):
+    expect(page.locator(".chat-msg__text:visible", has_text=text)).to_be_visible()
+
+
+@pytest.mark.parametrize("transport", ["websocket", "bosh"])
+def test_two_users_chat_join_a_room_and_send_a_picture(server, new_page, screenshots, transport):
+    assert f"{server.web}/chat/" in server.log.read_text()
+    url = f"{server.web}/?transport={transport}"
+    romeo, juliet, sockets = new_page(), new_page(), []
+    romeo.on("websocket", lambda socket: sockets.append(socket.url))
+    for page, name in [(romeo, "romeo"), (juliet, "juliet")]:
+        server.add_user(f"{name}@localhost")
+        log_in(page, url, name)
+    assert len(sockets) == (transport == "websocket")
+
+    romeo.evaluate("location.hash = 'converse/chat?jid=juliet@localhost'")
+    juliet.evaluate("location.hash = 'converse/chat?jid=romeo@localhost'")
+    say(romeo, "Good evening")
+    sees(juliet, "Good evening")
+
+    for page in (romeo, juliet):
+        page.evaluate("location.hash = 'converse/room?jid=garden@rooms.localhost'")
+        expect(page.locator("converse-muc textarea.chat-textarea")).to_be_visible()
+    say(juliet, "Who is there?")
+    sees(romeo, "Who is there?")
+    picture = {"name": "picture.png", "mimeType": "image/png", "buffer": romeo.screenshot()}
+    romeo.locator("converse-muc input[type=file]").set_input_files(picture)
+    image = juliet.locator("converse-muc img.chat-image")
+    expect(image).to_have_js_property("naturalWidth", romeo.viewport_size["width"])
+    juliet.screenshot(path=screenshots / f"chat-{transport}.png")

@@ -1,0 +1,119 @@
+//! XEP-0124 and XEP-0206.
+
+use std::net::SocketAddr;
+
+use vesta_tests::deployment::{Cluster, DOMAIN, Single};
+use vesta_tests::run;
+use vesta_xmpp::{Element, ns};
+
+use super::{address, auth, body, chat, http, online, options};
+
+/// A client behind a round-robin load balancer.
+struct Client {
+    managers: Vec<SocketAddr>,
+    sid: String,
+    rid: usize,
+}
+
+async fn post(manager: SocketAddr, request: String) -> Element {
+    let response = http().post(format!("http://{manager}/http-bind/")).body(request).send().await.expect("a response");
+    assert_eq!(response.status(), 200);
+    Element::parse(&response.bytes().await.expect("a body")).expect("an XML document")
+}
+
+fn wrap(attributes: &str, payload: &str) -> String {
+    format!("<body xmlns='{}' xmlns:xmpp='{}' {attributes}>{payload}</body>", ns::HTTP_BIND, ns::XBOSH)
+}
+
+impl Client {
+    async fn log_in(managers: Vec<SocketAddr>) -> Self {
+        let created = post(managers[0], wrap(&format!("rid='100' to='{DOMAIN}' hold='1' wait='40'"), "")).await;
+        assert!(created.child(ns::STREAM, "features").is_some(), "{created:?}");
+        let mut client = Self { managers, sid: created.attribute("sid").expect("a session").into(), rid: 100 };
+        assert!(client.send("", &auth()).await.child(ns::SASL, "success").is_some());
+        assert!(client.send("xmpp:restart='true'", "").await.child(ns::STREAM, "features").is_some());
+        let bind = format!(
+            "<iq xmlns='jabber:client' type='set' id='b'><bind xmlns='{}'><resource>pc</resource></bind></iq>",
+            ns::BIND
+        );
+        assert_eq!(
+            client.send("", &bind).await.child(ns::CLIENT, "iq").and_then(|it| it.attribute("type")),
+            Some("result")
+        );
+        client
+    }
+
+    fn send(&mut self, attributes: &str, payload: &str) -> impl Future<Output = Element> + use<> {
+        self.rid += 1;
+        let request = wrap(&format!("sid='{}' rid='{}' {attributes}", self.sid, self.rid), payload);
+        post(self.managers[self.rid % self.managers.len()], request)
+    }
+}
+
+#[test]
+fn session_works_behind_a_round_robin_load_balancer() {
+    run(async {
+        let mut cluster = Cluster::start_with(&options("")).await;
+        let mut managers = Vec::new();
+        for manager in &mut cluster.managers {
+            managers.push(address(&mut manager.process, "http").await);
+        }
+        let mut juliet = online(&cluster.access, "juliet").await;
+        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let mut romeo = Client::log_in(managers).await;
+        for text in ["0", "1", "2", "3"] {
+            let echo = async {
+                juliet.wait_for("romeo's message", |it| body(it) == text).await;
+                juliet.send(&chat("romeo", text)).await;
+            };
+            let (response, ()) = tokio::join!(romeo.send("", &chat("juliet", text)), echo);
+            assert_eq!(response.child(ns::CLIENT, "message").map(body).as_deref(), Some(text));
+            romeo.rid -= 1;
+            assert_eq!(romeo.send("", "").await, response, "a retransmitted request gets the same response");
+        }
+
+        // The other manager holds this request when the session's own one dies.
+        romeo.managers.remove(0);
+        let kill = async {
+            juliet.wait_for("romeo's last message", |it| body(it) == "last").await;
+            cluster.managers[0].process.kill().await;
+        };
+        let (response, ()) = tokio::join!(romeo.send("", &chat("juliet", "last")), kill);
+        assert_eq!(response.attribute("condition"), Some("item-not-found"));
+    });
+}
+
+#[test]
+fn bad_requests_get_their_terminal_conditions() {
+    run(async {
+        let mut server = Single::start_with(&options("")).await;
+        let http = address(&mut server.process, "http").await;
+        let mut juliet = online(&server.access, "juliet").await;
+        server.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        for (request, condition) in [
+            ("not XML".to_owned(), "bad-request"),
+            (wrap("to='vesta.example'", ""), "bad-request"),
+            (wrap("rid='1'", ""), "improper-addressing"),
+            (wrap("rid='1' to='other.example'", ""), "host-unknown"),
+            (wrap("rid='1' sid='unknown'", ""), "item-not-found"),
+            (wrap(&format!("rid='1' sid='{}'", "0".repeat(48)), ""), "item-not-found"),
+            (wrap("rid='1' to='vesta.example'", &" ".repeat(280_000)), "policy-violation"),
+        ] {
+            assert_eq!(post(http, request).await.attribute("condition"), Some(condition));
+        }
+
+        let mut romeo = Client::log_in(vec![http]).await;
+        romeo.rid += 5;
+        assert_eq!(romeo.send("", "").await.attribute("condition"), Some("item-not-found"));
+        romeo.rid -= 6;
+        assert_eq!(romeo.send("", "").await.attribute("condition"), Some("item-not-found"), "the session has ended");
+
+        let error = Client::log_in(vec![http]).await.send("", "<message>&unknown;</message>").await;
+        assert_eq!(error.attribute("condition"), Some("remote-stream-error"));
+        assert!(error.child(ns::STREAM, "error").is_some());
+
+        let end = Client::log_in(vec![http]).await.send("type='terminate'", &chat("juliet", "bye")).await;
+        assert_eq!((end.attribute("type"), end.attribute("condition")), (Some("terminate"), None));
+        juliet.wait_for("the last message", |it| body(it) == "bye").await;
+    });
+}

@@ -1,0 +1,206 @@
+//! XEP-0363.
+
+use std::net::SocketAddr;
+use std::path::Path;
+
+use reqwest::Response;
+use tokio::io::AsyncWriteExt;
+use vesta_tests::deployment::{Cluster, DOMAIN, Single, free_address};
+use vesta_tests::player::Player;
+use vesta_tests::process::{Place, Process};
+use vesta_tests::raw::Raw;
+use vesta_tests::{run, until};
+use vesta_xmpp::ns;
+
+use super::{PUBLIC_URL, address, http, online, options};
+
+/// The paths of a slot.
+struct Slot {
+    put: String,
+    get: String,
+}
+
+async fn slot(user: &mut Player, name: &str, size: usize, media_type: &str) -> Slot {
+    let request =
+        format!("<request xmlns='{}' filename='{name}' size='{size}' content-type='{media_type}'/>", ns::HTTP_UPLOAD);
+    let response = user.ask(&format!("type='get' to='upload.{DOMAIN}'"), &request).await;
+    let path = |name| {
+        let url = response.child(ns::HTTP_UPLOAD, "slot")?.child(ns::HTTP_UPLOAD, name)?.attribute("url")?;
+        url.strip_prefix(PUBLIC_URL).map(str::to_owned)
+    };
+    path("put").zip(path("get")).map(|(put, get)| Slot { put, get }).unwrap_or_else(|| panic!("{response:?}"))
+}
+
+async fn put(manager: SocketAddr, path: &str, bytes: &[u8]) -> u16 {
+    let response = http().put(format!("http://{manager}{path}")).body(bytes.to_vec()).send().await;
+    response.expect("a response").status().as_u16()
+}
+
+async fn get(manager: SocketAddr, path: &str, range: Option<&str>) -> Response {
+    let mut request = http().get(format!("http://{manager}{path}"));
+    if let Some(range) = range {
+        request = request.header("Range", range);
+    }
+    request.send().await.expect("a response")
+}
+
+fn count_files(directory: &Path) -> usize {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.map(|entry| if entry.path().is_dir() { count_files(&entry.path()) } else { 1 }).sum()
+}
+
+#[test]
+fn only_the_announced_upload_is_accepted_and_no_browser_can_run_it() {
+    run(async {
+        let mut server = Single::start_with(&options("")).await;
+        let web = address(&mut server.process, "http").await;
+        let mut romeo = online(&server.access, "romeo").await;
+        let Slot { put: path, get: link } = slot(&mut romeo, "ä &quot;1?.png", 10, "image/png").await;
+        assert_eq!(get(web, &link, None).await.status(), 404);
+        for altered in [link.clone(), format!("{link}?{}", "0".repeat(32)), path.replace(".png", ".html")] {
+            assert_eq!(put(web, &altered, b"0123456789").await, 403, "{altered}");
+        }
+        assert_eq!([put(web, &path, b"012345678").await, put(web, &path, b"01234567890").await], [400, 400]);
+        let mut broken = Raw::connect(web).await;
+        broken
+            .send(format!("PUT {path} HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\nExpect: 100-continue\r\n\r\n"))
+            .await;
+        assert!(broken.read_to("\r\n\r\n").await.starts_with("HTTP/1.1 100"));
+        broken.send("01234").await;
+        assert_eq!(put(web, &path, b"9876543210").await, 409);
+        drop(broken);
+        until("the slot to be released", async || (put(web, &path, b"0123456789").await == 201).then_some(())).await;
+        assert_eq!(put(web, &path, b"9876543210").await, 409);
+
+        let file = get(web, &link, None).await;
+        assert_eq!(file.headers()["content-type"], "image/png");
+        assert_eq!(file.headers()["content-disposition"], "inline; filename*=UTF-8''%C3%A4%20%221%3F%2Epng");
+        assert_eq!(file.text().await.unwrap(), "0123456789");
+        for (range, status, text) in
+            [("bytes=2-4", 206, "234"), ("bytes=-3", 206, "789"), ("bytes=8-99", 206, "89"), ("bytes=10-", 416, "")]
+        {
+            let part = get(web, &link, Some(range)).await;
+            assert_eq!((part.status().as_u16(), part.text().await.unwrap().as_str()), (status, text), "{range}");
+        }
+
+        for (name, media_type) in
+            [("a.html", "text/html"), ("a.svg", "image/svg+xml"), ("a.png", "image/png, text/html")]
+        {
+            let slot = slot(&mut romeo, name, 8, media_type).await;
+            assert_eq!(put(web, &slot.put, b"<script>").await, 201);
+            let file = get(web, &slot.get, None).await;
+            let header = |name: &str| file.headers()[name].to_str().unwrap();
+            assert_eq!(
+                [header("content-type"), header("x-content-type-options")],
+                ["application/octet-stream", "nosniff"]
+            );
+            assert!(header("content-disposition").starts_with("attachment"));
+            assert!(header("content-security-policy").contains("sandbox"));
+        }
+    });
+}
+
+#[test]
+fn slots_and_files_expire() {
+    run(async {
+        let settings = "modules.upload = { slot_seconds = 5, keep_seconds = 5 }\nfiles.sweep_interval = '1s'";
+        let mut server = Single::start_with(&options(settings)).await;
+        let web = address(&mut server.process, "http").await;
+        let mut romeo = online(&server.access, "romeo").await;
+        let (unused, used) = (slot(&mut romeo, "a", 1, "a/b").await, slot(&mut romeo, "b", 1, "a/b").await);
+        assert_eq!(put(web, &used.put, b"1").await, 201);
+        server.process.logs("deleted expired files").await;
+        assert_eq!(count_files(&server.access.administered.join("files")), 0);
+        assert_eq!(get(web, &used.get, None).await.status(), 404);
+        assert_eq!(put(web, &unused.put, b"1").await, 403);
+    });
+}
+
+#[test]
+fn memory_does_not_grow_with_the_size_of_a_file() {
+    run(async {
+        const SIZE: usize = 100 << 20;
+        let mut server = Single::start_with(&options("")).await;
+        let web = address(&mut server.process, "http").await;
+        let slot = slot(&mut online(&server.access, "romeo").await, "large", SIZE, "a/b").await;
+        let (before, mut peak) = (server.process.own_bytes(), 0);
+        let mut upload = Raw::connect(web).await;
+        upload.send(format!("PUT {} HTTP/1.1\r\nHost: a\r\nContent-Length: {SIZE}\r\n\r\n", slot.put)).await;
+        for _ in 0..SIZE >> 20 {
+            upload.0.write_all(&vec![7; 1 << 20]).await.unwrap();
+            peak = peak.max(server.process.own_bytes());
+        }
+        assert!(upload.read_to("\r\n\r\n").await.starts_with("HTTP/1.1 201"));
+        let (mut download, mut received) = (get(web, &slot.get, None).await, 0);
+        peak = peak.max(server.process.own_bytes());
+        while let Some(chunk) = download.chunk().await.unwrap() {
+            received += chunk.len();
+        }
+        assert_eq!(received, SIZE);
+        assert!(peak < before + SIZE as u64 / 2, "the file was buffered: {before} bytes before, {peak} at the peak");
+    });
+}
+
+/// SeaweedFS with the bucket `files`, and its S3 address.
+async fn s3_server(directory: &Path) -> (Process, SocketAddr) {
+    let tool = std::process::Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tool")).arg("weed").output();
+    let weed = String::from_utf8(tool.expect("tests/tool runs").stdout).expect("a path");
+    let identities = r#"{"identities": [
+        {"name": "vesta", "credentials": [{"accessKey": "id", "secretKey": "secret"}], "actions": ["Admin"]},
+        {"name": "anonymous", "actions": ["Admin"]}]}"#;
+    std::fs::write(directory.join("s3.json"), identities).expect("a writable directory");
+    let (s3, path) = (free_address(None), directory.display());
+    let mut arguments = format!(
+        "server -dir={path} -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -master.volumeSizeLimitMB=64 \
+         -master.raftHashicorp -s3 -s3.config={path}/s3.json -s3.port={} -s3.port.iceberg=0",
+        s3.port()
+    );
+    for port in [
+        "master.port",
+        "volume.port",
+        "filer.port",
+        "master.port.grpc",
+        "volume.port.grpc",
+        "filer.port.grpc",
+        "s3.port.grpc",
+    ] {
+        arguments += &format!(" -{port}={}", free_address(None).port());
+    }
+    let arguments: Vec<_> = arguments.split(' ').collect();
+    let process =
+        Process::start_program("weed", Path::new(weed.trim()), &arguments, &directory.join("log"), &Place::default());
+    until("the bucket", async || http().put(format!("http://{s3}/files")).send().await.ok()?.error_for_status().ok())
+        .await;
+    (process, s3)
+}
+
+#[test]
+fn file_in_s3_is_served_by_any_manager_and_goes_with_its_account() {
+    run(async {
+        let directory = tempfile::tempdir().unwrap();
+        let (_weed, s3) = s3_server(directory.path()).await;
+        let secret = directory.path().join("secret");
+        std::fs::write(&secret, "secret\n").unwrap();
+        let settings = format!(
+            "[files]\ns3_bucket = 'files'\ns3_endpoint = 'http://{s3}'\ns3_access_key_id = 'id'\ns3_secret_file = {secret:?}\nsweep_interval = '1s'"
+        );
+        let mut cluster = Cluster::start_with(&options(&settings)).await;
+        let first = address(&mut cluster.managers[0].process, "http").await;
+        let second = address(&mut cluster.managers[1].process, "http").await;
+        let (mut romeo, mut juliet) = (online(&cluster.access, "romeo").await, online(&cluster.access, "juliet").await);
+        let bytes: Vec<u8> = (0..12_000_000u32).map(|number| (number % 251) as u8).collect();
+        let (large, small) = (slot(&mut romeo, "a", bytes.len(), "a/b").await, slot(&mut juliet, "b", 1, "a/b").await);
+        assert_eq!([put(first, &large.put, &bytes).await, put(second, &small.put, b"1").await], [201, 201]);
+        assert_eq!(put(first, &small.put, b"2").await, 409);
+        assert!(get(second, &large.get, None).await.bytes().await.unwrap() == bytes);
+        let part = get(second, &large.get, Some("bytes=6000000-6000009")).await;
+        assert_eq!(part.bytes().await.unwrap(), bytes[6_000_000..6_000_010]);
+
+        let objects = async || get(s3, "/files?list-type=2", None).await.text().await.unwrap().matches("<Key>").count();
+        assert_eq!(objects().await, 2);
+        cluster.access.administer(&["user", "remove", &format!("romeo@{DOMAIN}")], "").await;
+        assert_eq!(get(second, &large.get, None).await.status(), 404);
+        until("the object to be deleted", async || (objects().await == 1).then_some(())).await;
+        assert_eq!(get(first, &small.get, None).await.text().await.unwrap(), "1");
+    });
+}

@@ -1,0 +1,83 @@
+//! What all routes share: protocols, discovery, CORS, and the clients' addresses behind proxies.
+
+use serde_json::Value;
+use vesta_tests::deployment::{DOMAIN, Single};
+use vesta_tests::raw::Raw;
+use vesta_tests::run;
+
+use super::{address, http, options};
+
+#[test]
+fn host_meta_is_served_over_http_2_to_any_origin() {
+    run(async {
+        let mut server = Single::start_with(&options("web.public_ips = ['192.0.2.1']")).await;
+        let https = address(&mut server.process, "https").await;
+        let root = reqwest::Certificate::from_der(&server.access.certificate.der).unwrap();
+        let client =
+            reqwest::Client::builder().no_proxy().resolve(DOMAIN, https).tls_certs_only([root]).build().unwrap();
+        let get =
+            async |path: &str| client.get(format!("https://{DOMAIN}:{}{path}", https.port())).send().await.unwrap();
+
+        let xml = get("/.well-known/host-meta").await;
+        assert_eq!(xml.version(), reqwest::Version::HTTP_2);
+        assert_eq!(xml.headers()["access-control-allow-origin"], "*");
+        assert!(xml.text().await.unwrap().contains("https://chat.vesta.example/http-bind"));
+        let json: Value = get("/.well-known/host-meta.json").await.json().await.unwrap();
+        assert_eq!(json["links"][0]["href"], "wss://chat.vesta.example/ws");
+        assert_eq!((json["links"][0]["ips"][0].as_str(), json["xmpp"]["ttl"].is_u64()), (Some("192.0.2.1"), true));
+
+        let missing = get("/").await;
+        assert_eq!(missing.status(), 503);
+        assert!(missing.text().await.unwrap().contains("vesta chat-page install --directory"));
+        for (path, status) in [("/ws", 426), ("/http-bind", 405), ("/other", 404), ("/chat/..%2fvesta.db", 404)] {
+            assert_eq!(get(path).await.status(), status, "{path}");
+        }
+    });
+}
+
+#[test]
+fn bosh_allows_only_configured_origins() {
+    run(async {
+        let mut server = Single::start_with(&options("web.origins = ['https://app.example.net']")).await;
+        let url = format!("http://{}/http-bind", address(&mut server.process, "http").await);
+        let preflight = async |origin| {
+            http().request(reqwest::Method::OPTIONS, &url).header("Origin", origin).send().await.unwrap()
+        };
+        let allowed = preflight("https://app.example.net").await;
+        assert_eq!(allowed.status(), 204);
+        assert_eq!(allowed.headers()["access-control-allow-origin"], "https://app.example.net");
+        let refused = preflight("https://app.example.net.other.example").await;
+        assert_eq!((refused.status().as_u16(), refused.headers().get("access-control-allow-origin")), (403, None));
+    });
+}
+
+#[test]
+fn limits_apply_to_the_client_behind_a_trusted_proxy() {
+    run(async {
+        let settings = "clients.trusted_proxies = ['127.0.0.1']\nlimits.connections_per_address = 1";
+        let mut server = Single::start_with(&options(settings)).await;
+        let http = address(&mut server.process, "http").await;
+        let mut open = Vec::new();
+        for (proxy_header, forwarded, status) in [
+            ("", "192.0.2.1", "101"),
+            ("", "192.0.2.2", "101"),
+            ("", "192.0.2.9, 192.0.2.1", "429"),
+            // The client of a PROXY protocol header is not trusted to name another one.
+            ("PROXY TCP4 192.0.2.3 127.0.0.1 1 2\r\n", "192.0.2.1", "101"),
+            ("", "192.0.2.3", "429"),
+        ] {
+            let mut raw = Raw::connect(http).await;
+            raw.send(format!(
+                "{proxy_header}GET /ws HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
+                 Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: xmpp\r\nX-Forwarded-For: {forwarded}\r\n\r\n"
+            ))
+            .await;
+            let response = raw.read_to("\r\n\r\n").await;
+            assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{forwarded}: {response}");
+            open.push(raw);
+        }
+        let mut raw = Raw::connect(http).await;
+        raw.send("POST /http-bind HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n").await;
+        assert!(raw.read_to("</body>").await.contains("bad-request"), "POST is not a PROXY protocol header");
+    });
+}

@@ -1,0 +1,84 @@
+//! The web listener. `tests/browser` has the tests with a browser.
+
+mod acme;
+mod bosh;
+mod files;
+mod listener;
+mod websocket;
+
+use std::net::SocketAddr;
+
+use tokio::net::TcpStream;
+use vesta_client::{Config, Stream};
+use vesta_tests::deployment::{Access, DOMAIN, Options};
+use vesta_tests::player::Player;
+use vesta_tests::process::Process;
+use vesta_tests::within;
+use vesta_xmpp::Element;
+use vesta_xmpp::scan::Item;
+
+const PUBLIC_URL: &str = "https://chat.vesta.example";
+
+/// Opens the web listeners at free ports.
+fn options(more: &str) -> Options {
+    Options::with_overrides(&format!(
+        "web.http = ['127.0.0.1:0']\nweb.https = ['127.0.0.1:0']\nweb.public_url = '{PUBLIC_URL}'\n{more}"
+    ))
+}
+
+/// The address of a process's listener for `scheme`.
+async fn address(process: &mut Process, scheme: &str) -> SocketAddr {
+    process.logs("web clients can connect").await;
+    let log = process.log();
+    let (_, rest) = log.rsplit_once(&format!(" {scheme}=[")).expect("the address is logged");
+    rest.split(']').next().and_then(|address| address.parse().ok()).expect("an address")
+}
+
+fn http() -> reqwest::Client {
+    reqwest::Client::builder().no_proxy().timeout(vesta_tests::PATIENCE).build().expect("a client")
+}
+
+/// Creates the account, and brings it online over TCP.
+async fn online(access: &Access, name: &str) -> Player {
+    access.add_user(&format!("{name}@{DOMAIN}")).await;
+    Player::online(name, access.client(&format!("{name}@{DOMAIN}/pc"), 1)).await
+}
+
+/// A WebSocket on which no stream is open yet.
+async fn websocket(address: SocketAddr, config: &Config, is_secure: bool) -> Stream {
+    let mut stream = Stream::over(TcpStream::connect(address).await.expect("the listener is open"), config);
+    if is_secure {
+        stream.secure(config, false).await.expect("the TLS handshake");
+    }
+    stream.upgrade_to_websocket(&format!("ws://{address}/ws")).await.expect("the upgrade");
+    stream
+}
+
+/// Skips everything before the next element of this name.
+async fn next(stream: &mut Stream, name: &str) -> Element {
+    loop {
+        let element = match within(name, stream.next()).await.expect("the stream goes on") {
+            Item::Stanza(stanza) => stanza.to_element().expect("valid XML"),
+            Item::Element(element) => element,
+            _ => continue,
+        };
+        if element.name() == name {
+            return element;
+        }
+    }
+}
+
+/// `<auth/>` with PLAIN for romeo.
+fn auth() -> String {
+    let message = format!("\0romeo\0{}", vesta_tests::deployment::PASSWORD);
+    let message = vesta_xmpp::sasl::encode_base64(message.as_bytes());
+    format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{message}</auth>")
+}
+
+fn chat(to: &str, text: &str) -> String {
+    format!("<message xmlns='jabber:client' type='chat' to='{to}@{DOMAIN}/pc'><body>{text}</body></message>")
+}
+
+fn body(message: &Element) -> String {
+    message.child(vesta_xmpp::ns::CLIENT, "body").map(Element::text).unwrap_or_default()
+}

@@ -1,0 +1,122 @@
+//! RFC 7395.
+
+use std::net::SocketAddr;
+
+use futures_util::{SinkExt, StreamExt};
+use tokio::net::TcpStream;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::client::ClientRequestBuilder;
+use tokio_tungstenite::tungstenite::{Error, Message};
+use vesta_client::Stream;
+use vesta_tests::deployment::{Cluster, DOMAIN, Single};
+use vesta_tests::player::header;
+use vesta_tests::{run, within};
+use vesta_xmpp::Element;
+
+use super::{address, auth, body, chat, next, online, options, websocket};
+
+const OPEN: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='vesta.example' version='1.0'/>";
+
+async fn connect(
+    address: SocketAddr,
+    path: &str,
+    protocol: &str,
+    origin: &str,
+) -> Result<WebSocketStream<TcpStream>, u16> {
+    let request = ClientRequestBuilder::new(format!("ws://{address}{path}").parse().expect("a URL"));
+    let request = request.with_sub_protocol(protocol).with_header("Origin", origin);
+    let socket = TcpStream::connect(address).await.expect("the listener is open");
+    match tokio_tungstenite::client_async(request, socket).await {
+        Ok((socket, _)) => Ok(socket),
+        Err(Error::Http(response)) => Err(response.status().as_u16()),
+        Err(error) => panic!("{error}"),
+    }
+}
+
+#[test]
+fn bad_input_ends_only_its_own_connection() {
+    run(async {
+        let mut server = Single::start_with(&options("web.origins = ['https://App.example.net/']")).await;
+        let (http, own) = (address(&mut server.process, "http").await, "https://vesta.example");
+        let mut juliet = online(&server.access, "juliet").await;
+        assert_eq!(connect(http, "/ws", "chat", own).await.err(), Some(400));
+        for origin in ["https://other.example", "null"] {
+            assert_eq!(connect(http, "/ws", "xmpp", origin).await.err(), Some(403));
+        }
+        for path in ["/ws/", "/xmpp-websocket", "/xmpp-websocket/"] {
+            connect(http, path, "xmpp", "https://app.example.net").await.unwrap();
+        }
+        for (message, condition, code) in [
+            (Message::binary(auth()), "bad-format", 1003),
+            (Message::text(format!("<a>{}</a>", "x".repeat(1 << 20))), "policy-violation", 1009),
+            (Message::text(auth().repeat(2)), "not-well-formed", 1000),
+            (Message::text("<message>"), "not-well-formed", 1000),
+            (Message::text("<a xmlns='b'><!-- c --></a>"), "restricted-xml", 1000),
+        ] {
+            let mut socket = connect(http, "/ws", "xmpp", own).await.unwrap();
+            socket.send(Message::text(OPEN)).await.unwrap();
+            socket.send(message).await.unwrap();
+            let mut elements = Vec::new();
+            let close = loop {
+                match within("a frame", socket.next()).await.unwrap().unwrap() {
+                    Message::Close(frame) => break frame.unwrap(),
+                    message => elements.push(Element::parse(&message.into_data()).expect("one document per frame")),
+                }
+            };
+            assert_eq!(elements.iter().map(Element::name).collect::<Vec<_>>(), ["open", "features", "error", "close"]);
+            assert_eq!((elements[2].children().next().unwrap().name(), close.code.into()), (condition, code));
+            juliet.ping().await;
+        }
+    });
+}
+
+async fn resume(stream: &mut Stream, id: &str, handled: usize) {
+    for (request, response) in [
+        (header(DOMAIN), "features"),
+        (auth(), "success"),
+        (header(DOMAIN), "features"),
+        (format!("<resume xmlns='urn:xmpp:sm:3' previd='{id}' h='{handled}'/>"), "resumed"),
+    ] {
+        stream.send_raw(request.as_bytes()).await.expect("it is connected");
+        next(stream, response).await;
+        if response == "success" {
+            stream.restart();
+        }
+    }
+}
+
+#[test]
+fn session_resumes_at_another_manager_and_over_tcp() {
+    run(async {
+        let mut cluster = Cluster::start_with(&options("")).await;
+        let first = address(&mut cluster.managers[0].process, "https").await;
+        let second = address(&mut cluster.managers[1].process, "http").await;
+        let mut juliet = online(&cluster.access, "juliet").await;
+        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let config = cluster.access.client(&format!("romeo@{DOMAIN}/pc"), 1);
+        let mut romeo = websocket(first, &config, true).await;
+        romeo.negotiate(&config).await.unwrap();
+        romeo.send_raw(b"<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await.unwrap();
+        let id = next(&mut romeo, "enabled").await.attribute("id").unwrap().to_owned();
+        let long = "é".repeat(100_000);
+        romeo.send_raw(chat("juliet", &long).as_bytes()).await.unwrap();
+        juliet.wait_for("romeo's message", |it| body(it) == long).await;
+        juliet.send(&chat("romeo", "0")).await;
+        assert_eq!(body(&next(&mut romeo, "message").await), "0");
+
+        juliet.send(&chat("romeo", "1")).await;
+        cluster.managers[0].process.kill().await;
+        juliet.send(&chat("romeo", "2")).await;
+        romeo = websocket(second, &config, false).await;
+        resume(&mut romeo, &id, 1).await;
+        for text in ["1", "2"] {
+            assert_eq!(body(&next(&mut romeo, "message").await), text);
+        }
+
+        juliet.send(&chat("romeo", "3")).await;
+        romeo = Stream::over(TcpStream::connect(cluster.access.direct_tls[1]).await.unwrap(), &config);
+        romeo.secure(&config, true).await.unwrap();
+        resume(&mut romeo, &id, 3).await;
+        assert_eq!(body(&next(&mut romeo, "message").await), "3");
+    });
+}
