@@ -3,8 +3,8 @@ import shutil
 from pathlib import Path
 
 import pytest
+from deployment import Server
 from playwright.sync_api import expect, sync_playwright
-from server import Server
 
 expect.set_options(timeout=30_000)
 

@@ -1,8 +1,8 @@
 """Converse.js on the chat page."""
 
 import pytest
+from deployment import PASSWORD
 from playwright.sync_api import expect
-from server import PASSWORD
 
 
 def log_in(page, url, name):
