@@ -228,7 +228,7 @@ impl Engine {
         }
     }
 
-    /// What [`Ports::log`] was given is durable, or can't be.
+    /// Called when a queued write of messages has become durable, or has failed.
     pub async fn logged(
         &self,
         account: &mut Account,
@@ -313,7 +313,7 @@ impl Engine {
         routing::undelivered(&mut context, undelivered).await;
     }
 
-    /// Goes on handing what waits to those who take messages: there is room for it now ([`Ports::flush_offline_later`]).
+    /// Continues to flush offline messages, now that the sessions have room for them.
     ///
     /// # Errors
     /// The store's: to be tried again later.
@@ -348,7 +348,7 @@ impl Engine {
 
     /// In-band registration before authentication (XEP-0077): the IQ's answer. The account is the one that the request
     /// names, or the host's own bare JID where it names none. If it is in a service's domain, the IQ is a connection manager's own
-    /// request ([`Service::call`](crate::service::Service::call)).
+    /// request ([`Service::call`]).
     pub async fn register(
         &self,
         account: &mut Account,

@@ -1,6 +1,6 @@
 //! XEP-0055: Jabber Search (version 1.3), at `search.HOST`, for the host's own users. Off by default, because it lists accounts.
 //!
-//! It searches user names and the vCard fields of [`FIELDS`], by substring and without regard to case. The service caches those fields,
+//! It searches user names and the vCard fields of `FIELDS`, by substring and without regard to case. The service caches those fields,
 //! because vCards with their photos are expensive to read, and accounts signal their changes.
 
 use std::collections::HashMap;

@@ -1,7 +1,7 @@
 //! XEP-0060: Publish-Subscribe (version 1.30.0), for a service and for [PEP](crate::xep0163_pep).
 //!
 //! Nodes belong to an account (PEP) or to an entity of the service. The service has one entity per node, named by the hash of the
-//! node's name, so its nodes spread over the shards. A request is one [`Transaction`]: its changes are durable before it is answered,
+//! node's name, so its nodes spread over the shards. A request is one `Transaction`: its changes are durable before it is answered,
 //! and its notifications are state updates.
 //!
 //! | file | subject |

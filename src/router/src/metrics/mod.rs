@@ -3,7 +3,7 @@
 //! | file | subject |
 //! |---|---|
 //! | [`queues`] | the bounded queues |
-//! | [`raft`] | commits, the log and snapshots of all Raft groups |
+//! | `raft` | commits, the log and snapshots of all Raft groups |
 //! | [`sampler`] | the task that samples queue depths and the cluster's health |
 
 pub mod queues;
