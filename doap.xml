@@ -167,6 +167,15 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0133.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.3.1</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>a front end of the command registry; restart and shutdown apply to the nodes that hold clients</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0153.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.1.1</xmpp:version>
@@ -505,6 +514,15 @@
         <xmpp:version>0.3.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
         <xmpp:note>the archive keeps a tombstone</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0431.html"/>
+        <xmpp:status>partial</xmpp:status>
+        <xmpp:version>0.2.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>users' own archives, with `storage.search_index`</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>

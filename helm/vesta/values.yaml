@@ -49,6 +49,25 @@ web:
   # @schema {items: {type: object, required: [name]}}
   parentRefs: []
 
+console:
+  # -- Public host name of the console and the REST APIs, such as `admin.example.com`. Without one, use a port forward.
+  # @schema {pattern: "^[A-Za-z0-9.-]*$"}
+  host: ""
+  # -- Keeps a full-text index of archived messages.
+  searchIndex: false
+  ingress:
+    # -- Creates an Ingress for `console.host`. `web.trustedProxies` and `networkPolicy.consoleFrom` should name its controller.
+    enabled: false
+    # -- Ingress class.
+    className: ""
+    # -- Annotations. The controller must not buffer event streams.
+    annotations: {}
+    # -- Secret with the certificate of `console.host`. Default: the controller's own certificate.
+    tlsSecret: ""
+  # -- Gateway listeners for an HTTPRoute to `console.host`.
+  # @schema {items: {type: object, required: [name]}}
+  parentRefs: []
+
 s3:
   # -- Bucket for uploaded files. A cluster offers uploads only with one. A trial otherwise uses its volume.
   bucket: ""
@@ -311,6 +330,9 @@ networkPolicy:
   # -- Peers that may reach the plain HTTP port of the web listener. Default: all.
   # @schema {items: {type: object}}
   webFrom: []
+  # -- Peers that may reach the console. Default: all.
+  # @schema {items: {type: object}}
+  consoleFrom: []
   # -- Peers besides the release's pods that may reach port 5280, for `vesta ctl --address`.
   # @schema {items: {type: object}}
   administrationFrom: []

@@ -1,13 +1,16 @@
 """`vesta serve` on free loopback ports."""
 
+import base64
 import os
 import socket
+import ssl
 import subprocess
 import time
 
 BINARY = os.environ["VESTA_TEST_BINARY"]
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("VESTA_", "OTEL_"))}
 PASSWORD = "a rose by any other name"
+SECRET = "shared with scripts"
 
 
 def free_ports(count):
@@ -21,12 +24,15 @@ def free_ports(count):
 class Server:
     def __init__(self, directory, settings=""):
         self.data, self.log = directory / "data", directory / "log"
-        web, self.starttls = free_ports(2)
+        web, console, self.starttls = free_ports(3)
+        self.console = f"http://localhost:{console}"
         self.web = f"http://localhost:{web}"
+        (directory / "secret").write_text(SECRET)
         (directory / "vesta.toml").write_text(
             f"""
             clients = {{ starttls = ["127.0.0.1:{self.starttls}"], direct_tls = [] }}
             administration = {{ http = "127.0.0.1:0" }}
+            console = {{ http = "127.0.0.1:{console}", openfire_secret_file = "{directory / "secret"}" }}
             web = {{ http = ["127.0.0.1:{web}"], chat_directory = "{os.environ["CHAT_PAGE"]}" }}
             {settings}
             """
@@ -57,3 +63,34 @@ class Server:
 
     def add_user(self, account):
         self.ctl("user", "add", account, text=f"{PASSWORD}\n")
+
+    def connect(self, account):
+        return Client(self.starttls, account)
+
+
+class Client:
+    """A logged-in XMPP connection that sends and expects raw text."""
+
+    def __init__(self, port, account):
+        user, domain = account.split("@")
+        header = f"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='{domain}' version='1.0'>"
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=30)
+        self.send(header, "</stream:features>")
+        self.send("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "<proceed")
+        self.socket = ssl._create_unverified_context().wrap_socket(self.socket, server_hostname=domain)
+        self.send(header, "</stream:features>")
+        plain = base64.b64encode(f"\0{user}\0{PASSWORD}".encode()).decode()
+        self.send(f"<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{plain}</auth>", "<success")
+        self.send(header, "</stream:features>")
+        bind = "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>Gajim.pc</resource></bind>"
+        self.send(f"<iq type='set' id='bind'>{bind}</iq>", "</iq>")
+        self.send("<presence/>", "<presence")
+
+    def send(self, text, expected=""):
+        self.socket.sendall(text.encode())
+        received = b""
+        while expected.encode() not in received:
+            more = self.socket.recv(65536)
+            if not more:
+                raise ConnectionError(received.decode())
+            received += more

@@ -123,3 +123,12 @@ def test_routers_know_the_bucket_and_only_managers_reach_it():
     assert {"port": 8333} in objects["NetworkPolicy/vesta-manager"]["spec"]["egress"][0]["ports"]
     (path,) = objects["Ingress/vesta-web"]["spec"]["rules"][0]["http"]["paths"]
     assert path["backend"]["service"] == {"name": "vesta-web", "port": {"number": 7070}}
+
+
+def test_routers_serve_the_console_inside_the_cluster_unless_an_ingress_is_asked_for():
+    objects = render(CLUSTER)
+    assert "type" not in objects["Service/vesta-console"]["spec"] and "Ingress/vesta-console" not in objects
+    objects = render(CLUSTER | {"console": {"host": "admin.example.com", "ingress": {"enabled": True}}})
+    router = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])
+    assert router["console"] == {"http": ":9090", "public_url": "https://admin.example.com"}
+    assert objects["Ingress/vesta-console"]["spec"]["rules"][0]["host"] == "admin.example.com"

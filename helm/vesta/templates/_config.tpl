@@ -65,6 +65,13 @@
 {{- end -}}
 {{- range $key, $table := dict "web" $web "files" $files }}{{ if $table }}{{ $_ := set $config $key $table }}{{ end }}{{ end -}}
 
+{{- if ne $component "manager" -}}
+  {{- $_ := set $config "console" (dict "http" ":9090") -}}
+  {{- with $v.console.host }}{{ $_ := set $config.console "public_url" (printf "https://%s" .) }}{{ end -}}
+{{- end -}}
+{{- if and (eq $component "router") $v.web.trustedProxies }}{{ $_ := set $config "clients" (dict "trusted_proxies" $v.web.trustedProxies) }}{{ end -}}
+{{- if $v.console.searchIndex }}{{ $_ := merge $config (dict "storage" (dict "search_index" true)) }}{{ end -}}
+
 {{- with $v.turn.services -}}
   {{- if and (regexMatch "(^|,)turn" (join "," .)) (not $v.turn.existingSecret) }}{{ fail "turn.existingSecret is required for a TURN server" }}{{ end -}}
   {{- $_ := set $config "modules" (dict "external_services" (dict "services" . "secret_file" "/etc/vesta/turn/secret")) -}}

@@ -34,6 +34,10 @@ spec:
       {{- end }}
     {{- end }}
     {{- if ne $component "manager" }}
+    - ports: [{port: console}]
+      {{- with $policy.consoleFrom }}
+      from: {{ toJson . }}
+      {{- end }}
     - ports: [{port: grpc}]
       from:
         - podSelector: {matchLabels: {{ include "vesta.selector" (list $ "") }}}

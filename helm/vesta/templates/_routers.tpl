@@ -5,7 +5,7 @@
 {{- $selector := include "vesta.selector" (list . "router") -}}
 {{- $env := include "vesta.databaseEnv" . | fromYamlArray -}}
 {{- if $routers.zoneAware }}{{ $env = append $env (dict "name" "VESTA_KUBERNETES_NODE" "value" "$(NODE_NAME)") }}{{ end -}}
-{{- $pod := dict "root" . "component" "router" "values" $routers "args" (list "session-router") "env" $env "ports" (dict "grpc" 5280) -}}
+{{- $pod := dict "root" . "component" "router" "values" $routers "args" (list "session-router") "env" $env "ports" (dict "grpc" 5280 "console" 9090) -}}
 {{- $_ := set $pod "secrets" (include "vesta.serverSecrets" (list . "router") | fromYamlArray) -}}
 {{- $_ := set $pod "data" (ternary "volume" "emptyDir" $routers.persistence.enabled) -}}
 {{- $_ := set $pod "apiAccess" (or $routers.followStatefulSet $routers.zoneAware) -}}

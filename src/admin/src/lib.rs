@@ -1,9 +1,38 @@
-//! Administration as seen over HTTP: `/healthz`, `/readyz` and `/metrics`, for those who watch a node.
+//! Administration: one registry of commands, and the front ends that call it.
 //!
-//! What operators ask and order goes over gRPC (`vesta_wire::administration`); the REST interface and the console are to come here.
+//! | module | subject |
+//! |---|---|
+//! | [`registry`] | what a command is, and the checks and the audit entry around each call |
+//! | `commands` | the commands |
+//! | [`access`] | roles, tokens and logins |
+//! | `rest`, `openfire`, `console`, [`xep0133`], [`grpc`] | the front ends |
+//! | [`listener`] | the HTTP listener of the first three |
+//! | [`settings`] | hosts, settings and bans that change at run time |
+//! | [`nodes`], `peers` | what connection managers report; what other routers contribute |
+//! | `statistics` | the daily roll-ups |
+//! | [`health`], [`http`] | `/readyz` and `/metrics`, which every node serves on another port |
 
+pub mod access;
+mod admin;
+mod audit;
+mod commands;
+mod console;
+mod error;
+pub mod grpc;
 pub mod health;
 pub mod http;
+pub mod listener;
+pub mod nodes;
+mod openfire;
+mod peers;
+pub mod registry;
+mod rest;
+pub mod settings;
+mod statistics;
+pub mod types;
+pub mod xep0133;
 
+pub use admin::{Admin, Config, Parts};
+pub use error::{Error, ErrorKind};
 pub use health::{Check, Health};
 pub use http::serve;

@@ -3,6 +3,7 @@
 //! The account, the certificates and the pending challenges are [shared state](crate::shared_state). So the manager that gets a
 //! name's lease orders its certificate, any manager answers the challenge, and all install the result.
 
+use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use instant_acme::{
     Account, AuthorizationStatus, ChallengeType, Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
 };
+use tokio::sync::watch;
 use vesta_xmpp::StanzaError;
 
 use crate::connection::Shared;
@@ -49,6 +51,8 @@ pub struct AcmeConfig {
 pub(crate) struct Acme {
     config: AcmeConfig,
     shared: Arc<Shared>,
+    /// Replaces the configured names when hosts change at run time.
+    names: watch::Sender<Vec<String>>,
     has_loaded: AtomicBool,
 }
 
@@ -63,7 +67,11 @@ fn challenge_key(token: &str) -> String {
 
 impl Acme {
     pub(crate) fn new(config: AcmeConfig, shared: Arc<Shared>) -> Self {
-        Self { config, shared, has_loaded: AtomicBool::new(false) }
+        Self { names: watch::Sender::new(config.names.clone()), config, shared, has_loaded: AtomicBool::new(false) }
+    }
+
+    pub(crate) fn set_names(&self, names: Vec<String>) {
+        self.names.send_replace(names);
     }
 
     /// Whether the stored certificates have been looked for. Before that, clients could get a self-signed one needlessly.
@@ -73,10 +81,12 @@ impl Acme {
 
     pub(crate) async fn run(self: Arc<Self>) {
         self.shared.uplink.complete().await;
-        let mut installed = vec![None; self.config.names.len()];
+        let (mut changes, mut installed) = (self.names.subscribe(), HashMap::new());
         loop {
-            let mut due = Vec::new();
-            for (name, installed) in self.config.names.iter().zip(&mut installed) {
+            let (names, mut due) = (changes.borrow_and_update().clone(), Vec::new());
+            installed.retain(|name, _| names.contains(name));
+            for name in &names {
+                let installed = installed.entry(name.clone()).or_default();
                 if let Err(error) = self.load(name, installed).await {
                     tracing::warn!(name, %error, "cannot load the ACME certificate; retrying");
                 }
@@ -91,7 +101,8 @@ impl Acme {
                     pause = Duration::ZERO;
                 }
             }
-            tokio::time::sleep(pause).await;
+            // The timeout is the interval.
+            let _ = tokio::time::timeout(pause, changes.changed()).await;
         }
     }
 

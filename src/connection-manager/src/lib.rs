@@ -19,6 +19,7 @@ mod acme;
 mod clock;
 pub mod config;
 mod connection;
+mod control;
 mod drain;
 mod listener;
 mod manager;
@@ -37,6 +38,7 @@ pub mod web;
 
 pub use acme::AcmeConfig;
 pub use config::{Config, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig};
+pub use control::Control;
 pub use drain::Leaving;
 pub use manager::{Addresses, ConnectionManager, Handle, StartError};
 pub use metrics::{Metrics, register};

@@ -104,7 +104,7 @@ impl ConnectionManager {
 }
 
 /// The virtual hosts, and further names that have a certificate of their own.
-fn certificate_names(config: &Config) -> Vec<String> {
+pub(crate) fn certificate_names(config: &Config) -> Vec<String> {
     let configured = config.tls.certificates.iter().map(|files| &files.host);
     let others = configured.chain(config.acme.iter().flat_map(|acme| &acme.names));
     config.hosts.iter().chain(others.filter(|name| !config.hosts.contains(name))).cloned().collect()
@@ -208,6 +208,11 @@ impl Handle {
     /// Waits until the leader of every shard is known and linked.
     pub async fn ready(&self) {
         self.shared.uplink.complete().await;
+    }
+
+    /// The means to change it at run time.
+    pub fn control(&self) -> crate::Control {
+        crate::Control { shared: self.shared.clone(), acme: self.acme.clone() }
     }
 
     /// Open connections.

@@ -10,17 +10,15 @@ use crate::random::hex;
 
 const NAMESPACE: &str = "urn:vesta:shared-state";
 
-/// The state that is stored with a virtual host.
+/// The state, which is stored with the first virtual host.
 #[derive(Clone, Copy)]
 pub(crate) struct SharedState<'a> {
     shared: &'a Shared,
-    host: &'a str,
 }
 
 impl<'a> SharedState<'a> {
-    /// That of the first virtual host.
     pub(crate) fn of(shared: &'a Shared) -> Self {
-        Self { shared, host: &shared.offer.hosts[0] }
+        Self { shared }
     }
 
     pub(crate) async fn get(self, key: &str) -> Result<Option<String>, StanzaError> {
@@ -42,6 +40,6 @@ impl<'a> SharedState<'a> {
 
     async fn call(self, key: &str, request: Element) -> Result<Option<Element>, StanzaError> {
         let entity = hex(&Hash::Sha256.of(key.as_bytes())[..16]);
-        self.shared.uplink.call((Some(&entity), "shared-state", self.host), &request).await
+        self.shared.uplink.call((Some(&entity), "shared-state", &self.shared.offer().hosts[0]), &request).await
     }
 }

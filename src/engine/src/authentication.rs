@@ -53,7 +53,7 @@ async fn try_answer(engine: &Engine, question: Question, ports: &dyn Ports) -> R
 }
 
 /// Checks a PLAIN password, and its SASLprep form where that differs (RFC 4616 §2). The work depends on the password alone.
-fn verify_password(verifier: Verifier, password: Secret) -> bool {
+pub fn verify_password(verifier: Verifier, password: Secret) -> bool {
     let prepared = passwords::saslprep(&password).filter(|prepared| !prepared.matches(password.expose()));
     let derive = |form: Secret| Keys::derive(PLAIN_HASH, &form, &verifier.salt, verifier.iterations);
     let derived: Vec<Keys> = std::iter::once(password).chain(prepared).map(derive).collect();

@@ -51,6 +51,7 @@ pub struct Engine {
     services: BTreeMap<String, Served>,
     /// The deployment's secret that unknown accounts' salts come from, once it has been read.
     pub(crate) decoy_secret: OnceLock<Secret>,
+    routes: RouteTable,
     has_filters: bool,
     /// Between SASL's two questions.
     pub(crate) logins: Logins,
@@ -149,9 +150,20 @@ impl Engine {
             let served = |service: &Arc<dyn Service>| Served { host: host.clone(), service: service.clone() };
             hooks.services.iter().map(move |(domain, service)| (domain.clone(), served(service)))
         });
-        let services = services.filter(|(domain, _)| !hosts.contains_key(domain)).collect();
+        let services: BTreeMap<_, _> = services.filter(|(domain, _)| !hosts.contains_key(domain)).collect();
         let has_filters = hosts.values().any(|hooks| !hooks.filters.is_empty() || !hooks.watchers.is_empty());
-        Self { settings, hosts, services, has_filters, decoy_secret: OnceLock::new(), logins: Logins::default() }
+        let mut routes = RouteTable::default();
+        hosts.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
+        services.keys().for_each(|domain| routes.add(domain, DomainKind::Service));
+        Self {
+            settings,
+            hosts,
+            services,
+            routes,
+            has_filters,
+            decoy_secret: OnceLock::new(),
+            logins: Logins::default(),
+        }
     }
 
     /// The hooks of a virtual host, for what its modules have said of themselves.
@@ -166,11 +178,13 @@ impl Engine {
     }
 
     /// The virtual hosts and their services.
-    pub fn routes(&self) -> RouteTable {
-        let mut routes = RouteTable::default();
-        self.hosts.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
-        self.services.keys().for_each(|domain| routes.add(domain, DomainKind::Service));
-        routes
+    pub fn routes(&self) -> &RouteTable {
+        &self.routes
+    }
+
+    /// The virtual host that a domain is, or whose service it is.
+    pub fn host_of(&self, domain: &str) -> Option<&str> {
+        Some(&self.governing(domain)?.host().domain)
     }
 
     /// The stream features that a virtual host advertises after authentication, beside those of the stream itself, as written
@@ -445,6 +459,7 @@ fn hooks_of(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
     let mut hooks = Hooks::new(host);
     roster::register(&mut hooks);
     routing::register(&mut hooks);
+    crate::admin_requests::register(&mut hooks);
     for module in modules {
         module.register(&mut hooks);
     }

@@ -23,6 +23,7 @@
 
 pub mod account;
 mod accounts;
+pub mod admin_requests;
 pub mod archive_ids;
 mod authentication;
 mod delivery_class;
@@ -48,6 +49,7 @@ mod timers;
 pub mod writes;
 
 pub use account::Account;
+pub use authentication::verify_password;
 pub use delivery_class::DeliveryClass;
 pub use engine::{Engine, Settings};
 pub use host::{DomainKind, Host, RouteTable};

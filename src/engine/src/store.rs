@@ -237,6 +237,12 @@ pub trait Store: Send + Sync + 'static {
     /// of accounts that are gone. Returns how many it took: fewer than `limit` means that there are no more.
     async fn log_prune(&self, host: &str, before: LogId, limit: u32) -> Result<u64, StoreError>;
 
+    /// The ids of the archived messages that contain all words of `text`, within the bounds, peer, direction and limit of `query`.
+    /// `None` if the store has no search index.
+    async fn log_search(&self, _: &BareJid, _text: &str, _query: &LogQuery) -> Result<Option<Vec<LogId>>, StoreError> {
+        Ok(None)
+    }
+
     /// A module's value.
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError>;
 

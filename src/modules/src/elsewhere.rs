@@ -21,6 +21,14 @@ pub const ELSEWHERE: &[Spec] = &[
         note: "without pausing, key sequences and multiple streams",
     },
     Spec {
+        number: 133,
+        title: "Service Administration",
+        version: "1.3.1",
+        status: Status::Complete,
+        since: "0.1.1",
+        note: "a front end of the command registry; restart and shutdown apply to the nodes that hold clients",
+    },
+    Spec {
         number: 156,
         title: "Discovering Alternative XMPP Connection Methods",
         version: "1.4.0",
@@ -52,6 +60,14 @@ pub const ELSEWHERE: &[Spec] = &[
         status: Status::Complete,
         since: "0.1.0",
         note: "direct TLS, with ALPN",
+    },
+    Spec {
+        number: 431,
+        title: "Full Text Search in MAM",
+        version: "0.2.0",
+        status: Status::Partial,
+        since: "0.1.1",
+        note: "users' own archives, with `storage.search_index`",
     },
     Spec {
         number: 440,

@@ -36,12 +36,16 @@
 //! | [`xep0490_displayed`] | read state across devices | `displayed` |
 //! | [`groups`] | groups shown in rosters | `groups` |
 //! | [`shared_state`] | values and leases that connection managers share | `shared_state` |
+//! | [`announcements`] | the message of the day, and the welcome message | `announcements` |
+//! | [`access_lists`] | addresses that a domain blocks or allows | `access_lists` |
 //! | [`strangers`] | refuses messages from strangers, off by default | `strangers` |
 //!
 //! To add one: a file named `xepNNNN_name.rs` or a folder of that name, a field of [`Config`], a line in the list below, and
 //! `VESTA_UPDATE=1 tests/run tidy` for the manual's XEP table and `doap.xml`.
 
+pub mod access_lists;
 mod account;
+pub mod announcements;
 mod elsewhere;
 mod entity;
 pub mod groups;
@@ -158,6 +162,10 @@ pub struct Config {
     pub groups: groups::Config,
     /// Values and leases that connection managers share. `[acme]` needs it, and so does the deletion of expired files.
     pub shared_state: Switch,
+    /// Messages that users get when they come online.
+    pub announcements: announcements::Config,
+    /// Addresses that are blocked or allowed for a whole domain.
+    pub access_lists: access_lists::Config,
     /// A policy against messages from strangers.
     pub strangers: strangers::Config,
 }
@@ -233,6 +241,8 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
         ),
         (config.upload.enabled, Arc::new(xep0363_upload::Upload::new(&config.upload))),
         (config.shared_state.enabled, Arc::new(shared_state::SharedState)),
+        (config.announcements.enabled, Arc::new(announcements::Announcements(config.announcements.clone()))),
+        (config.access_lists.enabled, Arc::new(access_lists::AccessLists(config.access_lists.clone()))),
         (config.groups.enabled, Arc::new(groups::Groups::new(&config.groups))),
         (config.search.enabled, search),
         (config.channel_search.enabled && config.muc.enabled, Arc::new(channel_search)),

@@ -33,7 +33,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// The key of an account's record in the store.
-const KEY: &str = "last_activity";
+pub(crate) const KEY: &str = "last_activity";
 
 /// Key `last_activity`. The module costs a small write whenever the last available resource of an account goes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -158,12 +158,17 @@ async fn node(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<Node
     if query.attribute("node").is_none_or(str::is_empty) {
         return Ok(Node::None);
     }
+    // Several modules contribute to the list of ad-hoc commands.
+    let is_shared = query.namespace() == ns::DISCO_ITEMS && query.attribute("node") == Some(ns::COMMANDS);
+    let mut found: Option<Element> = None;
     for nodes in &context.hooks.nodes {
-        if let Some(answer) = nodes.node(context, request, &query).await? {
-            return Ok(Node::Found(answer));
+        match nodes.node(context, request, &query).await? {
+            Some(answer) if !is_shared => return Ok(Node::Found(answer)),
+            Some(answer) => found = Some(answer.with_children(found.iter().flat_map(Element::children).cloned())),
+            None => {}
         }
     }
-    Ok(Node::Unknown)
+    Ok(found.map_or(Node::Unknown, Node::Found))
 }
 
 #[cfg(test)]

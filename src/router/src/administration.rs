@@ -62,7 +62,8 @@ impl Router {
             AccountAction::Ask { is_set, payload } => AdminCommand::Ask { is_set, payload },
             AccountAction::Trace { seconds } => return self.trace_account(account, seconds),
         };
-        let is_served = self.routes.is_host(account.domain()) || (is_asked && self.routes.is_local(account.domain()));
+        let is_served = self.engine().routes().is_host(account.domain())
+            || (is_asked && self.engine().routes().is_local(account.domain()));
         if !is_served {
             let text = format!("the domain {} is not served here: add it to the configuration", account.domain());
             return Err(AdministrationError::Invalid(text));
@@ -88,7 +89,7 @@ impl Router {
 
     /// Tells all connection managers, where traces begin. Each of them is linked to every router.
     fn trace_account(&self, account: BareJid, seconds: u32) -> Result<Outcome, AdministrationError> {
-        if !self.routes.is_local(account.domain()) {
+        if !self.engine().routes().is_local(account.domain()) {
             return Err(AdministrationError::Invalid(format!("the domain {} is not served here", account.domain())));
         }
         for link in self.managers.links().iter().filter(|link| link.version >= TRACE_ACCOUNT_VERSION) {
@@ -250,7 +251,7 @@ impl Administration for RouterAdministration {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<UserRecord>, AdministrationError> {
-        if !self.router.routes.is_host(host) {
+        if !self.router.engine().routes().is_host(host) {
             return Err(AdministrationError::Invalid(format!("the domain {host} is not served here")));
         }
         let rows = self.router.store.accounts(host, after, limit.min(ROWS_MAX)).await;
@@ -372,6 +373,10 @@ impl ClusterAcceptor for Acceptor {
 
     async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
         self.0.administer_here(command).await
+    }
+
+    async fn call(&self, request: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
+        self.0.inspection.handler().ok_or_else(|| unavailable("the router is starting"))?.peer_call(request).await
     }
 
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {

@@ -42,7 +42,7 @@ pub async fn run(router: Arc<Router>) {
 
 /// Probes these shards' temporary entities that have no records, so that they remove themselves.
 async fn look(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<(), StoreError> {
-    for domain in router.routes.domains(DomainKind::Service) {
+    for domain in router.engine().routes().domains(DomainKind::Service) {
         let mut after: Option<BareJid> = None;
         loop {
             let found = router.store.data_by_account(domain, UNTIL_EMPTY, after.as_ref(), STEP).await?;

@@ -14,6 +14,7 @@
 pub mod administration;
 mod clock;
 pub mod config;
+pub mod inspection;
 mod leftovers;
 mod links;
 pub mod meta;

@@ -35,7 +35,7 @@ async fn finish_all(router: &Arc<Router>) -> Result<(), StoreError> {
     let mut after = None;
     loop {
         let mut accounts = router.store.pending_removals(after.as_ref(), PAGE).await?;
-        for account in accounts.iter().filter(|account| router.routes.is_host(account.domain())) {
+        for account in accounts.iter().filter(|account| router.engine().routes().is_host(account.domain())) {
             finish(router, account).await;
         }
         if accounts.len() < PAGE as usize {

@@ -21,7 +21,8 @@ pub async fn run(router: Arc<Router>) {
     let mut tick = tokio::time::interval(EVERY);
     loop {
         tick.tick().await;
-        for domain in router.routes.domains(DomainKind::Host).chain(router.routes.domains(DomainKind::Service)) {
+        let routes = router.engine().routes().clone();
+        for domain in routes.domains(DomainKind::Host).chain(routes.domains(DomainKind::Service)) {
             prune(&router, domain).await;
         }
     }
@@ -30,7 +31,7 @@ pub async fn run(router: Arc<Router>) {
 async fn prune(router: &Router, domain: &str) {
     let is_ours = || router.leading(shard_of(domain, router.shards())).is_some();
     while is_ours() {
-        match router.engine.prune(domain, &*router.store, clock::now(), STEP).await {
+        match router.engine().prune(domain, &*router.store, clock::now(), STEP).await {
             Ok(taken) => {
                 router.metrics.pruned(taken);
                 if taken < u64::from(STEP) {

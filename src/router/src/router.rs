@@ -5,13 +5,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use arc_swap::{ArcSwap, Guard};
 use parking_lot::RwLock;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use vesta_engine::archive_ids::ArchiveIds;
-use vesta_engine::{Engine, RouteTable, Store};
+use vesta_engine::{Engine, Store};
 use vesta_telemetry::{Level, Span, Trace, Value};
 use vesta_wire::attach::{Leader, RequestId, RouterInfo, ToManager};
 use vesta_wire::cluster::{ClusterDialer, ClusterId, Identity};
@@ -21,6 +22,7 @@ use vesta_wire::{NodeId, ShardId, Term};
 use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
 
 use crate::config::RouterConfig;
+use crate::inspection::Inspection;
 use crate::links::forward::Lanes;
 use crate::links::managers::{ManagerHandle, Managers};
 use crate::links::{attach, forward, owner};
@@ -56,14 +58,14 @@ pub struct Dialers {
 pub struct Router {
     /// What it was told.
     pub config: RouterConfig,
-    /// The decisions.
-    pub engine: Arc<Engine>,
+    /// Replaced when hosts or settings change at run time.
+    engine: ArcSwap<Engine>,
+    /// What administration observes of the traffic, and how it is reached.
+    pub inspection: Inspection,
     /// Durable data.
     pub store: Arc<dyn Store>,
     /// The deployment's archive id codec, once its key has been read from the store.
     pub archive_ids: OnceLock<ArchiveIds>,
-    /// Who owns each domain.
-    pub routes: RouteTable,
     /// The connection managers.
     pub managers: Managers,
     /// What is counted.
@@ -131,8 +133,8 @@ impl Router {
     pub fn new(parts: Parts) -> Arc<Self> {
         let router = Arc::new(Self {
             config: parts.config,
-            routes: parts.engine.routes(),
-            engine: parts.engine,
+            engine: ArcSwap::new(parts.engine),
+            inspection: Inspection::default(),
             store: parts.store,
             archive_ids: OnceLock::new(),
             managers: Managers::default(),
@@ -160,6 +162,16 @@ impl Router {
         router.spawn(crate::leftovers::run(router.clone()));
         router.spawn(crate::removals::run(router.clone()));
         router
+    }
+
+    /// The current engine.
+    pub fn engine(&self) -> Guard<Arc<Engine>> {
+        self.engine.load()
+    }
+
+    /// Uses another engine for all events that begin from now on.
+    pub fn replace_engine(&self, engine: Arc<Engine>) {
+        self.engine.store(engine);
     }
 
     /// Spawns a task that ends with the router.
@@ -429,7 +441,7 @@ impl Router {
             // The semaphore is never closed.
             let _turn = router.asking.acquire().await;
             let ports = ShardPorts::new(&leading);
-            let answer = contain("a step of SASL", router.engine.authenticate(question, &ports)).await;
+            let answer = contain("a step of SASL", router.engine().authenticate(question, &ports)).await;
             let answer = answer.unwrap_or(Answer::Denied(SaslCondition::TemporaryAuthFailure));
             router.metrics.authentication(match &answer {
                 Answer::Salt { .. } => "salt",

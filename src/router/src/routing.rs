@@ -18,11 +18,11 @@ use crate::shard::leader::{NotNow, Refused, ShardLeader, Work};
 impl Router {
     /// Routes a stanza to the owner of its `to`. One that cannot be routed is bounced.
     pub fn route(self: &Arc<Self>, arrived: Arrived) {
-        let Some(to) = self.engine.recipient(&arrived.stanza) else {
+        let Some(to) = self.engine().recipient(&arrived.stanza) else {
             tracing::error!(kind = ?arrived.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
             return arrived.guard.done();
         };
-        if !self.routes.is_local(to.domain()) {
+        if !self.engine().routes().is_local(to.domain()) {
             return self.fail(arrived, &Condition::RemoteServerNotFound.into());
         }
         self.metrics.routed();
@@ -71,7 +71,7 @@ impl Router {
     }
 
     fn submit_one(self: &Arc<Self>, leading: &Arc<ShardLeader>, arrived: Arrived) -> bool {
-        let Some(to) = self.engine.recipient(&arrived.stanza) else {
+        let Some(to) = self.engine().recipient(&arrived.stanza) else {
             arrived.guard.done();
             return true;
         };
@@ -96,7 +96,7 @@ impl Router {
         self.metrics.fan_out(stanza.kind, to.len());
         let mut by_shard: HashMap<ShardId, Vec<Jid>> = HashMap::default();
         for to in to {
-            if self.routes.is_local(to.domain()) {
+            if self.engine().routes().is_local(to.domain()) {
                 by_shard.entry(shard_of(to.bare_str(), self.shards())).or_default().push(to.clone());
             } else {
                 // Outside the shards there is no fan-out: each recipient gets a stanza of its own.
@@ -180,7 +180,7 @@ impl Router {
     pub fn bounce(self: &Arc<Self>, stanza: &Envelope, error: &StanzaError) {
         self.metrics.bounced();
         let Some(answer) = stanza.error(error) else { return };
-        if answer.to.as_ref().is_some_and(|to| self.routes.is_local(to.domain())) {
+        if answer.to.as_ref().is_some_and(|to| self.engine().routes().is_local(to.domain())) {
             self.route(Arrived { stanza: Arc::new(answer), ingress: None, guard: AckGuard::none() });
         }
     }

@@ -2,7 +2,6 @@
 
 use std::process::ExitCode;
 
-use clap::Parser;
 use vesta_server::command::Command;
 
 #[global_allocator]
@@ -14,7 +13,7 @@ fn main() -> ExitCode {
         eprintln!("vesta: a TLS provider was installed twice");
         return ExitCode::FAILURE;
     }
-    match Command::parse().run() {
+    match Command::run_from_arguments() {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             eprintln!("vesta: {failure}");

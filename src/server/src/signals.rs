@@ -1,5 +1,7 @@
 //! Signals: SIGTERM and SIGINT stop the process, and SIGHUP reloads its configuration.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Returns at the next SIGTERM or SIGINT.
@@ -18,4 +20,24 @@ pub async fn stop() {
 /// The stream of SIGHUP signals. From this call on, SIGHUP no longer ends the process.
 pub fn hangups() -> std::io::Result<Signal> {
     signal(SignalKind::hangup())
+}
+
+static RESTART: AtomicBool = AtomicBool::new(false);
+
+/// Shuts this process down as SIGTERM does, for an administrator's order.
+pub fn stop_self(then_restart: bool) {
+    RESTART.store(then_restart, Ordering::Relaxed);
+    if let Err(error) = rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::TERM) {
+        tracing::error!(%error, "cannot signal this process; stop it by other means");
+    }
+}
+
+/// Replaces the process with a new one if a restart was ordered.
+pub fn restart_if_ordered() -> std::io::Result<()> {
+    use std::os::unix::process::CommandExt;
+    let mut arguments = std::env::args_os();
+    match arguments.next().filter(|_| RESTART.load(Ordering::Relaxed)) {
+        Some(program) => Err(std::process::Command::new(program).args(arguments).exec()),
+        None => Ok(()),
+    }
 }

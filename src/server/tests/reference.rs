@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use clap::CommandFactory;
 use vesta_server::command::Command;
 use vesta_server::compose::{MetricSources, Roles, queues};
 use vesta_server::config::document;
@@ -48,7 +47,7 @@ fn help_sections(command: &mut clap::Command) -> String {
 
 #[test]
 fn command_line_reference_is_current() {
-    let mut command = Command::command().name("vesta").bin_name("vesta").term_width(100);
+    let mut command = Command::interface().bin_name("vesta").term_width(100);
     command.build();
     assert_current("cli.md", &format!("# Command-line reference\n{}", help_sections(&mut command)));
 }

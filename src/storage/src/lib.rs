@@ -8,6 +8,8 @@
 //! | `operation` | the SQL of every write but those of logs |
 //! | `log` | the SQL of message logs: append, page, for whom something waits, prune |
 //! | `collections` | the SQL of ordered collections |
+//! | [`search`] | the optional full-text index of the archives |
+//! | [`sql`] | statements of the administration layer, which owns its tables |
 //! | `fence` | only the newest leader of a shard writes |
 //! | `queue` | where writes wait for their turn |
 //! | `writer` | group commit: many writes, one transaction, one fsync |
@@ -39,12 +41,15 @@ mod operation;
 mod patience;
 mod queue;
 mod reader;
+pub mod search;
+pub mod sql;
 mod store;
 mod verifiers;
 mod writer;
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
@@ -110,6 +115,8 @@ pub struct SqlStore {
     reader: Reader,
     verifiers: Verifiers,
     pruner: Pruner,
+    /// Whether new archive entries are indexed. The writers share it.
+    is_indexed: Arc<AtomicBool>,
     writers: Vec<Queue>,
     readiness: watch::Receiver<Readiness>,
     tasks: TaskTracker,
@@ -197,19 +204,19 @@ impl SqlStore {
         if let Database::Sqlite { .. } = *database {
             tasks.spawn(checkpoint::run(database.clone(), checkpoint_due.clone(), stop.clone()));
         }
-        let room = Room::new();
+        let (room, is_indexed) = (Room::new(), Arc::<AtomicBool>::default());
         let writers = (0..writers)
             .map(|_| {
                 let (queue, writer) =
                     Writer::new(database.clone(), patience.clone(), stop.clone(), room.clone(), checkpoint_due.clone());
-                tasks.spawn(writer.run());
+                tasks.spawn(writer.indexing_if(is_indexed.clone()).run());
                 queue
             })
             .collect();
         let reader = Reader::new(database.clone(), patience, readiness.clone());
         let (verifiers, gatherer) = Verifiers::new(reader.clone(), stop.clone());
         tasks.spawn(gatherer.run());
-        Self { database, reader, verifiers, pruner: Pruner::default(), writers, readiness, tasks, stop }
+        Self { database, reader, verifiers, pruner: Pruner::default(), is_indexed, writers, readiness, tasks, stop }
     }
 
     /// How the first attempt went; `Starting` if that takes long.

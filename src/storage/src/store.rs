@@ -113,6 +113,15 @@ impl Store for SqlStore {
         Question::new(&self.reader, account, query).count().await
     }
 
+    async fn log_search(
+        &self,
+        account: &BareJid,
+        text: &str,
+        query: &LogQuery,
+    ) -> Result<Option<Vec<LogId>>, StoreError> {
+        self.search_archive(account, text, query).await
+    }
+
     async fn log_waits(&self, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {
         waiting::among(&self.reader, accounts).await
     }

@@ -28,7 +28,8 @@ fn statement(accounts: usize) -> String {
     let places: Vec<_> = (2..=accounts + 1).map(|place| format!("${place}")).collect();
     format!(
         "SELECT account, salt, iterations, stored_key, server_key, alternative_keys FROM credentials \
-         WHERE hash = $1 AND account IN ({})",
+         WHERE hash = $1 AND account IN ({}) \
+         AND NOT EXISTS (SELECT 1 FROM account_locks l WHERE l.account = credentials.account)",
         places.join(", ")
     )
 }

@@ -7,6 +7,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc};
@@ -37,6 +38,7 @@ const GATHER: Duration = Duration::from_millis(2);
 /// Owns one connection and writes what comes through its queue, in order within each shard.
 pub(crate) struct Writer {
     database: Arc<Database>,
+    is_indexed: Arc<AtomicBool>,
     patience: Patience,
     queue: mpsc::Receiver<Write>,
     stop: CancellationToken,
@@ -71,7 +73,21 @@ impl Writer {
         let (sender, queue) = Queue::new(room);
         let due = Instant::now();
         let is_again = false;
-        (sender, Self { database, patience, queue, stop, connection: None, due, is_again, written: 0, checkpoint_due })
+        (
+            sender,
+            Self {
+                database,
+                is_indexed: Arc::default(),
+                patience,
+                queue,
+                stop,
+                connection: None,
+                due,
+                is_again,
+                written: 0,
+                checkpoint_due,
+            },
+        )
     }
 
     /// Writes until it is stopped.
@@ -149,13 +165,19 @@ impl Writer {
         }
     }
 
+    /// Adds new archive entries to the search index while the flag is set.
+    pub(crate) fn indexing_if(self, is_indexed: Arc<AtomicBool>) -> Self {
+        Self { is_indexed, ..self }
+    }
+
     async fn attempt(&mut self, part: &[Write]) -> Result<Vec<Outcome>, Failure> {
         let before = |fault| Failure { fault, commit_unknown: false };
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
             None => self.database.connect().await.map_err(before)?,
         };
-        let outcomes = timeout(OPERATION_TIMEOUT, transact(&mut connection, part, self.is_again))
+        let is_indexed = self.is_indexed.load(Ordering::Relaxed);
+        let outcomes = timeout(OPERATION_TIMEOUT, transact(&mut connection, part, self.is_again, is_indexed))
             .await
             .unwrap_or_else(|_| Err(Fault::timed_out("a transaction")));
         let outcomes = match outcomes {
@@ -193,7 +215,12 @@ impl Failure {
 }
 
 /// All of a transaction but its commit. The writes are in the order of their shards.
-async fn transact(connection: &mut Connection, part: &[Write], is_again: bool) -> Result<Vec<Outcome>, Fault> {
+async fn transact(
+    connection: &mut Connection,
+    part: &[Write],
+    is_again: bool,
+    is_indexed: bool,
+) -> Result<Vec<Outcome>, Fault> {
     connection.begin().await?;
     let mut fences = Fences::pass(connection, part.iter().map(|write| write.fence)).await?;
     let mut pending = Pending::new(is_again);
@@ -209,6 +236,9 @@ async fn transact(connection: &mut Connection, part: &[Write], is_again: bool) -
         });
     }
     pending.flush(connection).await?;
+    let applied = part.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
+    let applied: Vec<_> = applied.map(|(write, _)| (&write.account, &write.operation)).collect();
+    crate::search::update(connection, &applied, is_indexed).await?;
     Ok(outcomes)
 }
 

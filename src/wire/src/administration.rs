@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use vesta_xmpp::{BareJid, Element, FullJid, Secret};
 
 pub use crate::grpc::AdministrationClient;
@@ -237,6 +238,11 @@ pub trait Administration: Send + Sync + 'static {
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError>;
     /// Carries a command to the cluster out, on whichever node leads `meta`.
     async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError>;
+
+    /// Runs a command of the registry. Request and response are JSON.
+    async fn call(&self, _request: Bytes) -> Result<Bytes, AdministrationError> {
+        Err(AdministrationError::Unavailable("this node has no command registry".into()))
+    }
 }
 
 /// Where a router's administration listens.

@@ -219,6 +219,11 @@ pub struct Relay {
     pub payload: bytes::Bytes,
 }
 
+impl Relay {
+    /// As [`Relay::peer`]: the request is for the router itself.
+    pub const ROUTER: u64 = 0;
+}
+
 /// The kinds of [`Relay`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RelayKind {

@@ -113,6 +113,11 @@ pub trait ClusterDialer: Send + Sync + 'static {
         host: Option<&str>,
         limit: u32,
     ) -> Result<Vec<crate::administration::SessionRecord>, LinkError>;
+
+    /// Asks another router for its part of an administrative command.
+    async fn call_peer(&self, address: &str, _request: bytes::Bytes) -> Result<bytes::Bytes, LinkError> {
+        Err(LinkError::Refused { address: address.to_owned(), reason: "this transport has no calls".into() })
+    }
 }
 
 /// Serves the calls of other routers.
@@ -132,4 +137,9 @@ pub trait ClusterAcceptor: Send + Sync + 'static {
     async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError>;
     /// The sessions in the shards that this node leads.
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Vec<crate::administration::SessionRecord>;
+
+    /// Answers [`ClusterDialer::call_peer`].
+    async fn call(&self, _request: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
+        Err(AdministrationError::Unavailable("this router has no command registry".into()))
+    }
 }

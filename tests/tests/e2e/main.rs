@@ -1,6 +1,7 @@
 //! The end-to-end tests, in one binary. `tests/run` provides the `vesta` binary and PostgreSQL, and `tests/nextest.toml` assigns
 //! each test to the gate or the full tier.
 
+mod administration;
 mod backpressure;
 mod clients;
 mod contacts;

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// Each crate with all that it may use of the workspace; what only its tests use is in brackets.
 const EDGES: &[(&str, &str)] = &[
-    ("vesta-admin", "vesta-engine vesta-wire vesta-xmpp"),
+    ("vesta-admin", "vesta-engine vesta-modules vesta-router vesta-storage vesta-wire vesta-xmpp"),
     ("vesta-client", "vesta-xmpp"),
     ("vesta-connection-manager", "vesta-telemetry vesta-wire vesta-xmpp [vesta-client]"),
     ("vesta-engine", "vesta-xmpp"),

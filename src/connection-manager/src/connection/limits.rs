@@ -74,7 +74,7 @@ pub(crate) struct Admission {
     metrics: Metrics,
     table: Mutex<Table>,
     registrations: Mutex<Registrations>,
-    watch: Watch,
+    pub(crate) watch: Watch,
 }
 
 #[derive(Debug)]

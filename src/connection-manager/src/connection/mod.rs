@@ -30,6 +30,7 @@ mod whitespace;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use ipnet::IpNet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -55,9 +56,9 @@ pub(crate) use websocket::WebSocket;
 pub(crate) struct Shared {
     pub(crate) limits: LimitsConfig,
     trusted_proxies: Vec<IpNet>,
-    pub(crate) offer: Arc<Offer>,
+    offer: ArcSwap<Offer>,
     pub(crate) certificates: Arc<Certificates>,
-    pub(crate) host_offers: Arc<BTreeMap<String, HostOffer>>,
+    host_offers: ArcSwap<BTreeMap<String, HostOffer>>,
     pub(crate) uplink: Arc<Uplink>,
     pub(crate) metrics: Metrics,
     pub(crate) admission: Arc<Admission>,
@@ -82,17 +83,8 @@ impl Shared {
     ) -> Arc<Self> {
         let limits = config.limits.clone();
         Arc::new(Self {
-            offer: Arc::new(Offer {
-                hosts: config.hosts.clone(),
-                starttls: !config.starttls.is_empty(),
-                require_tls: config.require_tls,
-                registration: config.registration,
-                stanza_bytes: (limits.stanza_bytes_before, limits.stanza_bytes_after),
-                idle_seconds: config.liveness.close_after.map(seconds),
-                attempts_max: limits.attempts_max,
-                features: Default::default(),
-            }),
-            host_offers: Arc::new(config.host_offers.clone()),
+            offer: ArcSwap::from_pointee(offer(config)),
+            host_offers: ArcSwap::from_pointee(config.host_offers.clone()),
             trusted_proxies: config.trusted_proxies.clone(),
             certificates,
             uplink,
@@ -108,6 +100,17 @@ impl Shared {
             connections: TaskTracker::new(),
             stop: CancellationToken::new(),
         })
+    }
+
+    /// The virtual hosts, and what new streams are offered.
+    pub(crate) fn offer(&self) -> Arc<Offer> {
+        self.offer.load_full()
+    }
+
+    /// Takes the hosts and their features from `config`, for new streams.
+    pub(crate) fn set_hosts(&self, config: &Config) {
+        self.host_offers.store(Arc::new(config.host_offers.clone()));
+        self.offer.store(Arc::new(offer(config)));
     }
 
     /// Takes a connection that was let in.
@@ -129,7 +132,7 @@ impl Shared {
     /// Whether an entity is of a virtual host, or of a service below one: only a server speaks in its name (T25).
     fn is_ours(&self, entity: &Jid) -> bool {
         let domain = entity.domain();
-        self.offer.hosts.iter().any(|host| {
+        self.offer.load().hosts.iter().any(|host| {
             domain.strip_suffix(host.as_str()).is_some_and(|service| service.is_empty() || service.ends_with('.'))
         })
     }
@@ -140,5 +143,18 @@ impl Shared {
 
     fn limits_after(&self) -> scan::Limits {
         scan::Limits { stanza_bytes: self.limits.stanza_bytes_after, ..scan::Limits::AUTHENTICATED }
+    }
+}
+
+fn offer(config: &Config) -> Offer {
+    Offer {
+        hosts: config.hosts.clone(),
+        starttls: !config.starttls.is_empty(),
+        require_tls: config.require_tls,
+        registration: config.registration,
+        stanza_bytes: (config.limits.stanza_bytes_before, config.limits.stanza_bytes_after),
+        idle_seconds: config.liveness.close_after.map(seconds),
+        attempts_max: config.limits.attempts_max,
+        features: Default::default(),
     }
 }

@@ -110,7 +110,7 @@ impl Negotiation {
             admitted,
             transport: Some(transport),
             scanner: Scanner::new(shared.limits_before()),
-            machine: Receiving::new(shared.offer.clone()).with_host_offers(shared.host_offers.clone()),
+            machine: Receiving::new(shared.offer()).with_host_offers(shared.host_offers.load_full()),
             invitation: None,
             input: Vec::new(),
             taken: 0,
@@ -480,7 +480,7 @@ impl Negotiation {
     async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, Over> {
         self.flush().await?;
         let host = stanza.to.as_ref().map(|to| to.to_bare().to_domain());
-        let host = host.or_else(|| BareJid::parse(self.shared.offer.hosts.first()?).ok()).ok_or(Over::Lost)?;
+        let host = host.or_else(|| BareJid::parse(self.shared.offer().hosts.first()?).ok()).ok_or(Over::Lost)?;
         let account = named_account(&host, &stanza).unwrap_or(host);
         self.enter(Step::Authenticate).await.map_err(|Crowded| Over::Failed(crowded()))?;
         let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));

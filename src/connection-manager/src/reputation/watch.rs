@@ -124,6 +124,19 @@ impl Watch {
         }
     }
 
+    /// Ends a ban.
+    pub(crate) async fn lift(&self, address: IpAddr) {
+        soon(self.own.lift(address)).await;
+        if let Some(shared) = self.shared() {
+            soon(shared.lift(address)).await;
+        }
+    }
+
+    /// The banned addresses, with their remaining time.
+    pub(crate) fn bans(&self) -> HashMap<IpAddr, Duration> {
+        self.own.bans()
+    }
+
     /// Whether an address is banned.
     pub(crate) fn is_banned(&self, address: IpAddr, now: Instant) -> bool {
         self.own.is_banned(address, now)

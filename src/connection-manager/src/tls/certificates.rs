@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use arc_swap::ArcSwap;
 use aws_lc_rs::digest;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::Ticketer;
@@ -40,81 +40,105 @@ pub(crate) struct HostTls {
 #[derive(Debug)]
 pub(crate) struct Certificates {
     provider: Arc<CryptoProvider>,
-    files: Vec<HostCertificate>,
+    default: Arc<Entry>,
     /// By server name as it stands in a ClientHello.
-    hosts: HashMap<String, usize>,
-    loaded: Vec<ArcSwap<HostTls>>,
+    hosts: RwLock<HashMap<String, Arc<Entry>>>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    files: HostCertificate,
+    loaded: ArcSwap<HostTls>,
     /// What the files looked like when they were last read.
-    seen: Mutex<Vec<Fingerprint>>,
+    seen: Mutex<Fingerprint>,
+}
+
+impl Entry {
+    /// Reads a host's certificate, or makes a self-signed one.
+    fn load(provider: &Arc<CryptoProvider>, config: &TlsConfig, host: &str) -> Result<Arc<Self>, TlsError> {
+        let given = config.certificates.iter().find(|given| given.host == host).cloned();
+        let (files, in_memory) = match given.map_or_else(|| self_signed::ensure(&config.data, host), Ok) {
+            Ok(files) => (files, None),
+            Err(error @ TlsError::File { .. }) => {
+                tracing::warn!(host, %error, "no certificate is configured and none can be stored; using a temporary self-signed one");
+                let files = HostCertificate { host: host.to_owned(), certificate: PathBuf::new(), key: PathBuf::new() };
+                (files, Some(self_signed::generate(host)?))
+            }
+            Err(error) => return Err(error),
+        };
+        let seen = Mutex::new(fingerprint(&files));
+        let loaded = ArcSwap::from_pointee(match in_memory {
+            Some((certificate, key)) => parse(provider, &files, certificate.as_bytes(), key.as_bytes())?,
+            None => read(provider, &files)?,
+        });
+        Ok(Arc::new(Self { files, loaded, seen }))
+    }
 }
 
 impl Certificates {
-    /// Reads all certificates, and makes those that are missing. The first host serves clients that name none or an
-    /// unknown one.
+    /// Reads all certificates, and makes those that are missing. The first host, which must exist, serves clients that name none or
+    /// an unknown one.
     ///
     /// # Errors
-    /// A file is missing or bad: at the start that is for the operator to put right.
+    /// A file is missing or invalid.
     pub(crate) fn load(config: &TlsConfig, hosts: &[String]) -> Result<Self, TlsError> {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let (mut files, mut seen, mut loaded) = (Vec::new(), Vec::new(), Vec::new());
-        for host in hosts {
-            let given = config.certificates.iter().find(|given| given.host == *host).cloned();
-            let (host_files, in_memory) = match given.map_or_else(|| self_signed::ensure(&config.data, host), Ok) {
-                Ok(files) => (files, None),
-                Err(error @ TlsError::File { .. }) => {
-                    tracing::warn!(host, %error, "no certificate is configured and none can be stored; using a temporary self-signed one");
-                    let files =
-                        HostCertificate { host: host.clone(), certificate: PathBuf::new(), key: PathBuf::new() };
-                    (files, Some(self_signed::generate(host)?))
-                }
-                Err(error) => return Err(error),
-            };
-            seen.push(fingerprint(&host_files));
-            loaded.push(ArcSwap::from_pointee(match in_memory {
-                Some((certificate, key)) => parse(&provider, &host_files, certificate.as_bytes(), key.as_bytes())?,
-                None => read(&provider, &host_files)?,
-            }));
-            files.push(host_files);
-        }
-        let names = hosts.iter().enumerate().map(|(at, host)| (server_name(host), at)).collect();
-        Ok(Self { provider, files, hosts: names, loaded, seen: Mutex::new(seen) })
+        let default = Entry::load(&provider, config, &hosts[0])?;
+        let known = HashMap::from([(server_name(&hosts[0]), default.clone())]);
+        let certificates = Self { provider, default, hosts: RwLock::new(known) };
+        certificates.set_hosts(config, hosts)?;
+        Ok(certificates)
+    }
+
+    /// Loads the certificates of new hosts, and forgets those of removed ones.
+    pub(crate) fn set_hosts(&self, config: &TlsConfig, hosts: &[String]) -> Result<(), TlsError> {
+        let entry = |host: &String| {
+            let known = self.hosts.read().get(&server_name(host)).cloned();
+            Ok((server_name(host), known.map_or_else(|| Entry::load(&self.provider, config, host), Ok)?))
+        };
+        let entries = hosts.iter().map(entry).collect::<Result<_, TlsError>>()?;
+        *self.hosts.write() = entries;
+        Ok(())
+    }
+
+    fn entries(&self) -> Vec<Arc<Entry>> {
+        self.hosts.read().values().cloned().collect()
     }
 
     /// The host that a client named, or the default one.
     pub(crate) fn for_server_name(&self, name: Option<&str>) -> Arc<HostTls> {
-        let at = name.and_then(|name| self.hosts.get(&name.to_ascii_lowercase())).copied().unwrap_or(0);
-        self.loaded[at].load_full()
+        let hosts = self.hosts.read();
+        name.and_then(|name| hosts.get(&name.to_ascii_lowercase())).unwrap_or(&self.default).loaded.load_full()
     }
 
     /// Each virtual host with the time at which its certificate expires, in seconds since 1970.
     pub(crate) fn expiries(&self) -> Vec<(String, i64)> {
-        let hosts = self.files.iter().zip(&self.loaded);
-        hosts.filter_map(|(files, loaded)| Some((files.host.clone(), loaded.load().expires_at?))).collect()
+        self.entries().iter().filter_map(|it| Some((it.files.host.clone(), it.loaded.load().expires_at?))).collect()
     }
 
     /// Uses a new certificate for a host that has none configured. It replaces the self-signed one on disk, if there is one.
     pub(crate) fn install(&self, host: &str, chain: &str, key: &str) -> Result<(), TlsError> {
-        let Some(at) = self.files.iter().position(|files| files.host == host) else { return Ok(()) };
-        let files = &self.files[at];
-        self.loaded[at].store(Arc::new(parse(&self.provider, files, chain.as_bytes(), key.as_bytes())?));
-        if files.key.exists() {
-            let mut seen = self.seen.lock();
-            self_signed::replace(files, chain, key)?;
-            seen[at] = fingerprint(files);
+        let Some(entry) = self.hosts.read().get(&server_name(host)).cloned() else { return Ok(()) };
+        entry.loaded.store(Arc::new(parse(&self.provider, &entry.files, chain.as_bytes(), key.as_bytes())?));
+        if entry.files.key.exists() {
+            let mut seen = entry.seen.lock();
+            self_signed::replace(&entry.files, chain, key)?;
+            *seen = fingerprint(&entry.files);
         }
         Ok(())
     }
 
     /// Looks at all files and reads those again that have changed. A bad file leaves the old certificate in force.
     pub(crate) fn reload_changed(&self) {
-        for (at, files) in self.files.iter().enumerate() {
+        for entry in self.entries() {
+            let Entry { files, loaded, seen } = &*entry;
             let now = fingerprint(files);
-            if std::mem::replace(&mut self.seen.lock()[at], now) == now {
+            if std::mem::replace(&mut *seen.lock(), now) == now {
                 continue;
             }
             match read(&self.provider, files) {
                 Ok(host) => {
-                    self.loaded[at].store(Arc::new(host));
+                    loaded.store(Arc::new(host));
                     tracing::info!(host = files.host, "certificate reloaded");
                 }
                 Err(error) => {

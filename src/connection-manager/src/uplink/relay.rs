@@ -107,6 +107,20 @@ impl Uplink {
         Err(RelayError::UnknownPeer)
     }
 
+    /// Sends a report to every linked router, and returns the responses in the order of the routers' ids. `None`: no linked router
+    /// is new enough to take reports.
+    pub(crate) async fn report_to_routers(&self, report: Bytes) -> Option<Vec<Bytes>> {
+        let mut links = self.routes.read().links();
+        let has_links = !links.is_empty();
+        links.retain(|link| link.version >= RELAY_VERSION);
+        links.sort_by_key(|link| link.node);
+        let requests = links.iter().map(|link| {
+            tokio::time::timeout(PROBE_INTERVAL / 2, self.relay_through(link, Relay::ROUTER, report.clone()))
+        });
+        let responses = futures_util::future::join_all(requests).await.into_iter().flatten().flatten();
+        (!has_links || !links.is_empty()).then(|| responses.collect())
+    }
+
     async fn relay_through(&self, link: &RouterLink, peer: u64, payload: Bytes) -> Result<Bytes, RelayError> {
         let id = self.relays.next_id.fetch_add(1, Ordering::Relaxed);
         let (sender, mut response) = oneshot::channel();

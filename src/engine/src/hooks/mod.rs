@@ -102,6 +102,12 @@ pub trait IqResponder: Send + Sync {
     async fn respond(&self, context: &mut Context<'_>, request: &IqRequest<'_>);
 }
 
+/// Takes IQ requests to the server whose work involves other accounts, and so must not run in the requester's event.
+pub trait DeferredIq: Send + Sync {
+    /// Whether it takes the request. It must then send the response later, through [`crate::admin_requests`].
+    fn take(&self, request: &IqRequest<'_>) -> bool;
+}
+
 /// Answers `forbidden`, whether or not the account exists.
 pub struct Forbidden;
 
@@ -197,6 +203,8 @@ pub struct Hooks {
     pub account: Disco,
     /// What disco says of nodes.
     pub nodes: Vec<Arc<dyn DiscoNodes>>,
+    /// Offered each IQ request to the server before the handlers.
+    pub deferred: Vec<Arc<dyn DeferredIq>>,
     stream_features: Vec<Element>,
     iq: HashMap<&'static str, Vec<IqEntry>>,
     registration: Option<Arc<dyn RegistrationHandler>>,

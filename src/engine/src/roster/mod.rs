@@ -12,7 +12,7 @@
 mod contacts;
 pub(crate) mod groups;
 mod requests;
-mod saving;
+pub(crate) mod saving;
 mod state;
 pub(crate) mod subscribing;
 #[cfg(test)]

@@ -15,13 +15,13 @@ use crate::store::{Change, StoreError};
 
 /// A change that the interested resources are to be told of, if it is one that they can see.
 #[must_use]
-pub(super) struct Push(Option<Jid>);
+pub(crate) struct Push(Option<Jid>);
 
 /// Saves an item. A blank one is taken away.
 ///
 /// # Errors
 /// The store's; nothing is changed then.
-pub(super) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<Push, StoreError> {
+pub(crate) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<Push, StoreError> {
     groups::load(context).await?;
     let (ports, account) = (context.ports, context.account.jid.clone());
     let roster = context.account.roster(ports).await?;
@@ -53,10 +53,10 @@ pub(super) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<
 
 impl Push {
     /// Nothing to be told.
-    pub(super) const NONE: Self = Self(None);
+    pub(crate) const NONE: Self = Self(None);
 
     /// Where nothing has changed now, and `cause` is [repeated](Flags::REPEATED): the contact's item as it is, since it may have before.
-    pub(super) fn or_again(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
+    pub(crate) fn or_again(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
         let again = || {
             let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::REPEATED))?;
             let shown = roster.get(contact).and_then(RosterItem::shown);
@@ -68,13 +68,13 @@ impl Push {
     }
 
     /// Tells the account's interested resources.
-    pub(super) fn send(self, context: &Context<'_>) {
+    pub(crate) fn send(self, context: &Context<'_>) {
         push_items(context, self.0.as_slice(), Flags::default());
     }
 }
 
 /// Pushes these contacts' current items to the interested resources.
-pub(super) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) {
+pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) {
     let Some(roster) = context.account.last_known_roster().filter(|_| !contacts.is_empty()) else { return };
     let interested: Sessions = context.sessions().into_iter().filter(|session| session.interested).collect();
     let groups = groups::cached(context);
@@ -91,7 +91,7 @@ pub(super) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
 }
 
 /// Refuses an item that would be listed anew in a full roster (T33).
-pub(super) async fn check_room(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
+pub(crate) async fn check_room(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let limit = context.settings.roster_items_max;
     if !item.listed && context.account.roster(context.ports).await?.count(true) >= limit {
         return Err(

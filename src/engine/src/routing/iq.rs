@@ -23,6 +23,11 @@ pub(super) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: 
     if let (Some((_, responder)), Some(from)) = (responder, &stanza.from) {
         return responder.respond(context, &IqRequest { stanza, from, scope }).await;
     }
+    if let (Scope::Server, Some(from)) = (scope, &stanza.from)
+        && context.hooks.deferred.iter().any(|handler| handler.take(&IqRequest { stanza, from, scope }))
+    {
+        return;
+    }
     match ask(context, stanza, scope).await {
         Ok(payload) => reply(context, stanza.result(payload.as_ref())),
         Err(error) => bounce(context, stanza, &error),
@@ -43,7 +48,7 @@ fn is_in(stanza: &Envelope, namespace: &str) -> bool {
     stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace)
 }
 
-async fn ask(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) -> IqAnswer {
+pub(crate) async fn ask(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) -> IqAnswer {
     let (StanzaType::Iq(kind), Some(from)) = (stanza.kind, &stanza.from) else {
         return Err(Condition::BadRequest.into());
     };

@@ -19,7 +19,7 @@ mod decide;
 mod deliver;
 pub(crate) mod entity;
 pub(crate) mod filter;
-mod iq;
+pub(crate) mod iq;
 mod keys;
 mod message;
 pub(crate) mod offline;

@@ -55,7 +55,7 @@ impl World {
             store: MemoryStore::default(),
             recent: Recent::default(),
             archive_ids: ArchiveIds::new([7; 16]).into(),
-            state: Arc::new(Mutex::new(State { routes: engine.routes(), ..State::default() })),
+            state: Arc::new(Mutex::new(State { routes: engine.routes().clone(), ..State::default() })),
             engine,
             accounts: Mutex::default(),
         };

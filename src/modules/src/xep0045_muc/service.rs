@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use vesta_engine::admin_requests;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::log::{LogQuery, View};
 use vesta_engine::service::{Outgoing, Service, is_service_itself};
@@ -11,7 +12,9 @@ use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::payload::muc::join::Join;
 use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{
+    BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns,
+};
 
 use super::room::{
     Effects, Entering, HISTORY_MAX, Listing, Retraction, Room, Surroundings, has_left, made_by, not_there,
@@ -45,7 +48,19 @@ impl Service for Rooms {
             let effects = if is_current { room.forget_account(&account) } else { Effects::default() };
             return follow(context, room, request, effects).await.map(|()| None);
         }
-        match self.asked(context, &mut room, &from, request).await {
+        let subject =
+            request.to_element().ok().and_then(|iq| Some(iq.child(admin_requests::NAMESPACE, "subject")?.text()));
+        let decided = match subject {
+            Some(text) if request.kind == StanzaType::Iq(IqType::Set) => {
+                room.set_subject(&text, context.now()).map(|it| (it, None))
+            }
+            Some(_) => Ok((
+                Effects::default(),
+                room.subject().map(|it| Element::new(admin_requests::NAMESPACE, "subject").with_text(it)),
+            )),
+            None => self.asked(context, &mut room, &from, request).await,
+        };
+        match decided {
             Ok((effects, result)) => follow(context, room, request, effects).await.map(|()| result),
             Err(error) => {
                 follow(context, room, request, Effects { ends: made_now, ..Effects::default() }).await?;

@@ -92,6 +92,9 @@ pub struct Config {
     pub page_max: u32,
     /// Most addresses in a user's archiving preferences. More are refused with `policy-violation`.
     pub preferences_max: usize,
+    /// Whether the store has a search index (XEP-0431). The server sets it from `storage.search_index`.
+    #[serde(skip)]
+    pub is_searchable: bool,
 }
 
 /// What is archived for users who have not said what they want.
@@ -110,6 +113,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             enabled: true,
+            is_searchable: false,
             default: DefaultPolicy::Always,
             retention_days: 0,
             page_default: 50,
@@ -174,6 +178,9 @@ impl Module for Archive {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.account.feature(ns::ARCHIVE).feature(ns::ARCHIVE_EXTENDED).feature(ns::STANZA_ID);
+        if self.config.is_searchable {
+            hooks.account.feature(pages::FULL_TEXT);
+        }
         keep_for(self.config.retention_days, hooks);
         hooks.outbound_message(Order::Records, self.clone());
         hooks.inbound_message(Order::Records, self.clone());

@@ -13,6 +13,7 @@ use vesta_engine::log::{LogId, LogQuery, LoggedMessage, View};
 use vesta_engine::{Session, StoreError, Timestamp};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::archive::{ArchiveResult, Bound, Fin, Metadata, Query};
+use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::payload::forwarded::Forwarded;
@@ -28,11 +29,16 @@ const PAGE_BYTES_MAX: usize = 512 * 1024;
 /// How many ids one query may name.
 const IDS_MAX: usize = 500;
 
+/// XEP-0431: the feature, and the form field.
+pub(super) const FULL_TEXT: &str = "urn:xmpp:fulltext:0";
+const FULL_TEXT_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
+
 /// Answers `<query/>`. Rooms do so with it too.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pages {
     page_default: u32,
     page_max: u32,
+    is_searchable: bool,
 }
 
 /// Answers `<metadata/>`.
@@ -49,14 +55,24 @@ pub(super) fn register(config: &Config, hooks: &mut Hooks) {
 impl IqHandler for Pages {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if !request.is_set() {
-            return Ok(Some(Query::form()));
+            let mut query = Query::form();
+            let field = Element::new(ns::DATA_FORMS, "field").with("var", FULL_TEXT_FIELD).with("type", "text-single");
+            let form =
+                query.take_child(ns::DATA_FORMS, "x").map(|it| it.with_children(self.is_searchable.then_some(field)));
+            return Ok(Some(query.with_children(form)));
         }
         // Pages go to the client that asks, in front of the answer.
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
-        let query = Query::parse(&request.payload()?)?;
-        let (results, end) = self.ask(context, &query, Some).await?;
+        let payload = request.payload()?;
+        let mut query = Query::parse(&payload)?;
+        let form =
+            payload.child(ns::DATA_FORMS, "x").filter(|_| self.is_searchable).and_then(|it| Form::parse(it).ok());
+        let text = form.as_ref().and_then(|form| form.value(FULL_TEXT_FIELD));
+        query.unknown_fields.retain(|name| text.is_none() || name != FULL_TEXT_FIELD);
+        let (results, end) = self.search(context, &query, text, Some).await?;
         // Who takes messages has been handed what waited.
         if !session.takes_messages()
+            && text.is_none()
             && let Some(newest) = newest_read(context, session, &query, &end).await?
             && session.reads_archive < Some(newest)
         {
@@ -73,7 +89,7 @@ impl Pages {
     /// With the limits of a configuration.
     pub(crate) fn new(config: &Config) -> Self {
         let page_max = config.page_max.clamp(1, PAGE_MAX);
-        Self { page_default: config.page_default.clamp(1, page_max), page_max }
+        Self { page_default: config.page_default.clamp(1, page_max), page_max, is_searchable: config.is_searchable }
     }
 
     /// What a `<query/>` comes to in the archive of the context's account: the messages that carry the page, and the end of it. `shown` makes
@@ -87,6 +103,17 @@ impl Pages {
         query: &Query,
         shown: impl Fn(Envelope) -> Option<Envelope>,
     ) -> Result<(Vec<Envelope>, Fin), StanzaError> {
+        self.search(context, query, None, shown).await
+    }
+
+    /// As [`Pages::ask`], and only the messages that contain all words of `text`.
+    async fn search(
+        &self,
+        context: &Context<'_>,
+        query: &Query,
+        text: Option<&str>,
+        shown: impl Fn(Envelope) -> Option<Envelope>,
+    ) -> Result<(Vec<Envelope>, Fin), StanzaError> {
         if !query.unknown_fields.is_empty() {
             let text = format!("unknown fields: {}", query.unknown_fields.join(", "));
             return Err(StanzaError::new(Condition::FeatureNotImplemented).with_text(text));
@@ -96,7 +123,16 @@ impl Pages {
         }
         let asked = query.page.clone().unwrap_or_default();
         let (owner, ids) = (&context.account.jid, context.load_archive_ids().await?);
-        let question = self.question(context, ids, query, &asked).await?;
+        let mut question = self.question(context, ids, query, &asked).await?;
+        if let Some(text) = text {
+            let is_one_page = asked.max != Some(0) && question.ids.is_none();
+            let wider =
+                LogQuery { limit: if is_one_page { question.limit + 1 } else { IDS_MAX as u32 }, ..question.clone() };
+            let mut found =
+                context.store().log_search(owner, text, &wider).await?.ok_or(Condition::FeatureNotImplemented)?;
+            found.retain(|id| question.ids.as_ref().is_none_or(|named| named.contains(id)));
+            question.ids = Some(found);
+        }
         if asked.max == Some(0) {
             return Ok((Vec::new(), count(context, &question).await?));
         }

@@ -8,7 +8,7 @@ use tracing::Instrument;
 use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
 use vesta_telemetry::Trace;
-use vesta_wire::attach::{Announced, Inbound, OLDEST, RequestId, ToManager, ToRouter, VERSION};
+use vesta_wire::attach::{Announced, Inbound, OLDEST, Relay, RelayKind, RequestId, ToManager, ToRouter, VERSION};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::RouterLink;
@@ -197,6 +197,11 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
                     false => router.return_undone(refused.shard, refused.stanza, refused.guard),
                 }
             }
+        }
+        ToRouter::Relay(report @ Relay { peer: Relay::ROUTER, kind: RelayKind::Request, .. }) => {
+            let response = router.inspection.handler().map(|it| it.manager_report(&handle.name.name, &report.payload));
+            let payload = response.unwrap_or_default();
+            handle.send(ToManager::Relay(Relay { kind: RelayKind::Response, payload, ..report }));
         }
         ToRouter::Relay(relay) => router.managers.relay(handle, relay),
         ToRouter::Ping => handle.send(ToManager::Pong),

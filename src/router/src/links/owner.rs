@@ -133,7 +133,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
 fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwner) {
     let ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace } = frame else { return };
     let failed = |error: StanzaError| answers.send(FromOwner::Failed { number, error });
-    let to = router.engine.recipient(&stanza);
+    let to = router.engine().recipient(&stanza);
     if to.is_none() && recipients.is_empty() {
         return failed(Condition::BadRequest.into());
     }

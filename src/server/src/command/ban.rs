@@ -1,5 +1,5 @@
-//! `vesta ctl ban …`: which addresses no connection manager accepts. It speaks to the Redis that they share, so that no server has to be
-//! asked; within a second or two all of them know.
+//! `vesta ctl ban …`: which addresses no connection manager accepts. It writes to the Redis that they share if one is configured, and
+//! otherwise asks the server.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -8,7 +8,8 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use vesta_connection_manager::reputation::{FORGOTTEN_AFTER, Reputation, Unavailable, network_of};
 
-use super::{Failure, output, period};
+use super::ctl::Options;
+use super::{Failure, output, period, registry};
 use crate::compose::RedisReputation;
 use crate::config::quantity::Period;
 use crate::config::{environment, load, secrets};
@@ -16,7 +17,7 @@ use crate::config::{environment, load, secrets};
 /// `vesta ctl ban`.
 #[derive(Debug, Args)]
 pub struct Ban {
-    /// Configuration file with `redis.url`. Without one, VESTA_REDIS_URL applies.
+    /// Configuration file with `redis.url`. Without one, VESTA_REDIS_URL applies. Without Redis, the server is asked.
     #[arg(long, value_name = "FILE", global = true)]
     config: Option<PathBuf>,
     #[command(subcommand)]
@@ -45,14 +46,10 @@ enum BanAction {
 }
 
 impl Ban {
-    /// Does what was asked.
-    pub async fn run(&self) -> Result<(), Failure> {
+    /// Runs the subcommand.
+    pub(super) async fn run(&self, options: &Options) -> Result<(), Failure> {
         let settings = load(self.config.as_deref(), environment())?;
-        let credentials = secrets::redis(&settings)?.ok_or_else(|| {
-            Failure::Usage(
-                "bans are kept in Redis: set redis.url in the file given with --config, or set VESTA_REDIS_URL".into(),
-            )
-        })?;
+        let Some(credentials) = secrets::redis(&settings)? else { return self.action.call(options).await };
         let redis = RedisReputation::new(&credentials, "vesta ctl", FORGOTTEN_AFTER);
         let redis = redis.map_err(|error| Failure::Usage(format!("redis.url: {error}")))?;
         match &self.action {
@@ -76,6 +73,20 @@ impl Ban {
             }
         }
         Ok(())
+    }
+}
+
+impl BanAction {
+    async fn call(&self, options: &Options) -> Result<(), Failure> {
+        let (name, pairs) = match self {
+            BanAction::Add { network, lasts } => {
+                ("ban.add", vec![("network", network.to_string()), ("duration", format!("{}s", lasts.0.as_secs()))])
+            }
+            BanAction::List => ("ban.list", Vec::new()),
+            BanAction::Lift { network } => ("ban.lift", vec![("network", network.to_string())]),
+        };
+        let command = vesta_admin::registry::command(name)?;
+        registry::run(options, command, command.input_from_text(pairs)).await
     }
 }
 

@@ -36,6 +36,7 @@ impl ConfigAction {
                 check_certificates(&settings)?;
                 secrets::storage(&settings)?;
                 secrets::redis(&settings)?;
+                secrets::openfire(&settings)?;
                 secrets::otlp_headers(&settings)?;
                 for host in &settings.hosts {
                     secrets::complete_modules(&mut crate::config::load::modules_of(&settings.modules, host)?)?;

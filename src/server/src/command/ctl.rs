@@ -16,7 +16,20 @@ use super::{DEFAULT_DATA, Failure, cluster, group, invite, output, pubsub, recov
 
 /// `vesta ctl`.
 #[derive(Debug, Args)]
+#[command(
+    after_help = "Exit codes: 0 success, 1 the server refused or did not answer, 2 wrong command line, 64 invalid value, \
+                        78 invalid configuration."
+)]
 pub struct Ctl {
+    #[command(flatten)]
+    options: Options,
+    #[command(subcommand)]
+    subject: Subject,
+}
+
+// The options that all commands have.
+#[derive(Debug, Args)]
+pub(super) struct Options {
     /// Data directory of a server on this machine, which holds its socket.
     #[arg(long, default_value = DEFAULT_DATA, value_name = "DIR", global = true)]
     data: PathBuf,
@@ -35,8 +48,9 @@ pub struct Ctl {
     /// Connect to --address without TLS, for a cluster with `cluster.insecure_plain_text`.
     #[arg(long, global = true)]
     insecure_plain_text: bool,
-    #[command(subcommand)]
-    subject: Subject,
+    /// Print the result as JSON, as the REST API returns it.
+    #[arg(long, global = true)]
+    pub(super) json: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -121,27 +135,30 @@ enum SessionAction {
 impl Ctl {
     /// Does what was asked.
     pub fn run(self) -> Result<(), Failure> {
+        let Self { options, subject } = &self;
         runtime(1)?.block_on(async {
-            match &self.subject {
-                Subject::User(action) => user(&self, action).await,
-                Subject::Session(action) => session(&self.connect().await?, action).await,
-                Subject::Room(action) => room::run(&self.connect().await?, action).await,
-                Subject::Group(action) => group::run(&self.connect().await?, action).await,
-                Subject::Pubsub(action) => pubsub::run(&self.connect().await?, action).await,
-                Subject::Invite(action) => invite::run(&self.connect().await?, action).await,
-                Subject::Report(action) => report::run(&self.connect().await?, action).await,
+            match subject {
+                Subject::User(action) => user(options, action).await,
+                Subject::Session(action) => session(&options.connect().await?, action).await,
+                Subject::Room(action) => room::run(&options.connect().await?, action).await,
+                Subject::Group(action) => group::run(&options.connect().await?, action).await,
+                Subject::Pubsub(action) => pubsub::run(&options.connect().await?, action).await,
+                Subject::Invite(action) => invite::run(&options.connect().await?, action).await,
+                Subject::Report(action) => report::run(&options.connect().await?, action).await,
                 Subject::Cluster(cluster::Action::Recover { config }) => {
-                    recover::run(config.as_deref(), &self.data).await
+                    recover::run(config.as_deref(), &options.data).await
                 }
-                Subject::Cluster(action) => cluster::run(&self.connect().await?, action).await,
-                Subject::SmokeTest(test) => Box::pin(test.run(&self.connect().await?)).await,
-                Subject::Trace { account, duration } => trace(&self, account, *duration).await,
-                Subject::Ban(ban) => ban.run().await,
+                Subject::Cluster(action) => cluster::run(&options.connect().await?, action).await,
+                Subject::SmokeTest(test) => Box::pin(test.run(&options.connect().await?)).await,
+                Subject::Trace { account, duration } => trace(options, account, *duration).await,
+                Subject::Ban(ban) => ban.run(options).await,
             }
         })
     }
+}
 
-    async fn connect(&self) -> Result<AdministrationClient, Failure> {
+impl Options {
+    pub(super) async fn connect(&self) -> Result<AdministrationClient, Failure> {
         let (address, security) = match (&self.address, &self.ca, &self.certificate, &self.key) {
             (Some(address), Some(ca), Some(certificate), Some(key)) => {
                 let files = NodeTlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
@@ -202,7 +219,7 @@ pub(super) async fn patiently<T>(mut answer: impl Future<Output = T> + Unpin) ->
     }
 }
 
-async fn user(ctl: &Ctl, action: &UserAction) -> Result<(), Failure> {
+async fn user(ctl: &Options, action: &UserAction) -> Result<(), Failure> {
     match action {
         UserAction::Add { account } => {
             let (account, server) = (account_of(account)?, ctl.connect().await?);
@@ -226,7 +243,7 @@ async fn user(ctl: &Ctl, action: &UserAction) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn trace(ctl: &Ctl, account: &str, duration: Duration) -> Result<(), Failure> {
+async fn trace(ctl: &Options, account: &str, duration: Duration) -> Result<(), Failure> {
     if duration > Duration::from_secs(24 * 3600) {
         return Err(Failure::Usage("--for must be one day or less".into()));
     }
@@ -287,7 +304,7 @@ async fn session(server: &AdministrationClient, action: &SessionAction) -> Resul
 }
 
 /// Reads a password: from a person twice and without echo, from a pipe one line.
-fn ask_password() -> Result<Secret, Failure> {
+pub(super) fn ask_password() -> Result<Secret, Failure> {
     let unreadable = |reason| Failure::Io { what: "the password can't be read".into(), reason };
     if std::io::stdin().is_terminal() {
         let first = rpassword::prompt_password("Password: ").map_err(unreadable)?;

@@ -11,6 +11,7 @@ mod invite;
 mod output;
 mod pubsub;
 mod recover;
+mod registry;
 mod report;
 mod request;
 mod room;
@@ -20,7 +21,7 @@ mod smoke_test;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::compose::{ComposeError, Roles};
 use crate::config::quantity::Period;
@@ -42,7 +43,7 @@ enum Action {
     ConnectionManager(RunArguments),
     /// Run a cluster's session router, which routes stanzas and uses the database.
     SessionRouter(RunArguments),
-    /// Administer a running server: accounts, groups, sessions, rooms, pubsub nodes, the cluster and bans.
+    /// Administer a running server: accounts, sessions, rooms, domains, settings, access and the cluster.
     Ctl(ctl::Ctl),
     /// Print or check the configuration.
     #[command(subcommand)]
@@ -55,6 +56,11 @@ enum Action {
     ChatPage(chat_page::ChatPageAction),
     /// Create or update the database schema, and exit. Servers also do this at start-up if their database role may.
     Migrate(RunArguments),
+    /// Print a script that completes vesta's commands in a shell.
+    Completions {
+        /// The shell.
+        shell: clap_complete::Shell,
+    },
 }
 
 /// The options of the commands that run a server.
@@ -94,6 +100,9 @@ pub enum Failure {
     /// The server answers no.
     #[error(transparent)]
     Administration(#[from] vesta_wire::administration::AdministrationError),
+    /// The server refuses a command of the registry.
+    #[error(transparent)]
+    Refused(#[from] vesta_admin::Error),
     /// The server does not answer.
     #[error("{0}")]
     Unreachable(String),
@@ -115,18 +124,33 @@ impl Failure {
             Failure::Config(_) | Failure::Compose(ComposeError::Setting { .. } | ComposeError::Config(_)) => {
                 ExitCode::from(78)
             }
-            Failure::Usage(_) => ExitCode::from(64),
+            Failure::Usage(_) | Failure::Refused(vesta_admin::Error { kind: vesta_admin::ErrorKind::Invalid, .. }) => {
+                ExitCode::from(64)
+            }
             _ => ExitCode::FAILURE,
         }
     }
 }
 
 impl Command {
-    /// Does what was asked.
+    /// The whole command line, with the commands of the registry.
+    pub fn interface() -> clap::Command {
+        Self::command().name("vesta").mut_subcommand("ctl", registry::add_commands)
+    }
+
+    /// Runs the command that the process's arguments name.
     ///
     /// # Errors
     /// See [`Failure`].
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run_from_arguments() -> Result<(), Failure> {
+        let matches = Self::interface().get_matches();
+        match matches.subcommand_matches("ctl").map(registry::select).transpose()?.flatten() {
+            Some(call) => runtime(1)?.block_on(call.run()),
+            None => Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).run(),
+        }
+    }
+
+    fn run(self) -> Result<(), Failure> {
         match self.action {
             Action::Serve(arguments) => serve::run(&arguments, Roles::All),
             Action::ConnectionManager(arguments) => serve::run(&arguments, Roles::ConnectionManager),
@@ -136,6 +160,12 @@ impl Command {
             Action::Certificates(action) => action.run(),
             Action::ChatPage(action) => action.run(),
             Action::Migrate(arguments) => migrate(&arguments),
+            Action::Completions { shell } => {
+                let mut script = Vec::new();
+                clap_complete::generate(shell, &mut Self::interface(), "vesta", &mut script);
+                output::text(String::from_utf8_lossy(&script));
+                Ok(())
+            }
         }
     }
 }

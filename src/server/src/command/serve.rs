@@ -18,7 +18,8 @@ pub fn run(arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
     let outcome = runtime.block_on(serve(settings, arguments, roles));
     // What has not ended by now was given up.
     runtime.shutdown_background();
-    outcome
+    outcome?;
+    signals::restart_if_ordered().map_err(|reason| Failure::Io { what: "cannot restart".into(), reason })
 }
 
 async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
@@ -38,7 +39,7 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
     let outcome = match started {
         Ok(Some(node)) => {
             telemetry = telemetry.with_metrics(node.registry());
-            greet(&settings, arguments, roles, &node, fresh);
+            greet(&settings, arguments, roles, &node, fresh).await;
             until_stopped(node).await
         }
         Ok(None) => Ok(()),
@@ -89,7 +90,7 @@ async fn until_stopped(node: Node) -> Result<(), Failure> {
 }
 
 /// Tells a person where clients connect, and on the first start what was made and what to do next.
-fn greet(settings: &Settings, arguments: &RunArguments, roles: Roles, node: &Node, fresh: bool) {
+async fn greet(settings: &Settings, arguments: &RunArguments, roles: Roles, node: &Node, fresh: bool) {
     if let Some(manager) = node.manager() {
         let addresses = manager.addresses();
         tracing::info!(starttls = ?addresses.starttls, direct_tls = ?addresses.direct_tls, "clients can connect");
@@ -101,6 +102,7 @@ fn greet(settings: &Settings, arguments: &RunArguments, roles: Roles, node: &Nod
         return;
     }
     let mut text = if fresh { first_steps(settings, arguments) } else { String::new() };
+    text.extend(node.console_hint().await);
     text.extend(chat_hint(settings, arguments, node));
     // A server goes on when nobody reads its greeting.
     let _ = std::io::stdout().write_all(text.as_bytes());

@@ -1,5 +1,7 @@
 //! Composition: the one place that names concrete stores and transports, and puts the roles together from the configuration.
 
+mod administration;
+mod engine;
 mod expiry;
 mod identity;
 mod in_process;
@@ -10,6 +12,7 @@ mod open_files;
 mod readiness;
 mod recovery;
 mod redis;
+mod reporting;
 mod router;
 mod scaling;
 mod web;

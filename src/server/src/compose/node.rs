@@ -8,20 +8,24 @@ use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use vesta_admin::Health;
+use vesta_admin::{Admin, Health};
 use vesta_connection_manager::{ConnectionManager, Handle, Metrics};
 use vesta_engine::Engine;
 use vesta_router::meta::join::{JoinError, join};
 use vesta_router::{Acceptor, Dialers, RouterMetrics};
+use vesta_wire::administration::Administration;
 use vesta_wire::grpc::{GrpcDialer, Services, bind_socket, serve, serve_socket};
 use vesta_wire::link::AttachDialer;
 use vesta_wire::tls::Security;
 
+use super::engine::EngineBuilder;
 use super::in_process::{Alone, LocalDialer};
+use super::reporting::Reporter;
 use super::router::{self, RouterParts, make_directory};
 use super::scaling::{self, StatefulSet};
 use super::{
-    CertificateExpiry, ComposeError, MetricSources, Roles, identity, manager, open_files, readiness, recovery,
+    CertificateExpiry, ComposeError, MetricSources, Roles, administration, identity, manager, open_files, readiness,
+    recovery,
 };
 use crate::config::{LiveSettings, Settings, secrets};
 use crate::kubernetes::Api;
@@ -38,6 +42,11 @@ pub struct Node {
     manager: Option<Handle>,
     router: Option<RouterParts>,
     statefulset: Option<StatefulSet>,
+    engines: EngineBuilder,
+    /// The administration layer and the console's URL, if the console listens.
+    console: Option<(Arc<Admin>, String)>,
+    /// Cancelled once the connection manager has the run-time settings.
+    synchronized: CancellationToken,
     health: Health,
     registry: Arc<Registry>,
     expiry: CertificateExpiry,
@@ -78,6 +87,9 @@ impl Node {
             manager: None,
             router: None,
             statefulset: None,
+            engines: EngineBuilder::new(roles),
+            console: None,
+            synchronized: CancellationToken::new(),
             health,
             registry: Arc::new(registry),
             expiry,
@@ -109,20 +121,21 @@ impl Node {
     }
 
     async fn start_all(&mut self, metrics: Metrics, router_metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
-        let engine = router::engine(&self.settings, Roles::All)?;
+        let engine = self.engines.build(&self.settings)?;
         let store = router::open_store(&self.settings, &self.data, true).await?;
         let dialers = Dialers { raft: Arc::new(Alone), forward: Arc::new(Alone), cluster: Arc::new(Alone) };
         let config = router::alone(&self.settings);
         let parts = router::build(&self.settings, config, dialers, store, engine.clone(), router_metrics).await?;
-        self.adopt_router(&parts)?;
+        let administration = self.adopt_router(&parts).await?;
         join(parts.router.clone(), parts.raft.clone()).await?;
-        self.serve_socket(&parts)?;
+        self.serve_socket(administration.clone())?;
         if let Some(address) = self.settings.administration.grpc {
-            let services = Services { administration: Some(parts.administration.clone()), ..Services::default() };
+            let services = Services { administration: Some(administration), ..Services::default() };
             self.serve_grpc(bind("administration.grpc", address).await?, self.security()?, services, &parts);
         }
         let dialer = Arc::new(LocalDialer(Arc::new(Acceptor(parts.router.clone()))));
         self.open_to_clients(&engine, None, dialer, metrics)?.ready().await;
+        self.synchronized.cancelled().await;
         Ok(())
     }
 
@@ -133,22 +146,22 @@ impl Node {
             self.statefulset = Some(StatefulSet { api: Api::of_pod()?, name });
         }
         let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
-        let engine = router::engine(&self.settings, Roles::SessionRouter)?;
+        let engine = self.engines.build(&self.settings)?;
         let store = router::open_store(&self.settings, &self.data, false).await?;
         let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
         let parts = router::build(&self.settings, config, dialers, store, engine, metrics).await?;
-        self.adopt_router(&parts)?;
+        let administration = self.adopt_router(&parts).await?;
         let acceptor = Arc::new(Acceptor(parts.router.clone()));
         let services = Services {
             attach: Some(acceptor.clone()),
             forward: Some(acceptor.clone()),
             raft: Some(Arc::new(parts.raft.clone())),
             cluster: Some(acceptor),
-            administration: Some(parts.administration.clone()),
+            administration: Some(administration.clone()),
         };
         self.serve_grpc(listener, security, services, &parts);
-        self.serve_socket(&parts)?;
+        self.serve_socket(administration)?;
         self.join_cluster(&parts).await
     }
 
@@ -176,7 +189,8 @@ impl Node {
         Ok(())
     }
 
-    fn adopt_router(&mut self, parts: &RouterParts) -> Result<(), ComposeError> {
+    /// Returns the service for `vesta ctl`.
+    async fn adopt_router(&mut self, parts: &RouterParts) -> Result<Arc<dyn Administration>, ComposeError> {
         self.router = Some(parts.clone());
         readiness::watch_router(&self.health, parts);
         parts.router.spawn(vesta_router::metrics::sampler::run(parts.router.clone()));
@@ -184,7 +198,9 @@ impl Node {
         self.spawn(self.live.clone().follow("database credentials", current, secrets::storage, move |new| {
             store.set_postgres_url(&new.url, new.password.as_deref())
         }));
-        Ok(())
+        let (admin, url) = administration::start(&self.live, &self.engines, parts).await?;
+        self.console = url.map(|url| (admin.clone(), url));
+        Ok(Arc::new(vesta_admin::grpc::Service(admin)))
     }
 
     fn start_manager(&mut self, metrics: Metrics) -> Result<(), ComposeError> {
@@ -193,8 +209,7 @@ impl Node {
             return Err(ComposeError::Setting { key: "cluster.join", reason });
         }
         let dialer = Arc::new(GrpcDialer::new(self.security()?, self.tasks.clone(), self.stop.clone()));
-        let (engine, routers) =
-            (router::engine(&self.settings, Roles::ConnectionManager)?, manager::routers(&self.settings));
+        let (engine, routers) = (self.engines.build(&self.settings)?, manager::routers(&self.settings));
         let connections = self.open_to_clients(&engine, Some(routers), dialer, metrics)?.connection_counter();
         if self.settings.kubernetes.pod_deletion_cost {
             self.spawn(scaling::publish_deletion_cost(Api::of_pod()?, identity::host_name(), connections));
@@ -221,8 +236,19 @@ impl Node {
                 new.as_ref().map_or(Ok(()), |new| redis.set_credentials(new))
             }));
         }
-        let handle = ConnectionManager::start(config, dialer, redis.map(|redis| redis as _), metrics)?;
-        readiness::watch_manager(&self.health, &handle);
+        let handle = ConnectionManager::start(config, dialer, redis.map(|redis| redis as _), metrics.clone())?;
+        readiness::watch_manager(&self.health, &handle, self.synchronized.clone());
+        let reporter = Reporter {
+            control: handle.control(),
+            metrics,
+            expiries: Box::new(handle.certificate_expiries()),
+            file: self.settings.clone(),
+            live: self.live.clone(),
+            data: self.data.clone(),
+            engines: self.engines.clone(),
+            synchronized: self.synchronized.clone(),
+        };
+        self.spawn(reporter.run());
         self.expiry.watch_hosts(handle.certificate_expiries());
         self.spawn(self.live.clone().on_reload(handle.certificate_reloader()));
         Ok(self.manager.insert(handle))
@@ -262,14 +288,14 @@ impl Node {
         });
     }
 
-    fn serve_socket(&self, parts: &RouterParts) -> Result<(), ComposeError> {
+    fn serve_socket(&self, administration: Arc<dyn Administration>) -> Result<(), ComposeError> {
         let path = self.data.join(SOCKET);
         let listener = bind_socket(&path).map_err(|reason| ComposeError::Listen {
             key: "--data",
             address: path.display().to_string(),
             reason,
         })?;
-        let (administration, stop) = (parts.administration.clone(), self.stop.clone());
+        let stop = self.stop.clone();
         self.tasks.spawn(async move {
             if let Err(error) = serve_socket(listener, administration, stop).await {
                 tracing::error!(%error, "the administration socket failed; restart this node to use `vesta ctl` here");
@@ -283,6 +309,18 @@ impl Node {
     /// The connection manager, if this process has that role.
     pub fn manager(&self) -> Option<&Handle> {
         self.manager.as_ref()
+    }
+
+    /// A line that tells a person where the console is, or how to create its first administrator.
+    pub async fn console_hint(&self) -> Option<String> {
+        let (admin, url) = self.console.as_ref()?;
+        let failed = |error: &_| tracing::warn!(%error, "cannot create the console's set-up link; run `vesta ctl console setup`");
+        Some(match admin.setup_link().await.inspect_err(failed).ok().flatten() {
+            Some(link) => {
+                format!("Create the first administrator of the console, with this one-time link:\n    {link}\n")
+            }
+            None => format!("The console is at {url}/\n"),
+        })
     }
 
     /// The registry that `/metrics` shows.
@@ -326,7 +364,7 @@ impl Node {
     }
 }
 
-async fn bind(key: &'static str, address: SocketAddr) -> Result<TcpListener, ComposeError> {
+pub(super) async fn bind(key: &'static str, address: SocketAddr) -> Result<TcpListener, ComposeError> {
     TcpListener::bind(address).await.map_err(|reason| ComposeError::Listen {
         key,
         address: address.to_string(),

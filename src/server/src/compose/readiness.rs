@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
 use vesta_admin::Health;
 use vesta_connection_manager::Handle;
 use vesta_engine::Store;
@@ -44,7 +45,9 @@ pub fn watch_router(health: &Health, parts: &RouterParts) {
 }
 
 /// Adds the check `clients`.
-pub fn watch_manager(health: &Health, manager: &Handle) {
+pub fn watch_manager(health: &Health, manager: &Handle, synchronized: CancellationToken) {
     let is_ready = manager.readiness();
-    health.set("clients", move || (!is_ready()).then(|| "draining, or not linked to the shard leaders".into()));
+    health.set("clients", move || {
+        (!is_ready() || !synchronized.is_cancelled()).then(|| "draining, or not linked to the shard leaders".into())
+    });
 }

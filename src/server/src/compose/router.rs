@@ -5,17 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use vesta_engine::{Engine, Host};
+use vesta_engine::Engine;
 use vesta_router::administration::RouterAdministration;
 use vesta_router::meta::join::stored_name;
 use vesta_router::raft::{RaftHost, RaftSettings, abort};
 use vesta_router::{Dialers, LogPlace, Parts, Router, RouterConfig, RouterMetrics};
 use vesta_storage::{Durability, PostgresOptions, SqlStore};
 
-use super::Roles;
 use super::{ComposeError, identity};
-use crate::clock;
-use crate::config::{Settings, load, secrets};
+use crate::config::{Settings, secrets};
 
 /// Where the data directory keeps what a router knows of the cluster.
 pub const RAFT: &str = "raft";
@@ -33,30 +31,6 @@ pub struct RouterParts {
     pub store: Arc<SqlStore>,
     /// What operators may ask.
     pub administration: Arc<RouterAdministration>,
-}
-
-/// The engine, with each host's modules. A connection manager only reads its features, and has no access to the modules' secrets.
-///
-/// # Errors
-/// A host's modules are misconfigured.
-pub fn engine(settings: &Settings, roles: Roles) -> Result<Arc<Engine>, ComposeError> {
-    let started_at = clock::now();
-    let mut hosts = Vec::new();
-    for host in &settings.hosts {
-        let mut config = load::modules_of(&settings.modules, host)?;
-        if config.upload.url.is_empty() {
-            config.upload.url = super::web::upload_url(settings, roles, &host.domain).unwrap_or_default();
-        }
-        if roles != Roles::ConnectionManager {
-            secrets::complete_modules(&mut config)?;
-        }
-        hosts.push((Host { domain: host.domain.clone() }, vesta_modules::all(&config, started_at)));
-    }
-    let engine = vesta_engine::engine::Settings {
-        roster_items_max: settings.limits.roster_items,
-        scram_iterations: settings.authentication.scram_iterations,
-    };
-    Ok(Arc::new(Engine::new(engine, hosts)))
 }
 
 /// The URL and options of the PostgreSQL database, or `None` for SQLite.
@@ -116,6 +90,9 @@ pub async fn build(
     if settings.name.is_none() && stored_name(&raft)?.as_deref() == Some(identity::FORMER_DEFAULT_NAME) {
         config.name = identity::FORMER_DEFAULT_NAME.into();
         config.address = identity::router_address(settings, &config.name).await;
+    }
+    if settings.storage.search_index {
+        store.enable_search_index();
     }
     let watched = metrics.clone();
     let parts = Parts { config, engine, store: store.clone(), dialers, metrics };

@@ -90,7 +90,7 @@ impl<'a> Node<'a> {
         documented.chain(schema["enum"].as_array().into_iter().flatten()).filter_map(Value::as_str).collect()
     }
 
-    fn description(self) -> Option<&'a str> {
+    pub(super) fn description(self) -> Option<&'a str> {
         self.schema.get("description").and_then(Value::as_str)
     }
 }

@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use tokio::sync::watch;
@@ -23,17 +24,29 @@ pub fn count_reload(is_ok: bool) {
 
 /// The latest configuration. Clones see the same updates.
 #[derive(Clone)]
-pub struct LiveSettings(watch::Sender<Arc<Settings>>);
+pub struct LiveSettings(watch::Sender<Arc<Settings>>, Arc<Mutex<Option<String>>>);
 
 impl LiveSettings {
     /// Starts with `settings`.
     pub fn new(settings: Settings) -> Self {
-        Self(watch::Sender::new(Arc::new(settings)))
+        Self(watch::Sender::new(Arc::new(settings)), Arc::default())
     }
 
     /// The latest configuration.
     pub fn get(&self) -> Arc<Settings> {
         self.0.borrow().clone()
+    }
+
+    /// Sets the log level that was chosen at run time.
+    pub fn set_log_level(&self, directives: &str) {
+        *self.1.lock() = Some(directives.to_owned());
+    }
+
+    /// The log level of the file, if it sets one, and otherwise the one chosen at run time.
+    pub fn log_level(&self) -> String {
+        let settings = self.get();
+        let chosen = self.1.lock().clone().filter(|_| !settings.explicit.sets("telemetry.log"));
+        chosen.unwrap_or_else(|| settings.telemetry.log.clone())
     }
 
     /// Publishes a reloaded configuration.

@@ -94,11 +94,11 @@ pub fn load(
     let file_alone = Settings::deserialize(toml::Value::Table(table.clone()));
     variables::apply(&mut table, &paths(root), environment)?;
     normalize(&mut table, root);
-    let settings: Settings = toml::Value::Table(table).try_into().map_err(|error: toml::de::Error| {
+    let settings: Settings = toml::Value::Table(table.clone()).try_into().map_err(|error: toml::de::Error| {
         let origin = if file_alone.is_ok() { "the environment".into() } else { origin.clone() };
         ConfigError::Value { origin, reason: error.to_string() }
     })?;
-    validate(settings)
+    validate(Settings { explicit: super::runtime::Explicit(table), ..settings })
 }
 
 fn syntax_error(path: &Path, text: &str, error: &toml::de::Error) -> ConfigError {
@@ -140,7 +140,7 @@ fn check_keys(table: &toml::Table, node: Node, path: &str, origin: &str) -> Resu
 }
 
 /// Every key outside arrays, as its path.
-fn paths(root: Node) -> Vec<Vec<String>> {
+pub(super) fn paths(root: Node) -> Vec<Vec<String>> {
     fn collect(node: Node, path: &mut Vec<String>, out: &mut Vec<Vec<String>>) {
         for name in node.properties().into_iter().flat_map(Map::keys) {
             path.push(name.clone());
@@ -182,7 +182,7 @@ fn distance(a: &str, b: &str) -> usize {
 }
 
 /// Checks what types alone can't.
-fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
+pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
     let invalid = |key, reason: String| Err(ConfigError::Invalid { key, reason });
     if settings.hosts.is_empty() {
         return invalid("hosts", "at least one virtual host is needed".into());
@@ -222,6 +222,19 @@ fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
         }
     }
     super::web::validate(&mut settings)?;
+    let is_account = |text: &String| vesta_xmpp::BareJid::parse(text).is_ok_and(|jid| jid.local().is_some());
+    if let Some(wrong) = settings.administration.admins.iter().find(|text| !is_account(text)) {
+        return invalid("administration.admins", format!("{wrong:?} is not an account such as ann@example.com"));
+    }
+    if let Some(url) = &settings.console.public_url {
+        super::web::base_url("console.public_url", url)?;
+        if url.trim_end_matches('/').matches('/').count() > 2 {
+            return invalid(
+                "console.public_url",
+                "the console needs a host name or port of its own, without a path".into(),
+            );
+        }
+    }
     if settings.cluster.shards == 0 || settings.cluster.shards > SHARDS_MAX {
         return invalid("cluster.shards", format!("1 to {SHARDS_MAX} are possible, 64 is a good number"));
     }
@@ -259,14 +272,20 @@ pub fn modules_of(
     let Some(own) = &host.modules else { return Ok(common.clone()) };
     let wrong = |reason: String| ConfigError::Value { origin: format!("hosts.modules of {}", host.domain), reason };
     let mut merged = toml::Table::try_from(common).map_err(|error| wrong(error.to_string()))?;
-    for (module, keys) in own {
-        let Some(keys) = keys.as_table() else { return Err(wrong(format!("{module} must be a table"))) };
-        let table = merged.entry(module.clone()).or_insert_with(|| toml::Value::Table(toml::Table::new()));
-        if let Some(table) = table.as_table_mut() {
-            table.extend(keys.clone());
+    if let Some((module, _)) = own.iter().find(|(_, keys)| !keys.is_table()) {
+        return Err(wrong(format!("{module} must be a table")));
+    }
+    merge(&mut merged, own);
+    toml::Value::Table(merged).try_into().map_err(|error: toml::de::Error| wrong(error.to_string()))
+}
+
+fn merge(base: &mut toml::Table, overrides: &toml::Table) {
+    for (key, value) in overrides {
+        match (base.get_mut(key), value) {
+            (Some(toml::Value::Table(base)), toml::Value::Table(overrides)) => merge(base, overrides),
+            _ => drop(base.insert(key.clone(), value.clone())),
         }
     }
-    toml::Value::Table(merged).try_into().map_err(|error: toml::de::Error| wrong(error.to_string()))
 }
 
 #[cfg(test)]

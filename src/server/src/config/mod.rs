@@ -11,6 +11,7 @@ pub mod load;
 mod normalize;
 pub mod quantity;
 pub mod renamed;
+pub mod runtime;
 pub mod secrets;
 pub mod settings;
 mod variables;

@@ -53,6 +53,15 @@ pub fn s3(settings: &Settings) -> Result<Option<(String, vesta_xmpp::Secret)>, C
     Ok(settings.files.s3_access_key_id.clone().zip(secret.map(|secret| secret.trim().into())))
 }
 
+/// The shared secret of Openfire's REST API.
+///
+/// # Errors
+/// The file cannot be read or is empty.
+pub fn openfire(settings: &Settings) -> Result<Option<vesta_xmpp::Secret>, ConfigError> {
+    Ok(read("console.openfire_secret_file", settings.console.openfire_secret_file.as_deref())?
+        .map(|secret| secret.trim().into()))
+}
+
 /// The headers of OTLP requests.
 ///
 /// # Errors

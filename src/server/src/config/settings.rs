@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::address::{self, IpRange};
 use super::headers::Headers;
 use super::quantity::{Period, Size};
+use super::runtime::Explicit;
 use super::web::{Acme, Files, Web};
 
 /// The whole configuration.
@@ -45,10 +46,15 @@ pub struct Settings {
     pub kubernetes: Kubernetes,
     /// Health checks, metrics and remote administration.
     pub administration: Administration,
+    /// The web console and the REST APIs, which routers serve.
+    pub console: Console,
     /// Logging and OpenTelemetry export.
     pub telemetry: Telemetry,
     /// Protocol extensions (XEPs). A virtual host can override each key in its own `modules` table.
     pub modules: vesta_modules::Config,
+    /// The keys that the file and the environment set.
+    #[serde(skip)]
+    pub explicit: Explicit,
 }
 
 impl Default for Settings {
@@ -68,8 +74,10 @@ impl Default for Settings {
             cluster: Cluster::default(),
             kubernetes: Kubernetes::default(),
             administration: Administration::default(),
+            console: Console::default(),
             telemetry: Telemetry::default(),
             modules: vesta_modules::Config::default(),
+            explicit: Explicit::default(),
         }
     }
 }
@@ -113,6 +121,9 @@ pub struct Storage {
     pub connect_timeout: Period,
     /// How long operations are retried while PostgreSQL is unavailable. After that, they fail until the database is back.
     pub retry_timeout: Period,
+    /// Keeps a full-text index of archived messages, for the console's search and XEP-0431. It costs disk space and time for each
+    /// message. `vesta ctl archive reindex` adds older messages.
+    pub search_index: bool,
 }
 
 impl Default for Storage {
@@ -124,6 +135,7 @@ impl Default for Storage {
             pool_size: 12,
             connect_timeout: Period::seconds(3),
             retry_timeout: Period::seconds(30),
+            search_index: false,
         }
     }
 }
@@ -382,11 +394,36 @@ pub struct Administration {
     /// and `cluster.key`. Routers use `cluster.listen` instead.
     #[serde(deserialize_with = "address::optional")]
     pub grpc: Option<SocketAddr>,
+    /// Accounts that administer all domains, over XMPP and in the console. Create them before you allow registration, because whoever
+    /// registers such a name has its rights.
+    pub admins: Vec<String>,
+}
+
+/// The web console and the REST APIs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Console {
+    /// `false` closes the listener.
+    pub enabled: bool,
+    /// Listen address. It is plain HTTP, so put a proxy with TLS in front of a public one. Default: `127.0.0.1:9090` for `vesta serve`,
+    /// and none in a cluster.
+    #[serde(deserialize_with = "address::optional")]
+    pub http: Option<SocketAddr>,
+    /// The URL at which people reach the console, without a path. An `http://` URL allows logins without TLS.
+    pub public_url: Option<String>,
+    /// File with a shared secret for Openfire's REST API, so that scripts can keep theirs. An API token works in its place too.
+    pub openfire_secret_file: Option<PathBuf>,
+}
+
+impl Default for Console {
+    fn default() -> Self {
+        Self { enabled: true, http: None, public_url: None, openfire_secret_file: None }
+    }
 }
 
 impl Default for Administration {
     fn default() -> Self {
-        Self { http: Some(SocketAddr::from(([127, 0, 0, 1], 5281))), grpc: None }
+        Self { http: Some(SocketAddr::from(([127, 0, 0, 1], 5281))), grpc: None, admins: Vec::new() }
     }
 }
 

@@ -3,6 +3,7 @@
 //! | module | subject |
 //! |---|---|
 //! | `logs` | log filters, and escaping of peers' text |
+//! | [`warnings`] | the last warnings, for the console |
 //! | `stderr` | the buffer in front of stderr |
 //! | `environment` | the export's settings, from the file and the `OTEL_*` variables |
 //! | `transport` | gRPC and HTTP connections to the receiver |
@@ -25,6 +26,7 @@ mod stderr;
 #[cfg(test)]
 mod tests;
 mod transport;
+pub mod warnings;
 
 use std::io::IsTerminal;
 use std::sync::Arc;
@@ -96,6 +98,14 @@ pub fn start(settings: &Settings, roles: Roles) -> Result<Telemetry, TelemetryEr
     Ok(Telemetry { _stderr: Some(guard), ..telemetry })
 }
 
+/// Checks a value of `telemetry.log`.
+///
+/// # Errors
+/// It is invalid.
+pub fn check_log_level(directives: &str) -> Result<(), TelemetryError> {
+    Ok(logs::filter(directives).map(drop)?)
+}
+
 /// Registers what every process tells about itself, whatever its roles: memory, files, workers, and how the export of
 /// its telemetry goes.
 pub fn register_process_metrics(registry: &mut Registry) {
@@ -121,6 +131,9 @@ where
     // Each layer has a filter of its own: what is logged says nothing of what is traced.
     let (filter, handle) = logs::events(&settings.log, |_| true)?;
     let (mut layers, mut log_filters): (Vec<BoxedLayer>, _) = (vec![stderr.with_filter(filter).boxed()], vec![handle]);
+    let (filter, handle) = logs::events(&settings.log, |event| *event.level() <= tracing::Level::WARN)?;
+    layers.push(warnings::Recorder.with_filter(filter).boxed());
+    log_filters.push(handle);
     if let Some(otlp) = &otlp {
         layers.extend(otlp.span_layer());
         if let Some((layer, handle)) = otlp.log_layer(&settings.log)? {
@@ -134,7 +147,8 @@ where
 impl Telemetry {
     /// A future that applies changes to the log level and the OTLP headers, and never ends.
     pub fn follow(&self, live: &LiveSettings) -> impl Future<Output = ()> + use<> {
-        let (filters, level) = (self.log_filters.clone(), |settings: &Settings| Ok(settings.telemetry.log.clone()));
+        let (filters, source) = (self.log_filters.clone(), live.clone());
+        let level = move |_: &Settings| Ok(source.log_level());
         let levels = live.clone().follow("log level", live.get().telemetry.log.clone(), level, move |directives| {
             filters.iter().try_for_each(|handle| {
                 handle

@@ -75,7 +75,17 @@ async fn take(reader: &Reader, number: u64, before: LogId, limit: u64) -> Result
     // A range, so that it is found along the key however long the log is. What begins to wait meanwhile stays.
     let sql = "DELETE FROM log_entries WHERE owner = $1 AND NOT waiting AND id <= (SELECT MAX(id) FROM (SELECT id \
                FROM log_entries WHERE owner = $1 AND id < $2 AND NOT waiting ORDER BY id LIMIT $3) AS oldest) RETURNING id";
-    Ok(reader.rows(sql, &[number, Value::number(before.0), Value::number(limit)]).await?.len() as u64)
+    let taken = reader.rows(sql, &[number, Value::number(before.0), Value::number(limit)]).await?;
+    unindex(reader, number, &taken).await?;
+    Ok(taken.len() as u64)
+}
+
+/// Removes deleted entries, and any older ones, from the search index.
+async fn unindex(reader: &Reader, number: Value<'_>, taken: &[Row]) -> Result<(), StoreError> {
+    if let Some(last) = taken.iter().filter_map(|row| row.number("id").ok()).max() {
+        reader.rows("DELETE FROM search_entries WHERE owner = $1 AND id <= $2", &[number, Value::number(last)]).await?;
+    }
+    Ok(())
 }
 
 /// Takes entries of logs that have no account any more.
@@ -88,7 +98,9 @@ async fn forsaken(reader: &Reader, limit: u64) -> Result<u64, StoreError> {
         let sql = "DELETE FROM log_entries WHERE owner = $1 AND id <= (SELECT MAX(id) FROM (SELECT id \
                    FROM log_entries WHERE owner = $1 ORDER BY id LIMIT $2) AS oldest) RETURNING id";
         let asked = limit - taken;
-        let found = reader.rows(sql, &[number, Value::number(asked)]).await?.len() as u64;
+        let found = reader.rows(sql, &[number, Value::number(asked)]).await?;
+        unindex(reader, number, &found).await?;
+        let found = found.len() as u64;
         taken += found;
         if found < asked {
             reader.rows("DELETE FROM logs WHERE number = $1 AND account IS NULL", &[number]).await?;

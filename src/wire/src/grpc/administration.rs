@@ -53,6 +53,10 @@ impl Service for AdministrationService {
         Ok(Response::new(self.administration.cluster_status().await?.into()))
     }
 
+    async fn call(&self, request: Request<proto::Json>) -> Result<Response<proto::Json>, Status> {
+        Ok(Response::new(proto::Json { text: self.administration.call(request.into_inner().text).await? }))
+    }
+
     async fn order(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
         Ok(Response::new(self.administration.order(request.into_inner().try_into()?).await?.into()))
     }
@@ -110,6 +114,17 @@ impl Administration for AdministrationClient {
         let mut client = self.client.clone();
         let reply = within(ADMINISTRATION_TIMEOUT, client.status(proto::StatusRequest {})).await;
         Ok(reply.map_err(|status| failure(&status))?.try_into()?)
+    }
+
+    async fn call(&self, text: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
+        let mut client = self.client.clone();
+        match within(ADMINISTRATION_TIMEOUT, client.call(proto::Json { text })).await {
+            Ok(reply) => Ok(reply.text),
+            Err(status) if status.code() == Code::Unimplemented => {
+                Err(AdministrationError::Unavailable("the server is too old for this command; upgrade it".into()))
+            }
+            Err(status) => Err(failure(&status)),
+        }
     }
 
     async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {

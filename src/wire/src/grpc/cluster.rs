@@ -50,6 +50,10 @@ impl Cluster for ClusterService {
         Ok(Response::new(self.acceptor.change_shard(request.into_inner().into()).await?.into()))
     }
 
+    async fn call(&self, request: Request<proto::Json>) -> Result<Response<proto::Json>, Status> {
+        Ok(Response::new(proto::Json { text: self.acceptor.call(request.into_inner().text).await? }))
+    }
+
     async fn order(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
         Ok(Response::new(self.acceptor.order(request.into_inner().try_into()?).await?.into()))
     }
@@ -119,6 +123,11 @@ impl ClusterDialer for GrpcDialer {
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
         outcome(address, within(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await)
+    }
+
+    async fn call_peer(&self, address: &str, text: bytes::Bytes) -> Result<bytes::Bytes, LinkError> {
+        let mut client = cluster_client(self, address)?;
+        Ok(self.call(address, client.call(proto::Json { text })).await?.text)
     }
 
     async fn sessions(&self, address: &str, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, LinkError> {

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
+use vesta_wire::attach::Relay;
 use vesta_xmpp::hash::HashMap;
 
 use self::body::{Body, Condition};
@@ -67,7 +68,7 @@ async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
     let Some(sid) = body.attribute("sid") else { return create(web, client, body).await };
     let manager = sid.get(..MANAGER_DIGITS).and_then(|digits| u64::from_str_radix(digits, 16).ok());
     let uplink = &web.shared.uplink;
-    match manager.filter(|manager| *manager != uplink.incarnation()) {
+    match manager.filter(|manager| ![uplink.incarnation(), Relay::ROUTER].contains(manager)) {
         None => submit(web, body).await,
         Some(manager) => match uplink.relay(manager, bytes).await {
             Ok(response) => (!response.is_empty()).then_some(response),
@@ -105,7 +106,7 @@ async fn create(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<Bytes> {
     let shared = &web.shared;
     let Some(to) = body.attribute("to") else { return Some(Condition::ImproperAddressing.response()) };
     let to = vesta_xmpp::jid::prepare_domain(to).ok();
-    if !shared.offer.hosts.iter().any(|host| Some(host.as_str()) == to.as_deref()) {
+    if !shared.offer().hosts.iter().any(|host| Some(host.as_str()) == to.as_deref()) {
         return Some(Condition::HostUnknown.response());
     }
     let Some(admitted) = shared.admission.admit(client, TransportLabel::Bosh, Instant::now()) else {

@@ -32,8 +32,8 @@ pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response,
             Ok((StatusCode::SERVICE_UNAVAILABLE, Html(page)).into_response())
         }
         "/chat/" => {
-            let page = include_str!("page.html").replace("{domain}", &escape(domain(web, &request)));
-            let page = page.replace("{registration}", &web.shared.offer.registration.to_string());
+            let page = include_str!("page.html").replace("{domain}", &escape(&domain(web, &request)));
+            let page = page.replace("{registration}", &web.shared.offer().registration.to_string());
             let headers = [(header::CONTENT_SECURITY_POLICY, POLICY), (header::REFERRER_POLICY, "no-referrer")];
             Ok((headers, Html(page)).into_response())
         }
@@ -47,13 +47,13 @@ pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response,
 }
 
 /// The virtual host that the page's own host name is, or is below. Otherwise the first one.
-fn domain<'a>(web: &'a Web, request: &Request) -> &'a str {
+fn domain(web: &Web, request: &Request) -> String {
     let requested = caller::authority(request).map(|it| format!(".{}", it.host().to_ascii_lowercase()));
-    let hosts = &web.shared.offer.hosts;
+    let hosts = &web.shared.offer().hosts;
     let matching = hosts.iter().filter(|host| {
         requested.as_ref().is_some_and(|requested| requested.ends_with(&format!(".{}", server_name(host))))
     });
-    matching.max_by_key(|host| host.len()).unwrap_or(&hosts[0])
+    matching.max_by_key(|host| host.len()).unwrap_or(&hosts[0]).clone()
 }
 
 fn escape(text: &str) -> String {

@@ -90,7 +90,8 @@ impl File {
         let decode = |segment| percent_decode_str(segment).decode_utf8().ok().filter(|it| is_xml_text(it));
         let segments: Option<Vec<_>> = uri.path()[PREFIX.len()..].split('/').map(decode).collect();
         let Some([host, token, name]) = segments.as_deref() else { return Err(Failure::not_found()) };
-        let host = web.shared.offer.hosts.iter().find(|known| *known == host).ok_or_else(Failure::not_found)?;
+        let offer = web.shared.offer();
+        let host = offer.hosts.iter().find(|known| *known == host).ok_or_else(Failure::not_found)?;
         let request = Element::new(NAMESPACE, "resolve").with("token", token).with_optional("signature", signature);
         let file = web.shared.uplink.call((None, SUBDOMAIN, host), &request).await?;
         let attribute = |name| Some(file.as_ref()?.attribute(name)?.to_owned());

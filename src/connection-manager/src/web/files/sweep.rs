@@ -29,7 +29,7 @@ pub(in crate::web) async fn sweep(web: Arc<Web>) {
                 continue;
             }
         }
-        for host in &web.shared.offer.hosts {
+        for host in &web.shared.offer().hosts {
             match sweep_host(&web, files, host).await {
                 Ok(0) => {}
                 Ok(count) => tracing::info!(host, count, "deleted expired files"),

@@ -61,6 +61,21 @@ impl Room {
         Ok((Said { message, kept, to: self.everybody(), lasts }, effects))
     }
 
+    /// Sets the subject in the room's own name, for an administrator.
+    pub(in super::super) fn set_subject(&mut self, text: &str, now: Timestamp) -> Result<Effects, StanzaError> {
+        if text.len() > SUBJECT_BYTES_MAX {
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text("The subject is longer than 8 KiB."));
+        }
+        let mut message =
+            Envelope { flags: Flags::SUBJECT, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)) };
+        message.append(&Element::new(ns::CLIENT, "subject").with_text(text));
+        let (message, mut effects) = (message.with_from(self.jid.clone()), Effects::default());
+        self.subject = Some(stamped(&message, &self.jid, now));
+        self.keep_subject(&mut effects);
+        effects.send.push(Outgoing { stanza: message.into(), to: self.everybody() });
+        Ok(effects)
+    }
+
     /// XEP-0313 §6.1.2: the archive tells who has said it, if all could see that when it was said.
     fn with_author(&self, message: &Envelope, speaker: &Occupant) -> Envelope {
         let mut kept = message.clone();

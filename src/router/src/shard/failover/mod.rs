@@ -118,7 +118,7 @@ impl Failover {
 
     /// Tells the modules, if any wants to know.
     pub fn report_activity(&self, key: SessionKey, activity: Activity) {
-        if self.router.engine.observes_activity() {
+        if self.router.engine().observes_activity() {
             self.state.account_of(key).inspect(|account| self.enqueue(account, Event::Activity(key, activity)));
         }
     }

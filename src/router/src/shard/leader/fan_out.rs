@@ -101,7 +101,7 @@ impl ShardLeader {
 
     /// Whether a stanza may go straight to an account's sessions: it overtakes nothing, and no module has to see it.
     fn may_bypass(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
-        let (engine, mut is_watched) = (&self.router.engine, false);
+        let (engine, mut is_watched) = (self.router.engine(), false);
         let is_admitted = self.queues.may_bypass(recipient.bare_str(), |account| {
             is_watched = engine.watches_broadcast(account, stanza);
             engine.admits_broadcast(account, stanza)

@@ -137,7 +137,7 @@ impl ShardLeader {
 
     /// Whom to probe for a sender's presence: the bare JID of an account, or the full JID within a service.
     fn who_tells(&self, sender: &Jid) -> Jid {
-        match self.router.routes.kind(sender.domain()) {
+        match self.router.engine().routes().kind(sender.domain()) {
             Some(DomainKind::Service) => sender.clone(),
             _ => sender.to_bare().into(),
         }

@@ -225,7 +225,7 @@ impl SessionPorts for ShardPorts<'_> {
 #[async_trait]
 impl RoutingPorts for ShardPorts<'_> {
     fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
-        self.leader.router.routes.kind(domain)
+        self.leader.router.engine().routes().kind(domain)
     }
 
     fn route(&self, class: DeliveryClass, stanza: Arc<Envelope>) {

@@ -33,7 +33,7 @@ pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Wor
 
 /// The rarer events.
 async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
-    let engine = &leader.router.engine;
+    let engine = leader.router.engine();
     match work {
         Work::Outbound { .. } | Work::Inbound(_) | Work::Logged(_) => {}
         Work::Rejected { session, answer, guard } => {
@@ -48,6 +48,9 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
         Work::Bind { manager, request, resource, stream, trace } => {
             let span = Span::child_of(trace);
             let bound = bind(leader, account, &manager, resource, stream).await;
+            if let Ok(Some(_)) = bound {
+                leader.router.inspection.usage.logged_in(leader.shard, &account.jid);
+            }
             let shard = ("vesta.shard", Value::Number(leader.shard.0.into()));
             span.end("bind", bound.as_ref().err().map(|error| error.condition.name()), &[shard]);
             manager.send(match bound.transpose() {
@@ -112,7 +115,7 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
 }
 
 async fn failover(leader: &Arc<ShardLeader>, account: &mut Account, event: Event) {
-    let (engine, failover) = (&leader.router.engine, &leader.failover);
+    let (engine, failover) = (leader.router.engine(), &leader.failover);
     match event {
         Event::Resume { key, resume } => failover.resume(&account.jid, key, resume).await,
         Event::Detach(key) => failover.detach(&account.jid, key).await,
@@ -149,9 +152,10 @@ async fn outbound(
     let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
     // The session has ended meanwhile.
     let Some(session) = leader.state.session(key) else { return guard.done() };
+    leader.router.inspection.client_sent(leader.shard, &session.jid, &stanza);
     let ports = ShardPorts::of_frame(leader, &guard, ingress);
     let (kind, is_broadcast) = (stanza.kind, stanza.to.is_none() && matches!(stanza.kind, StanzaType::Presence(_)));
-    leader.router.engine.outbound(account, &session, stanza, &ports).await;
+    leader.router.engine().outbound(account, &session, stanza, &ports).await;
     if is_broadcast {
         leader.router.metrics.fan_out(kind, ports.routed());
     }
@@ -180,7 +184,7 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
         ports.finish();
         return guard.done();
     }
-    leader.router.engine.inbound(account, stanza.clone(), &ports).await;
+    leader.router.engine().inbound(account, stanza.clone(), &ports).await;
     let is_in_log = ports.is_in_log() && !is_presence_to_entity(leader, &account.jid, &stanza);
     if !ports.finish() {
         return leader.forward_to_next_leader(Work::Inbound(Arrived { stanza, ingress, guard }));
@@ -202,7 +206,7 @@ fn is_seen_to(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, name: 
 /// Whether a stanza is presence to an entity. It is never stored, even if its effects wait behind stored messages.
 fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
     let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_fleeting();
-    is_presence && leader.router.routes.kind(account.domain()) == Some(DomainKind::Service)
+    is_presence && leader.router.engine().routes().kind(account.domain()) == Some(DomainKind::Service)
 }
 
 /// A stanza's deduplication key. It omits the epoch, because a resumed session continues its numbers.
@@ -296,7 +300,7 @@ async fn tell_end(leader: &Arc<ShardLeader>, account: &mut Account, session: &Ar
         state.records(&account.jid).any(|it| it.session.jid == session.jid && it.session.available.is_some())
     });
     if !is_superseded {
-        leader.router.engine.ended(account, session, &ports).await;
+        leader.router.engine().ended(account, session, &ports).await;
     }
     ports.finish()
 }
@@ -312,7 +316,7 @@ async fn return_undelivered(
         let ports = ShardPorts::of_stanza(leader, &guard, None);
         // A cut-off leader may forward the same stanza.
         let returned = Undelivered { stanza: again(stanza.clone()), is_only: others == 0 };
-        leader.router.engine.undelivered(account, returned, &ports).await;
+        leader.router.engine().undelivered(account, returned, &ports).await;
         match ports.finish() {
             true => guard.done(),
             false => {
@@ -332,6 +336,6 @@ async fn register(
     stanza: &Envelope,
 ) {
     let host = account.jid.to_domain();
-    let stanza = leader.router.engine.register(account, &host, stanza, &ShardPorts::new(leader)).await;
+    let stanza = leader.router.engine().register(account, &host, stanza, &ShardPorts::new(leader)).await;
     manager.send(ToManager::Registered { request, stanza: Arc::new(stanza) });
 }

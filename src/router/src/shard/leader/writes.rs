@@ -108,7 +108,7 @@ pub async fn logged(leader: &Arc<ShardLeader>, account: &mut Account, durable: D
     let stanza = logged.inbound().cloned();
     let is_fenced = outcome == Err(StoreError::Fenced);
     let ports = ShardPorts::of_stanza(leader, &guard, ingress);
-    leader.router.engine.logged(account, logged, outcome, &ports).await;
+    leader.router.engine().logged(account, logged, outcome, &ports).await;
     if ports.finish() && !is_fenced {
         return guard.done();
     }

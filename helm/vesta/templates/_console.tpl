@@ -1,0 +1,12 @@
+{{- /* The Service of the console and the REST APIs, and its Ingress and Gateway API route. They terminate TLS. */ -}}
+{{- define "vesta.console" -}}
+{{- $name := printf "%s-console" (include "vesta.fullname" .) -}}
+apiVersion: v1
+kind: Service
+metadata: {name: {{ $name }}}
+spec:
+  selector: {{ include "vesta.selector" (list . (include "vesta.backend" .)) }}
+  ports: [{name: console, port: 9090, targetPort: console, appProtocol: http}]
+---
+{{ include "vesta.httpRoutes" (dict "name" $name "port" 9090 "values" .Values.console) }}
+{{- end -}}

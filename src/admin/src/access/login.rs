@@ -1,0 +1,86 @@
+//! Checks administrators' passwords. The throttle is in the database, so it holds across routers (T46).
+
+use std::net::IpAddr;
+
+use vesta_engine::store::Verifier;
+use vesta_engine::{Store, verify_password};
+use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::{BareJid, Secret};
+
+use super::Caller;
+use super::tokens::digest;
+use crate::Admin;
+use crate::error::{ErrorKind, Result};
+
+const WINDOW_SECONDS: u64 = 300;
+const FAILURES_PER_ACCOUNT: u64 = 10;
+const FAILURES_PER_ADDRESS: u64 = 100;
+
+impl Admin {
+    /// The answer is the same for a missing account, a wrong password and an account without a role.
+    pub(crate) async fn log_in(&self, name: &str, password: &str, client: IpAddr, via: &'static str) -> Result<Caller> {
+        let refused =
+            || ErrorKind::Unauthenticated.because("the account or password is wrong, or the account has no role");
+        let address = if name.contains('@') {
+            name.trim().to_owned()
+        } else {
+            format!("{}@{}", name.trim(), self.config.default_domain)
+        };
+        let account = BareJid::parse(&address).map_err(|_| refused())?;
+        // Counted before the check, so that parallel guesses cannot overtake it.
+        let counters = [format!("login {client}"), format!("login {client} {}", digest(account.as_str()))];
+        for (counter, limit) in counters.iter().zip([FAILURES_PER_ADDRESS, FAILURES_PER_ACCOUNT]) {
+            if self.count(counter, WINDOW_SECONDS).await? > limit {
+                return Err(ErrorKind::Throttled.because("too many failed logins; try again in five minutes"));
+            }
+        }
+        let is_right = self.verify(&account, password.into()).await?;
+        let Some(caller) = self.caller(&account, via).await?.filter(|_| is_right) else {
+            tracing::warn!(%account, %client, via, "an administrator's login has failed");
+            return Err(refused());
+        };
+        let sql = "UPDATE admin_counters SET count = count - 1 WHERE name IN ($1, $2) AND count > 0";
+        self.store.query(sql, &[counters[0].as_str().into(), counters[1].as_str().into()]).await?;
+        Ok(caller)
+    }
+
+    /// Compares a shared secret, with the same throttle as for passwords.
+    pub(crate) async fn check_secret(&self, expected: &Secret, given: &str, client: IpAddr) -> Result<()> {
+        let counter = format!("login {client}");
+        if self.count(&counter, WINDOW_SECONDS).await? > FAILURES_PER_ADDRESS {
+            return Err(ErrorKind::Throttled.because("too many failed logins; try again in five minutes"));
+        }
+        if !expected.matches(given.as_bytes()) {
+            return Err(ErrorKind::Unauthenticated.because("the secret is wrong"));
+        }
+        self.store
+            .query(
+                "UPDATE admin_counters SET count = count - 1 WHERE name = $1 AND count > 0",
+                &[counter.as_str().into()],
+            )
+            .await?;
+        Ok(())
+    }
+
+    async fn verify(&self, account: &BareJid, password: Secret) -> Result<bool> {
+        let verifier = self.store.verifier(account, Hash::Sha256).await?;
+        let (exists, iterations) = (verifier.is_some(), self.router.engine().settings().scram_iterations);
+        // A decoy takes as long.
+        let key = || Secret::new([0; 32]);
+        let decoy = || Verifier {
+            salt: vec![0; 16],
+            iterations,
+            stored_key: key(),
+            server_key: key(),
+            alternatives: Vec::new(),
+        };
+        let verifier = verifier.unwrap_or_else(decoy);
+        let is_right = tokio::task::spawn_blocking(move || verify_password(verifier, password)).await;
+        Ok(exists && is_right.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?)
+    }
+
+    /// Changes with the account's password. `None` if the account is missing or locked.
+    pub(super) async fn password_fingerprint(&self, account: &BareJid) -> Result<Option<String>> {
+        Ok(self.store.verifier(account, Hash::Sha256).await?.map(|verifier| digest(&verifier.salt)))
+    }
+}

@@ -1,0 +1,124 @@
+//! A router's administration layer, and the ways in which commands reach accounts and services.
+
+use std::sync::{Arc, Weak};
+
+use tokio_util::sync::CancellationToken;
+use vesta_engine::admin_requests;
+use vesta_router::router::Router;
+use vesta_storage::SqlStore;
+use vesta_wire::administration::{AccountAction, AccountCommand, Administration, Outcome};
+use vesta_xmpp::{BareJid, Element, Secret};
+
+use crate::error::{ErrorKind, Result, missing};
+use crate::nodes::{Nodes, Warning};
+use crate::settings::{Configuration, Current};
+
+/// The settings of the administration layer.
+#[derive(Clone, Debug, Default)]
+pub struct Config {
+    /// Accounts that are administrators of all domains.
+    pub admins: Vec<BareJid>,
+    /// The domain of commands that name none.
+    pub default_domain: String,
+    /// The URL at which people reach the console, without a final slash.
+    pub console_url: String,
+    /// The proxies whose `X-Forwarded-For` is believed.
+    pub trusted_proxies: Vec<ipnet::IpNet>,
+    /// The shared secret of scripts written for Openfire's REST API.
+    pub openfire_secret: Option<Secret>,
+}
+
+/// What the administration layer is made of.
+pub struct Parts {
+    /// Its settings.
+    pub config: Config,
+    /// This node's router.
+    pub router: Arc<Router>,
+    /// That router's own administration.
+    pub backend: Arc<dyn Administration>,
+    /// The database.
+    pub store: Arc<SqlStore>,
+    /// The server's configuration.
+    pub configuration: Arc<dyn Configuration>,
+    /// Lists this process's recent warnings.
+    pub warnings: fn() -> Vec<Warning>,
+}
+
+/// A router's administration layer.
+pub struct Admin {
+    pub(crate) config: Config,
+    pub(crate) router: Arc<Router>,
+    pub(crate) backend: Arc<dyn Administration>,
+    pub(crate) store: Arc<SqlStore>,
+    pub(crate) configuration: Arc<dyn Configuration>,
+    pub(crate) warnings: fn() -> Vec<Warning>,
+    pub(crate) settings: Current,
+    pub(crate) nodes: Nodes,
+}
+
+impl Admin {
+    /// Starts the background tasks, which end with the router.
+    pub fn start(parts: Parts) -> Arc<Self> {
+        let Parts { config, router, backend, store, configuration, warnings } = parts;
+        let (settings, nodes) = Default::default();
+        let admin = Arc::new(Self { config, router, backend, store, configuration, warnings, settings, nodes });
+        let handler: Weak<Self> = Arc::downgrade(&admin);
+        admin.router.inspection.set_handler(handler);
+        admin.router.spawn(crate::settings::follow(admin.clone()));
+        admin.router.spawn(crate::statistics::run(admin.clone()));
+        admin
+    }
+
+    pub(crate) fn stop(&self) -> CancellationToken {
+        self.router.cancel.clone()
+    }
+
+    /// The virtual host that a domain is, or whose service it is.
+    pub(crate) fn host_of(&self, domain: &str) -> Option<String> {
+        self.router.engine().host_of(domain).map(str::to_owned)
+    }
+
+    pub(crate) fn hosts(&self) -> Vec<String> {
+        self.router.engine().routes().domains(vesta_engine::DomainKind::Host).map(str::to_owned).collect()
+    }
+
+    pub(crate) fn check_host(&self, domain: &str) -> Result<()> {
+        self.router.engine().routes().is_host(domain).then_some(()).ok_or_else(|| missing(format!("domain {domain}")))
+    }
+
+    /// The address of the service of `module` at a virtual host, which may also be named by one of its services.
+    pub(crate) fn service(&self, module: &str, domain: &str) -> Result<BareJid> {
+        let host = self.host_of(domain).ok_or_else(|| missing(format!("domain {domain}")))?;
+        let subdomain = self.setting(&host, &format!("modules.{module}.subdomain"))?;
+        let service =
+            BareJid::parse(&format!("{subdomain}.{host}")).ok().filter(|it| self.host_of(it.domain()).is_some());
+        service.ok_or_else(|| ErrorKind::Conflict.because(format!("modules.{module} is disabled at {host}")))
+    }
+
+    pub(crate) async fn act(&self, account: &BareJid, action: AccountAction) -> Result<Outcome> {
+        Ok(self.backend.administer(AccountCommand { account: account.clone(), action }).await?)
+    }
+
+    /// Sends an IQ to an account, a service or one of its entities, with all rights. An empty result is an empty element.
+    pub(crate) async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        match self.act(to, AccountAction::Ask { is_set, payload }).await {
+            Ok(Outcome::Answered(answer)) => Ok(answer),
+            Ok(Outcome::Done) => Ok(Element::new("", "empty")),
+            Err(error) if error.kind == ErrorKind::NotFound => Err(missing(format!("such item at {to}"))),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Sends an IQ to an account as if its owner had.
+    pub(crate) async fn ask_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        self.ask(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
+    }
+
+    /// Sends a message from a virtual host.
+    pub(crate) async fn send_message(&self, host: &str, body: &str, to: &[String]) -> Result<()> {
+        let element = |name, text: &str| Element::new(admin_requests::NAMESPACE, name).with_text(text);
+        let message = Element::new(admin_requests::NAMESPACE, "message").with_child(element("body", body));
+        let host = BareJid::parse(host).map_err(|_| missing(format!("domain {host}")))?;
+        self.ask(&host, true, message.with_children(to.iter().map(|to| element("to", to)))).await.map(drop)
+    }
+}

@@ -1,0 +1,256 @@
+//! Roles, API tokens and the audit log.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_storage::sql::Record;
+
+use super::{Nothing, OneAccount, or_empty, users};
+use crate::access::Role::{self, Administrator};
+use crate::access::{Grant, tokens};
+use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::registry::{Call, Effect, Registry};
+use crate::settings::Source;
+use crate::types::{Account, DAY_MS, Domain, Done, Page, Paging, Period, Time, done};
+
+/// A token's id is the beginning of its hash.
+const ID_DIGITS: usize = 12;
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add("role.list", "GET /roles", Administrator, "Roles", roles);
+    registry.add(
+        "role.grant",
+        "PUT /roles/{account}",
+        Administrator,
+        "Grant role. It replaces the account's current one.",
+        grant,
+    );
+    registry.add("role.revoke", "DELETE /roles/{account}", Administrator, "Revoke role", revoke_role).effect =
+        Effect::Change;
+    registry.add("token.list", "GET /tokens", Administrator, "API tokens", list_tokens);
+    registry.add(
+        "token.create",
+        "POST /tokens",
+        Administrator,
+        "Create token. Its secret is shown only once.",
+        create_token,
+    );
+    registry.add("token.revoke", "DELETE /tokens/{id}", Administrator, "Revoke token", revoke_token);
+    registry.add("audit.list", "GET /audit", Administrator, "Audit log", audit);
+    registry.add(
+        "console.setup",
+        "POST /setup-links",
+        Administrator,
+        "Create set-up link. It creates the first administrator, and works once within a day.",
+        setup,
+    );
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct List {
+    /// Only this domain's entries.
+    domain: Option<Domain>,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Holder {
+    #[schemars(extend("format" = "account"))]
+    account: String,
+    role: Role,
+    /// Missing for all domains.
+    domain: Option<String>,
+    source: Source,
+}
+
+async fn roles(call: Call, List { domain, paging }: List) -> Result<Page<Holder>> {
+    let configured = call.config.admins.iter().filter(|_| domain.is_none());
+    let mut holders: Vec<_> = configured
+        .map(|it| Holder { account: it.to_string(), role: Administrator, domain: None, source: Source::File })
+        .collect();
+    let sql = "SELECT account, role, domain FROM admin_roles WHERE $1 IN ('', domain)";
+    for row in call.store.query(sql, &[or_empty(&domain).into()]).await? {
+        let (account, Grant { role, domain }) = (row.text("account")?, Grant::read(&row)?);
+        if holders.iter().all(|holder| holder.account != account) {
+            holders.push(Holder { account, role, domain, source: Source::Database });
+        }
+    }
+    Ok(paging.select(holders, |holder| holder.account.clone()))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewRole {
+    /// The account, as user@domain.
+    account: Account,
+    /// The role. Each includes those before it.
+    role: Role,
+    /// Limit the role to this domain.
+    domain: Option<Domain>,
+}
+
+fn check_changeable(call: &Call, account: &Account) -> Result<()> {
+    if call.config.admins.contains(account) {
+        return Err(ErrorKind::Conflict.because(format!("{account} is in administration.admins, and the file wins")));
+    }
+    if call.caller.account.as_ref() == Some(account) { Err(invalid("you cannot change your own role")) } else { Ok(()) }
+}
+
+async fn grant(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Done> {
+    users::check(&call, &account).await?;
+    check_changeable(&call, &account)?;
+    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    let sql = "INSERT INTO admin_roles (account, role, domain) VALUES ($1, $2, $3) \
+               ON CONFLICT (account) DO UPDATE SET role = excluded.role, domain = excluded.domain";
+    call.store.query(sql, &[account.as_str().into(), role.name().into(), or_empty(&domain).into()]).await?;
+    done(format!("{account} has the role {}.", role.name()))
+}
+
+async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
+    check_changeable(&call, &account)?;
+    let sql = "DELETE FROM admin_roles WHERE account = $1 RETURNING role";
+    call.store
+        .query(sql, &[account.as_str().into()])
+        .await?
+        .pop()
+        .ok_or_else(|| missing(format!("role of {account}")))?;
+    done(format!("{account} has no role."))
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Token {
+    name: String,
+    id: String,
+    role: Role,
+    /// Missing for all domains.
+    domain: Option<String>,
+    creator: Option<String>,
+    expires: Time,
+    last_used: Option<Time>,
+}
+
+async fn list_tokens(call: Call, List { domain, paging }: List) -> Result<Page<Token>> {
+    let sql = "SELECT hash, name, account, role, domain, expires_at, used_at FROM admin_tokens WHERE kind = 'api' AND $1 IN ('', domain)";
+    let token = |row: &Record| {
+        let Grant { role, domain } = Grant::read(row)?;
+        Ok(Token {
+            name: row.text("name")?,
+            id: row.text("hash")?.chars().take(ID_DIGITS).collect(),
+            role,
+            domain,
+            creator: row.optional("account")?,
+            expires: Time(row.number("expires_at")?),
+            last_used: Some(row.number("used_at")?).filter(|time| *time > 0).map(Time),
+        })
+    };
+    let tokens =
+        call.store.query(sql, &[or_empty(&domain).into()]).await?.iter().map(token).collect::<Result<Vec<_>>>()?;
+    Ok(paging.select(tokens, |token| format!("{} {}", token.name, token.id)))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewToken {
+    /// What the token is for.
+    name: String,
+    /// Its role.
+    role: Role,
+    /// Limit it to this domain.
+    domain: Option<Domain>,
+    /// How long it is valid, such as 12h. Default: 90d.
+    lifetime: Option<Period>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Issued {
+    id: String,
+    /// Send it as `Authorization: Bearer TOKEN`.
+    #[schemars(extend("format" = "secret"))]
+    token: String,
+}
+
+async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: NewToken) -> Result<Issued> {
+    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    if !(1..=100).contains(&name.trim().chars().count()) {
+        return Err(invalid("the name must have 1 to 100 characters"));
+    }
+    let grant = Grant { role, domain: domain.map(|domain| domain.to_string()) };
+    let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
+    let token = call.issue("api", name.trim(), call.caller.account.as_ref(), &grant, lifetime).await?;
+    Ok(Issued { id: tokens::digest(&token)[..ID_DIGITS].into(), token })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneToken {
+    /// The token's id.
+    id: String,
+    /// The domain that the token is limited to, if any.
+    domain: Option<Domain>,
+}
+
+async fn revoke_token(call: Call, OneToken { id, domain }: OneToken) -> Result<Done> {
+    let sql = "DELETE FROM admin_tokens WHERE kind = 'api' AND substr(hash, 1, 12) = $1 AND $2 IN ('', domain) RETURNING name";
+    let row = call.store.query(sql, &[id.as_str().into(), or_empty(&domain).into()]).await?.pop();
+    done(format!("Revoked the token {:?}.", row.ok_or_else(|| missing(format!("token {id:?}")))?.text("name")?))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct AuditSearch {
+    /// Text to look for in the actor, the command or its input.
+    search: Option<String>,
+    #[serde(flatten)]
+    list: List,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Entry {
+    time: Time,
+    actor: String,
+    via: String,
+    command: String,
+    #[schemars(extend("format" = "json"))]
+    input: String,
+    /// `done`, `failed` with the cause, or `started` if the outcome is unknown.
+    outcome: String,
+    #[serde(skip)]
+    id: u64,
+}
+
+async fn audit(call: Call, AuditSearch { search, list: List { domain, paging } }: AuditSearch) -> Result<Page<Entry>> {
+    macro_rules! select {
+        ($condition:literal) => {
+            concat!(
+                "SELECT id, at, actor, via, command, input, outcome FROM audit_log WHERE ",
+                $condition,
+                " AND id <= $2 AND (actor || ' ' || command || ' ' || input) LIKE $3 ESCAPE '!' ORDER BY id DESC LIMIT $4"
+            )
+        };
+    }
+    let sql = if domain.is_some() { select!("domain = $1") } else { select!("$1 = ''") };
+    let pattern =
+        format!("%{}%", search.unwrap_or_default().trim().replace('!', "!!").replace('%', "!%").replace('_', "!_"));
+    let params =
+        [or_empty(&domain).into(), paging.start_number()?.into(), pattern.as_str().into(), paging.fetch().into()];
+    let entry = |row: &Record| {
+        Ok(Entry {
+            time: Time(row.number("at")?),
+            actor: row.text("actor")?,
+            via: row.text("via")?,
+            command: row.text("command")?,
+            input: row.text("input")?,
+            outcome: row.text("outcome")?,
+            id: row.number("id")?,
+        })
+    };
+    let entries = call.store.query(sql, &params).await?.iter().map(entry).collect::<Result<_>>()?;
+    Ok(paging.page(entries, |entry| entry.id.to_string()))
+}
+
+#[derive(Serialize, JsonSchema)]
+struct SetupLink {
+    #[schemars(extend("format" = "secret"))]
+    link: String,
+}
+
+async fn setup(call: Call, _: Nothing) -> Result<SetupLink> {
+    let text = "there is an administrator already; use `vesta ctl role grant` and `vesta ctl user passwd`";
+    Ok(SetupLink { link: call.setup_link().await?.ok_or_else(|| ErrorKind::Conflict.because(text))? })
+}

@@ -1,0 +1,129 @@
+//! The history that `statistics` keeps.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::OneDomain;
+use crate::access::Role::{Operator, Viewer};
+use crate::error::Result;
+use crate::peers::Request;
+use crate::registry::{Call, Registry};
+use crate::statistics;
+use crate::types::{DAY_MS, Day, Domain, Done, Page, done, now};
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add("analytics.daily", "GET /domains/{domain}/analytics/daily", Viewer, "Daily figures", daily);
+    registry.add("analytics.rooms", "GET /domains/{domain}/analytics/rooms", Viewer, "Busiest rooms", rooms);
+    registry.add(
+        "analytics.clients",
+        "GET /domains/{domain}/analytics/clients",
+        Viewer,
+        "Client software. Counts the users of the last 30 days by their last client.",
+        clients,
+    );
+    registry.add(
+        "analytics.refresh",
+        "POST /domains/{domain}/analytics/refresh",
+        Operator,
+        "Refresh. Updates today's figures now. Storage follows in the background.",
+        refresh,
+    );
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Range {
+    /// The domain.
+    domain: Domain,
+    /// How many days to include, at most 3660. Default: 30.
+    days: Option<u16>,
+}
+
+impl Range {
+    fn first_day(&self) -> u64 {
+        now() / DAY_MS + 1 - u64::from(self.days.unwrap_or(30).clamp(1, 3660))
+    }
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Figures {
+    day: Day,
+    daily_active: u64,
+    /// Accounts with a session in the 30 days up to this one.
+    monthly_active: u64,
+    /// Messages with a body that the domain's users have sent.
+    messages: u64,
+    logins: u64,
+    new_accounts: u64,
+    accounts: u64,
+    /// Stored messages, vCards and pubsub items, without indexes and uploaded files.
+    #[schemars(extend("format" = "bytes"))]
+    storage: u64,
+}
+
+async fn daily(call: Call, range: Range) -> Result<Page<Figures>> {
+    call.check_host(range.domain.as_str())?;
+    let sql = "SELECT day, metric, value FROM statistics WHERE domain = $1 AND day >= $2 AND metric IN \
+               ('daily_active', 'monthly_active', 'messages', 'logins', 'new_accounts', 'accounts', 'storage')";
+    let (first, mut values) = (range.first_day(), std::collections::BTreeMap::new());
+    for row in call.store.query(sql, &[range.domain.as_str().into(), first.into()]).await? {
+        values.insert((row.number("day")?, row.text("metric")?), row.number("value")?);
+    }
+    let figures = |day| {
+        let value = |metric: &str| values.get(&(day, metric.to_owned())).copied().unwrap_or(0);
+        Figures {
+            day: Day(day),
+            daily_active: value("daily_active"),
+            monthly_active: value("monthly_active"),
+            messages: value("messages"),
+            logins: value("logins"),
+            new_accounts: value("new_accounts"),
+            accounts: value("accounts"),
+            storage: value("storage"),
+        }
+    };
+    Ok((first..=now() / DAY_MS).rev().map(figures).collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Room {
+    #[schemars(extend("format" = "room"))]
+    room: String,
+    messages: u64,
+}
+
+async fn rooms(call: Call, range: Range) -> Result<Page<Room>> {
+    call.check_host(range.domain.as_str())?;
+    let sql = "SELECT subject, CAST(SUM(value) AS BIGINT) AS total FROM statistics WHERE domain = $1 AND metric = 'room' AND day >= $2 \
+               GROUP BY subject ORDER BY total DESC, subject LIMIT 20";
+    let rows = call.store.query(sql, &[range.domain.as_str().into(), range.first_day().into()]).await?;
+    rows.iter().map(|row| Ok(Room { room: row.text("subject")?, messages: row.number("total")? })).collect()
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Client {
+    client: String,
+    users: u64,
+}
+
+async fn clients(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<Client>> {
+    call.check_host(domain.as_str())?;
+    let sql = "SELECT subject, value FROM statistics WHERE domain = $1 AND metric = 'client' \
+               AND day = (SELECT MAX(day) FROM statistics WHERE domain = $1 AND metric = 'client') ORDER BY value DESC, subject";
+    let rows = call.store.query(sql, &[domain.as_str().into()]).await?;
+    rows.iter().map(|row| Ok(Client { client: row.text("subject")?, users: row.number("value")? })).collect()
+}
+
+async fn refresh(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
+    call.check_host(domain.as_str())?;
+    call.gather::<()>(Request::FlushStatistics).await?;
+    statistics::roll_up(&call, domain.as_str()).await?;
+    if call.count(&format!("storage of {domain}"), 600).await? == 1 {
+        let admin = call.admin.clone();
+        call.router.spawn(async move {
+            if let Err(error) = statistics::measure_storage(&admin, domain.as_str()).await {
+                tracing::warn!(%domain, %error, "cannot measure the domain's storage");
+            }
+        });
+    }
+    done("Updated today's figures.")
+}

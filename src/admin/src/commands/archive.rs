@@ -1,0 +1,260 @@
+//! Users' content: archives, and live traces of stanzas. Every access is recorded in the audit log.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::log::{LogId, LogQuery, View};
+use vesta_engine::{Store, Timestamp};
+use vesta_xmpp::{BareJid, Element, ns};
+
+use super::{OneAccount, attribute, users};
+use crate::Admin;
+use crate::access::Role::{Administrator, Operator};
+use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::peers::Request;
+use crate::registry::{Call, Effect, Registry};
+use crate::types::{Account, Address, DAY_MS, Day, Domain, Done, Page, Paging, Period, Room, Time, done};
+
+const TRACE_MAX: Duration = Duration::from_secs(3600);
+const EVERYTHING: LogQuery =
+    LogQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 500, backwards: true };
+
+pub(super) fn register(registry: &mut Registry) {
+    registry
+        .add(
+            "archive.search",
+            "GET /archive",
+            Administrator,
+            "Archive search. Each search is recorded with its reason.",
+            search,
+        )
+        .effect = Effect::AuditedRead;
+    registry.add(
+        "archive.reindex",
+        "POST /domains/{domain}/search-index",
+        Administrator,
+        "Index old messages. Adds the messages from before storage.search_index was set, in the background.",
+        reindex,
+    );
+    registry.add("room.history", "GET /rooms/{room}/history", Operator, "History", history).effect =
+        Effect::AuditedRead;
+    registry.add(
+        "stanzas.trace",
+        "PUT /users/{account}/trace",
+        Operator,
+        "Start trace. Records the structure of the account's stanzas, without their text.",
+        trace,
+    );
+    registry.add("stanzas.list", "GET /users/{account}/trace", Operator, "Traced stanzas", stanzas);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Query {
+    /// The domain.
+    domain: Domain,
+    /// Why you search. It is recorded in the audit log.
+    reason: String,
+    /// Words that the message must all contain.
+    text: Option<String>,
+    /// Search this account's archive.
+    account: Option<Account>,
+    /// Search this room's archive.
+    room: Option<Room>,
+    /// The other participant of the account's conversation.
+    with: Option<Address>,
+    /// The first day, in UTC.
+    start: Option<Day>,
+    /// The last day, in UTC.
+    end: Option<Day>,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Message {
+    time: Time,
+    from: String,
+    to: String,
+    body: String,
+    /// The account or room whose archive has this copy.
+    archive: String,
+    #[serde(skip)]
+    id: LogId,
+}
+
+fn message(archive: &str, id: LogId, stanza: &[u8]) -> Message {
+    let stanza = Element::parse(stanza).unwrap_or_else(|_| Element::new(ns::CLIENT, "message"));
+    let body = stanza.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();
+    let to = stanza.attribute("to").unwrap_or(archive).into();
+    Message { time: Time(id.at().0), from: attribute(&stanza, "from"), to, body, archive: archive.into(), id }
+}
+
+/// The cursor is the first message of the page, as `ID ARCHIVE`. Returns the bounds just above it.
+fn upper_bound(paging: &Paging, end: LogId) -> Result<(LogId, String)> {
+    let Some(cursor) = &paging.cursor else { return Ok((end, String::new())) };
+    let parsed =
+        cursor.split_once(' ').and_then(|(id, archive)| Some((LogId(id.parse().ok()?), format!("{archive} "))));
+    parsed.ok_or_else(|| invalid("invalid cursor"))
+}
+
+fn page(paging: &Paging, messages: Vec<Message>) -> Page<Message> {
+    paging.page(messages, |message| format!("{} {}", message.id.0, message.archive))
+}
+
+fn no_index() -> crate::Error {
+    invalid("a search for text needs storage.search_index; without it, name an account or a room")
+}
+
+/// One archive's messages, newest first.
+async fn read(
+    call: &Call,
+    owner: &BareJid,
+    mut query: LogQuery,
+    text: Option<&str>,
+    paging: &Paging,
+) -> Result<Page<Message>> {
+    if paging.cursor.is_some() {
+        query.before = Some(LogId(upper_bound(paging, LogId(0))?.0.0.saturating_add(1)));
+    }
+    query.limit = paging.fetch() as u32;
+    if let Some(text) = text {
+        query.ids = Some(call.store.log_search(owner, text, &query).await?.ok_or_else(no_index)?);
+    }
+    let messages = call.store.log_page(owner, &query).await?;
+    Ok(page(paging, messages.iter().rev().map(|it| message(owner.as_str(), it.id, &it.stanza)).collect()))
+}
+
+async fn search(
+    call: Call,
+    Query { domain, reason, text, account, room, with, start, end, paging }: Query,
+) -> Result<Page<Message>> {
+    call.check_host(domain.as_str())?;
+    if reason.trim().is_empty() {
+        return Err(invalid("a search needs a reason"));
+    }
+    let first_of = |day: u64| LogId::first_of(Timestamp(day * DAY_MS));
+    let after = start.map(|day| LogId(first_of(day.0).0.saturating_sub(1)));
+    let before = end.map(|day| first_of(day.0 + 1));
+    let query = LogQuery { peer: with.map(|with| with.0), after, before, ..EVERYTHING };
+    match (account.map(|it| it.0), room.map(|it| it.0), text) {
+        (Some(_), Some(_), _) => Err(invalid("name either an account or a room")),
+        (Some(owner), None, text) | (None, Some(owner), text) => {
+            read(&call, &owner, query, text.as_deref(), &paging).await
+        }
+        _ if query.peer.is_some() => Err(invalid("`with` needs an account")),
+        (None, None, None) => Err(invalid("name an account, a room or some text")),
+        _ if !call.store.has_search_index() => Err(no_index()),
+        (None, None, Some(text)) => {
+            let rooms = call.service("muc", domain.as_str()).unwrap_or_else(|_| domain.0.clone());
+            let (id, owner) = upper_bound(&paging, before.unwrap_or(LogId(u64::MAX)))?;
+            let domains = [domain.as_str(), rooms.as_str()];
+            let found = call
+                .store
+                .search_domains(domains, &text, after.unwrap_or_default(), (id, &owner), paging.fetch() as u32)
+                .await?;
+            Ok(page(&paging, found.iter().map(|it| message(&it.owner, it.id, &it.stanza)).collect()))
+        }
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct History {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+async fn history(call: Call, History { room, paging }: History) -> Result<Page<Message>> {
+    if call.service("muc", room.domain())?.as_str() != room.domain() || !call.store.account_exists(&room).await? {
+        return Err(missing(format!("room {room}")));
+    }
+    read(&call, &room, EVERYTHING, None, &paging).await
+}
+
+async fn reindex(call: Call, super::OneDomain { domain }: super::OneDomain) -> Result<Done> {
+    call.check_host(domain.as_str())?;
+    if !call.store.has_search_index() {
+        return Err(ErrorKind::Conflict.because("storage.search_index is off"));
+    }
+    let (admin, rooms) = (call.admin.clone(), call.service("muc", domain.as_str()).ok());
+    call.router.spawn(async move {
+        for domain in [domain.0].into_iter().chain(rooms) {
+            match index_domain(&admin, domain.as_str()).await {
+                Ok(messages) => tracing::info!(%domain, messages, "indexed the archived messages"),
+                Err(error) => tracing::warn!(%domain, %error, "cannot index the archived messages; start it again"),
+            }
+        }
+    });
+    done("Indexing has begun. The log says when it is complete.")
+}
+
+async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
+    let (mut after, mut count) = (None, 0);
+    loop {
+        let accounts = admin.store.accounts(domain, after.as_ref(), 500).await?;
+        let Some(last) = accounts.last() else { return Ok(count) };
+        after = Some(last.account.clone());
+        for record in &accounts {
+            let mut query = EVERYTHING;
+            while let messages = admin.store.log_page(&record.account, &query).await?
+                && let Some(first) = messages.first()
+            {
+                admin.store.index_messages(&record.account, &messages).await?;
+                (query.before, count) = (Some(first.id), count + messages.len());
+            }
+        }
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Trace {
+    /// The account, as user@domain.
+    account: Account,
+    /// How long to trace, at most 1h. 0s stops the trace. Default: 10min.
+    duration: Option<Period>,
+}
+
+async fn trace(call: Call, Trace { account, duration }: Trace) -> Result<Done> {
+    users::check(&call, &account).await?;
+    let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
+    if duration > TRACE_MAX {
+        return Err(invalid("a trace may last at most one hour"));
+    }
+    if call.gather::<bool>(Request::Trace { account: account.clone(), duration }).await?.contains(&false) {
+        return Err(ErrorKind::Conflict.because("too many accounts are being traced"));
+    }
+    done(if duration.is_zero() {
+        format!("Stopped tracing {account}.")
+    } else {
+        format!("Tracing {account} for {}.", Period(duration))
+    })
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Stanza {
+    time: Time,
+    resource: String,
+    /// `sent` or `received`, as the client sees it.
+    direction: String,
+    #[schemars(extend("format" = "xml"))]
+    stanza: String,
+}
+
+pub(crate) fn local_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
+    let stanzas = admin.router.inspection.tap.stanzas(account).into_iter().rev().map(|it| Stanza {
+        time: Time(it.at.0),
+        resource: it.session.resource().into(),
+        direction: if it.is_from_client { "sent" } else { "received" }.into(),
+        stanza: it.xml,
+    });
+    stanzas.collect()
+}
+
+async fn stanzas(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Stanza>> {
+    let mut page: Page<_> =
+        call.gather::<Vec<Stanza>>(Request::Stanzas(account)).await?.into_iter().flatten().collect();
+    page.items.sort_by_key(|stanza| std::cmp::Reverse(stanza.time.0));
+    Ok(page)
+}

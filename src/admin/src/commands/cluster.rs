@@ -1,0 +1,277 @@
+//! The cluster: its load, nodes, shards, certificates and warnings.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_wire::NodeId;
+use vesta_wire::administration::{ClusterCommand, ClusterStatus, GroupStatus};
+
+use super::Nothing;
+use crate::access::Role::{Administrator, Operator, Viewer};
+use crate::error::{ErrorKind, Result, missing};
+use crate::nodes::{Load, Order, Warning};
+use crate::peers::Request;
+use crate::registry::{Call, Effect, Registry};
+use crate::types::{Done, Page, Paging, Time, done, matches};
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add("cluster.load", "GET /cluster/load", Viewer, "Load", load);
+    registry.add("cluster.samples", "GET /cluster/samples", Viewer, "Last five minutes", samples);
+    registry.add("cluster.health", "GET /cluster", Viewer, "Health", health);
+    registry.add("cluster.managers", "GET /cluster/managers", Viewer, "Connection managers", managers);
+    registry.add("cluster.routers", "GET /cluster/routers", Viewer, "Session routers", routers);
+    registry.add("cluster.shards", "GET /cluster/shards", Viewer, "Shards", shards);
+    registry.add("cluster.certificates", "GET /cluster/certificates", Viewer, "Certificates", certificates);
+    registry.add("cluster.warnings", "GET /cluster/warnings", Operator, "Recent warnings", warnings);
+    registry.add(
+        "cluster.drain",
+        "DELETE /cluster/managers/{manager}",
+        Operator,
+        "Drain. The connection manager moves its clients to the others, and exits.",
+        drain,
+    );
+    registry.add(
+        "cluster.decommission",
+        "DELETE /cluster/routers/{router}",
+        Operator,
+        "Decommission. The router's shards move to the others, and it leaves the cluster.",
+        decommission,
+    );
+    registry
+        .add("cluster.size", "PUT /cluster/size", Operator, "Set size. Surplus routers are decommissioned.", resize)
+        .effect = Effect::Destructive;
+    registry
+        .add(
+            "cluster.restart",
+            "POST /cluster/restart",
+            Administrator,
+            "Restart. Restarts the single process, or all connection managers at once.",
+            restart,
+        )
+        .effect = Effect::Destructive;
+    registry
+        .add(
+            "cluster.shutdown",
+            "POST /cluster/shutdown",
+            Administrator,
+            "Shut down. Stops the single process, or all connection managers. A supervisor may start them again.",
+            shutdown,
+        )
+        .effect = Effect::Destructive;
+}
+
+async fn load(call: Call, _: Nothing) -> Result<Load> {
+    Ok(call.nodes.total())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Sample {
+    time: Time,
+    #[serde(flatten)]
+    load: Load,
+}
+
+async fn samples(call: Call, _: Nothing) -> Result<Page<Sample>> {
+    Ok(call.nodes.samples().into_iter().rev().map(|(time, load)| Sample { time: Time(time), load }).collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Health {
+    /// `healthy`, `changing` while shards move, or `degraded`.
+    status: &'static str,
+    version: String,
+    feature_level: u32,
+    /// The most routers that the cluster is to have.
+    size: Option<u32>,
+    shards_moving: u32,
+    shards_without_leader: usize,
+    database: String,
+}
+
+async fn health(call: Call, _: Nothing) -> Result<Health> {
+    let status = call.backend.cluster_status().await?;
+    let leaderless = status.groups.iter().filter(|group| group.leader.is_none()).count();
+    let is_degraded =
+        leaderless > 0 || !status.database.reachable || status.routers.iter().any(|it| it.problem.is_some());
+    Ok(Health {
+        status: match (is_degraded, status.is_settled()) {
+            (true, _) => "degraded",
+            (false, true) => "healthy",
+            (false, false) => "changing",
+        },
+        database: if status.database.reachable { status.database.note } else { "unavailable".into() },
+        version: status.version,
+        feature_level: status.level,
+        size: status.size,
+        shards_moving: status.unsettled,
+        shards_without_leader: leaderless,
+    })
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Manager {
+    manager: String,
+    version: String,
+    #[serde(flatten)]
+    load: Load,
+}
+
+async fn managers(call: Call, _: Nothing) -> Result<Page<Manager>> {
+    Ok(call
+        .nodes
+        .reports()
+        .into_iter()
+        .map(|(manager, it)| Manager { manager, version: it.version, load: it.load })
+        .collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Router {
+    router: String,
+    /// `ready`, `leaving`, `not ready` or `unreachable`.
+    status: &'static str,
+    address: String,
+    zone: String,
+    replicas: usize,
+    leads: usize,
+    problem: Option<String>,
+}
+
+fn shard_groups(status: &ClusterStatus) -> impl Iterator<Item = &GroupStatus> {
+    status.groups.iter().filter(|group| group.shard.is_some())
+}
+
+async fn routers(call: Call, _: Nothing) -> Result<Page<Router>> {
+    let status = call.backend.cluster_status().await?;
+    let routers = status.routers.iter().map(|it| Router {
+        router: it.name.clone(),
+        status: match (it.reachable, it.leaves, &it.problem) {
+            (false, ..) => "unreachable",
+            (_, true, _) => "leaving",
+            (.., Some(_)) => "not ready",
+            _ => "ready",
+        },
+        address: it.address.clone(),
+        zone: it.zone.clone(),
+        replicas: shard_groups(&status).filter(|group| group.voters.contains(&it.node)).count(),
+        leads: shard_groups(&status).filter(|group| group.leader == Some(it.node)).count(),
+        problem: it.problem.clone(),
+    });
+    Ok(routers.collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Shard {
+    shard: u32,
+    leader: Option<String>,
+    term: u64,
+    replicas: Vec<String>,
+    moving_to: Vec<String>,
+    /// Known only if the answering router has a replica.
+    sessions: Option<u64>,
+}
+
+async fn shards(call: Call, paging: Paging) -> Result<Page<Shard>> {
+    let status = call.backend.cluster_status().await?;
+    let name = |node: &NodeId| {
+        status.routers.iter().find(|it| it.node == *node).map_or_else(|| node.to_string(), |it| it.name.clone())
+    };
+    let shards = shard_groups(&status).map(|group| Shard {
+        shard: group.shard.map_or(0, |shard| shard.0),
+        leader: group.leader.as_ref().map(name),
+        term: group.term.0,
+        replicas: group.voters.iter().map(name).collect(),
+        moving_to: group.next.iter().map(name).collect(),
+        sessions: group.sessions,
+    });
+    Ok(paging.select(shards, |it| format!("{:04}", it.shard)))
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Certificate {
+    name: String,
+    manager: String,
+    /// `valid`, `expiring` within 14 days, or `expired`.
+    status: &'static str,
+    expires: Time,
+}
+
+async fn certificates(call: Call, paging: Paging) -> Result<Page<Certificate>> {
+    let mut certificates = Vec::new();
+    for (manager, report) in call.nodes.reports() {
+        for (name, expires) in report.certificates {
+            let expires = u64::try_from(expires).unwrap_or(0) * 1000;
+            let status = match expires.checked_sub(crate::types::now()).map(|left| left / crate::types::DAY_MS) {
+                None => "expired",
+                Some(..14) => "expiring",
+                Some(_) => "valid",
+            };
+            certificates.push(Certificate { name, manager: manager.clone(), status, expires: Time(expires) });
+        }
+    }
+    Ok(paging.select(certificates, |it| format!("{} {}", it.name, it.manager)))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Warnings {
+    /// Text to look for in the node's name or the message.
+    search: Option<String>,
+}
+
+async fn warnings(call: Call, Warnings { search }: Warnings) -> Result<Page<Warning>> {
+    let mut warnings: Vec<_> = call.gather::<Vec<Warning>>(Request::Warnings).await?.into_iter().flatten().collect();
+    for (node, report) in call.nodes.reports() {
+        warnings.extend(report.warnings.into_iter().map(|warning| Warning { node: node.clone(), ..warning }));
+    }
+    warnings.retain(|it| matches(search.as_deref(), &format!("{} {}", it.node, it.message)));
+    warnings.sort_by_key(|warning| std::cmp::Reverse(warning.time.0));
+    Ok(warnings.into_iter().take(300).collect())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneManager {
+    /// The connection manager's name.
+    manager: String,
+}
+
+async fn drain(call: Call, OneManager { manager }: OneManager) -> Result<Done> {
+    if call.nodes.reports().iter().all(|(name, _)| *name == manager) {
+        return Err(ErrorKind::Conflict.because("no other connection manager could take the clients"));
+    }
+    match call.nodes.order(Some(&manager), Order::Stop) {
+        0 => Err(missing(format!("connection manager {manager:?}"))),
+        _ => done(format!("{manager} is being drained.")),
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneRouter {
+    /// The router's name.
+    router: String,
+}
+
+async fn decommission(call: Call, OneRouter { router }: OneRouter) -> Result<Done> {
+    call.backend.order(ClusterCommand::Decommission { router: router.clone() }).await?;
+    done(format!("{router} is handing over its shards."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Size {
+    /// The most routers that the cluster is to have. Without it, there is no maximum.
+    routers: Option<u32>,
+}
+
+async fn resize(call: Call, Size { routers }: Size) -> Result<Done> {
+    call.backend.order(ClusterCommand::Resize { size: routers }).await?;
+    done(routers.map_or_else(
+        || "The cluster has no maximum size.".into(),
+        |size| format!("The cluster has at most {size} routers."),
+    ))
+}
+
+async fn restart(call: Call, _: Nothing) -> Result<Done> {
+    done(format!("Restarting {} nodes.", call.nodes.order(None, Order::Restart)))
+}
+
+async fn shutdown(call: Call, _: Nothing) -> Result<Done> {
+    done(format!("Stopping {} nodes.", call.nodes.order(None, Order::Stop)))
+}

@@ -1,0 +1,158 @@
+//! Virtual hosts and settings.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::Store;
+
+use super::or_empty;
+use crate::access::Role::{Administrator, Viewer};
+use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::registry::{Call, Effect, Registry};
+use crate::settings::{HOST, Setting, Source};
+use crate::types::{Domain, Done, Page, Paging, Prose, done, matches};
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add("domain.list", "GET /domains", Viewer, "Domains", list);
+    registry.add(
+        "domain.add",
+        "POST /domains",
+        Administrator,
+        "Add domain. All nodes serve it within seconds, with a self-signed or ACME certificate.",
+        add,
+    );
+    registry.add(
+        "domain.remove",
+        "DELETE /domains/{name}",
+        Administrator,
+        "Remove domain. It must have no accounts and no rooms.",
+        remove,
+    );
+    registry.add(
+        "setting.list",
+        "GET /settings",
+        Viewer,
+        "Settings. The configuration file wins where it sets a key.",
+        settings,
+    );
+    registry.add(
+        "setting.set",
+        "PUT /settings/{key}",
+        Administrator,
+        "Change. The new value reaches all nodes within seconds.",
+        set,
+    );
+    registry.add("setting.reset", "DELETE /settings/{key}", Administrator, "Reset", reset).effect = Effect::Change;
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Host {
+    name: String,
+    source: Source,
+}
+
+async fn list(call: Call, paging: Paging) -> Result<Page<Host>> {
+    let entries = call.entries().await?;
+    let host = |name: String| {
+        let is_added = entries.iter().any(|entry| entry.key == HOST && entry.scope == name);
+        Host { name, source: if is_added { Source::Database } else { Source::File } }
+    };
+    Ok(paging.select(call.hosts().into_iter().map(host), |host| host.name.clone()))
+}
+
+/// Its field is not called `domain`, because a domain's own administrator may not run these commands.
+#[derive(Deserialize, JsonSchema)]
+struct OneHost {
+    /// The domain.
+    name: Domain,
+}
+
+async fn add(call: Call, OneHost { name }: OneHost) -> Result<Done> {
+    if let Some(host) = call.host_of(name.as_str()) {
+        return Err(ErrorKind::Conflict.because(format!("{name} is served already, by {host}")));
+    }
+    call.put_entry(name.as_str(), HOST, Some("")).await?;
+    done(format!("Added {name}."))
+}
+
+async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
+    call.check_host(name.as_str())?;
+    if !call.entries().await?.iter().any(|entry| entry.key == HOST && entry.scope == name.as_str()) {
+        return Err(ErrorKind::Conflict.because(format!("{name} is in the configuration file; remove it there")));
+    }
+    for domain in [name.0.clone()].into_iter().chain(call.service("muc", name.as_str())) {
+        if let Some(record) = call.store.accounts(domain.as_str(), None, 1).await?.first() {
+            return Err(
+                ErrorKind::Conflict.because(format!("{name} still has accounts or rooms, such as {}", record.account))
+            );
+        }
+    }
+    for sql in [
+        "DELETE FROM admin_roles WHERE domain = $1",
+        "DELETE FROM admin_tokens WHERE domain = $1",
+        "DELETE FROM runtime_settings WHERE scope = $1 AND key <> 'ban'",
+    ] {
+        call.store.query(sql, &[name.as_str().into()]).await?;
+    }
+    call.refresh_settings().await?;
+    done(format!("Removed {name}."))
+}
+
+async fn describe(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
+    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    let domain = domain.as_ref().map(|domain| domain.as_str());
+    let described = call.configuration.describe(&call.entries().await?, domain);
+    // Rows that this configuration cannot take must still be listed, so that they can be reset.
+    described.or_else(|_| call.configuration.describe(&[], None)).map_err(invalid)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Settings {
+    /// The settings of this domain, instead of those for all.
+    domain: Option<Domain>,
+    /// Text to look for in the key or its description.
+    search: Option<String>,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+async fn settings(call: Call, Settings { domain, search, paging }: Settings) -> Result<Page<Setting>> {
+    let all = describe(&call, &domain).await?.into_iter();
+    Ok(paging.select(all.filter(|it| matches(search.as_deref(), &format!("{} {}", it.key, it.description))), |it| {
+        it.key.clone()
+    }))
+}
+
+pub(super) async fn change(call: &Call, domain: &Option<Domain>, key: &str, value: Option<&str>) -> Result<()> {
+    let setting = describe(call, domain).await?.into_iter().find(|setting| setting.key == key);
+    let setting = setting.ok_or_else(|| missing(format!("setting {key:?} that can change at run time")))?;
+    if setting.source == Source::File && value.is_some() {
+        return Err(ErrorKind::Conflict.because(format!("the configuration file sets {key}, and the file wins")));
+    }
+    call.put_entry(or_empty(domain), key, value).await
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Key {
+    /// The setting's key.
+    key: String,
+    /// Only for this domain.
+    domain: Option<Domain>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewValue {
+    #[serde(flatten)]
+    of: Key,
+    /// The new value. Separate a list by commas.
+    value: Prose,
+}
+
+async fn set(call: Call, NewValue { of, value }: NewValue) -> Result<Done> {
+    change(&call, &of.domain, &of.key, Some(&value)).await?;
+    done(format!("Changed {}.", of.key))
+}
+
+async fn reset(call: Call, Key { key, domain }: Key) -> Result<Done> {
+    change(&call, &domain, &key, None).await?;
+    done(format!("Reset {key}."))
+}

@@ -1,0 +1,268 @@
+//! Sessions, and messages to users.
+
+use std::collections::{BTreeMap, HashSet};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::Session;
+use vesta_router::inspection::SessionView;
+use vesta_wire::administration::AccountAction;
+use vesta_xmpp::{Element, ns};
+
+use super::{domains, users};
+use crate::Admin;
+use crate::access::Role::{Operator, UserManager, Viewer};
+use crate::error::{Result, missing};
+use crate::peers::Request;
+use crate::registry::{Call, Registry};
+use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose, Time, done};
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add("session.list", "GET /sessions", Viewer, "Sessions", list);
+    registry.add("session.count", "GET /session-count", Viewer, "Count sessions", count);
+    registry.add("session.show", "GET /sessions/{session}", Viewer, "Session", show);
+    registry.add(
+        "session.close",
+        "DELETE /sessions/{session}",
+        UserManager,
+        "Close. The client is disconnected, and may log in again.",
+        close,
+    );
+    registry.add(
+        "message.send",
+        "POST /messages",
+        UserManager,
+        "Send message. It comes from the user's domain, and waits if the user is offline.",
+        send,
+    );
+    registry.add(
+        "message.broadcast",
+        "POST /broadcasts",
+        Operator,
+        "Broadcast. Sends a message to everyone who is online.",
+        broadcast,
+    );
+    registry.add(
+        "message.motd",
+        "PUT /domains/{domain}/motd",
+        Operator,
+        "Message of the day. Each user gets it once, when they next come online.",
+        motd,
+    );
+    registry.add(
+        "message.welcome",
+        "PUT /domains/{domain}/welcome",
+        Operator,
+        "Welcome message. Users get it when they first come online.",
+        welcome,
+    );
+}
+
+#[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Filter {
+    /// Only this domain's sessions.
+    pub(super) domain: Option<Domain>,
+    /// Only this account's sessions.
+    pub(super) account: Option<Account>,
+    /// The beginning of the address.
+    pub(super) search: Option<String>,
+    /// Only sessions that are away, or only those that are not.
+    pub(super) away: Option<bool>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Row {
+    #[schemars(extend("format" = "session"))]
+    session: String,
+    /// `online`, `chat`, `away`, `xa`, `dnd`, `unavailable`, or `detached` while it awaits resumption.
+    presence: String,
+    status_text: String,
+    client: String,
+    manager: String,
+    since: Time,
+    priority: Option<i8>,
+    shard: u32,
+    resumable: bool,
+}
+
+fn presence_text(session: &Session, name: &str) -> Option<String> {
+    session.available.as_ref()?.stanza.to_element().ok()?.child(ns::CLIENT, name).map(Element::text)
+}
+
+impl Filter {
+    fn visit(&self, admin: &Admin, mut visit: impl FnMut(SessionView<'_>)) {
+        let prefix = self.search.as_deref().unwrap_or_default().trim();
+        let prefix = prefix
+            .split_once('/')
+            .map_or_else(|| prefix.to_lowercase(), |(bare, resource)| format!("{}/{resource}", bare.to_lowercase()));
+        admin.router.visit_sessions(self.account.as_deref(), |view| {
+            let (jid, is_away) =
+                (&view.session.jid, || matches!(presence_text(view.session, "show").as_deref(), Some("away" | "xa")));
+            if jid.as_str().starts_with(&prefix)
+                && self.domain.as_ref().is_none_or(|domain| domain.as_str() == jid.domain())
+                && self.away.is_none_or(|away| away == is_away())
+            {
+                visit(view);
+            }
+        });
+    }
+}
+
+/// This router's first `limit` sessions from the address `from` on.
+pub(crate) fn local_page(admin: &Admin, filter: &Filter, from: &str, limit: usize) -> Vec<Row> {
+    let mut first = BTreeMap::new();
+    filter.visit(admin, |SessionView { session, manager, shard, is_resumable, is_detached }| {
+        let jid = session.jid.as_str();
+        if jid >= from
+            && (first.len() < limit
+                || first.last_key_value().is_some_and(|(last, _): (&String, _)| jid < last.as_str()))
+        {
+            first.insert(jid.to_owned(), (session.clone(), manager.to_owned(), shard.0, is_resumable, is_detached));
+            if first.len() > limit {
+                first.pop_last();
+            }
+        }
+    });
+    let row = |(jid, (session, manager, shard, resumable, is_detached)): (String, (Session, _, _, _, bool))| Row {
+        session: jid,
+        presence: match session.available {
+            _ if is_detached => "detached".into(),
+            None => "unavailable".into(),
+            Some(_) => presence_text(&session, "show")
+                .filter(|show| ["chat", "away", "xa", "dnd"].contains(&show.as_str()))
+                .unwrap_or_else(|| "online".into()),
+        },
+        status_text: presence_text(&session, "status").unwrap_or_default().chars().take(500).collect(),
+        client: crate::statistics::client_of(&session),
+        manager,
+        since: Time(session.bound_at.0),
+        priority: session.priority(),
+        shard,
+        resumable,
+    };
+    first.into_iter().map(row).collect()
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct List {
+    #[serde(flatten)]
+    filter: Filter,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+async fn list(call: Call, List { filter, paging }: List) -> Result<Page<Row>> {
+    let request = Request::Sessions { filter, from: paging.start().into(), limit: paging.fetch() as usize };
+    Ok(paging.select(call.gather::<Vec<Row>>(request).await?.into_iter().flatten(), |row| row.session.clone()))
+}
+
+#[derive(Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Count {
+    pub(super) sessions: u64,
+    /// Accounts with at least one of them.
+    users: u64,
+}
+
+pub(crate) fn local_count(admin: &Admin, filter: &Filter) -> Count {
+    let (mut sessions, mut users) = (0, HashSet::new());
+    filter.visit(admin, |view| {
+        sessions += 1;
+        users.insert(view.session.jid.to_bare());
+    });
+    Count { sessions, users: users.len() as u64 }
+}
+
+pub(super) async fn total(call: &Call, filter: Filter) -> Result<Count> {
+    let counts = call.gather::<Count>(Request::CountSessions(filter)).await?;
+    Ok(Count { sessions: counts.iter().map(|it| it.sessions).sum(), users: counts.iter().map(|it| it.users).sum() })
+}
+
+async fn count(call: Call, filter: Filter) -> Result<Count> {
+    total(&call, filter).await
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneSession {
+    /// The session, as user@domain/resource. To close all of an account's sessions, leave the resource out.
+    session: Address,
+}
+
+async fn show(call: Call, OneSession { session }: OneSession) -> Result<Row> {
+    let filter = Filter { account: Some(Account(session.to_bare())), ..Filter::default() };
+    let rows = call.gather::<Vec<Row>>(Request::Sessions { filter, from: session.to_string(), limit: 1 }).await?;
+    rows.into_iter()
+        .flatten()
+        .find(|row| row.session == session.as_str())
+        .ok_or_else(|| missing(format!("session {session}")))
+}
+
+async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
+    call.act(&session.to_bare(), AccountAction::CloseSessions { resource: session.resource().map(str::to_owned) })
+        .await?;
+    done(format!("Closed {session}."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Message {
+    /// The account, or one of its sessions.
+    to: Address,
+    /// The text.
+    body: Prose,
+}
+
+async fn send(call: Call, Message { to, body }: Message) -> Result<Done> {
+    users::check(&call, &Account(to.to_bare())).await?;
+    call.send_message(to.domain(), &body, &[to.to_string()]).await?;
+    done(format!("Sent the message to {to}."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Broadcast {
+    /// The text.
+    body: Prose,
+    /// Only to this domain's users.
+    domain: Option<Domain>,
+}
+
+pub(crate) async fn local_broadcast(admin: &Admin, domain: Option<String>, body: &str) -> Result<usize> {
+    let mut by_host = BTreeMap::<String, Vec<String>>::new();
+    admin.router.visit_sessions(None, |SessionView { session, .. }| {
+        if session.available.is_some() && domain.as_ref().is_none_or(|domain| domain == session.jid.domain()) {
+            by_host.entry(session.jid.domain().into()).or_default().push(session.jid.to_string());
+        }
+    });
+    for (host, sessions) in &by_host {
+        for batch in sessions.chunks(2_000) {
+            admin.send_message(host, body, batch).await?;
+        }
+    }
+    Ok(by_host.values().map(Vec::len).sum())
+}
+
+async fn broadcast(call: Call, Broadcast { body, domain }: Broadcast) -> Result<Done> {
+    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    let counts =
+        call.gather::<usize>(Request::Broadcast { domain: domain.map(|it| it.to_string()), body: body.0 }).await?;
+    done(format!("Sent the message to {} sessions.", counts.iter().sum::<usize>()))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Announcement {
+    /// The domain.
+    domain: Domain,
+    /// The text. Without one, the message is removed.
+    body: Option<Prose>,
+}
+
+async fn announce(call: &Call, key: &str, Announcement { domain, body }: Announcement) -> Result<Done> {
+    domains::change(call, &Some(domain), key, body.as_ref().map(|body| body.as_str())).await?;
+    done(if body.is_some() { "Saved the message." } else { "Removed the message." })
+}
+
+async fn motd(call: Call, announcement: Announcement) -> Result<Done> {
+    announce(&call, "modules.announcements.motd", announcement).await
+}
+
+async fn welcome(call: Call, announcement: Announcement) -> Result<Done> {
+    announce(&call, "modules.announcements.welcome", announcement).await
+}

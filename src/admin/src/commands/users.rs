@@ -1,0 +1,199 @@
+//! Accounts.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_storage::sql::Record;
+use vesta_wire::administration::AccountAction;
+
+use super::profiles::{self, Profile};
+use super::sessions::{self, Filter};
+use super::{OneAccount, OneDomain};
+use crate::access::Role::{self, UserManager, Viewer};
+use crate::error::{Result, invalid, missing};
+use crate::registry::{Call, Effect, Registry};
+use crate::types::{Account, Domain, Done, Page, Paging, Password, Time, done};
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add("user.list", "GET /users", Viewer, "Users", list);
+    registry.add("user.count", "GET /domains/{domain}/user-count", Viewer, "Count users", count);
+    registry.add("user.add", "POST /users", UserManager, "Create user", add);
+    registry.add("user.show", "GET /users/{account}", Viewer, "Account", show);
+    registry.add(
+        "user.passwd",
+        "PUT /users/{account}/password",
+        UserManager,
+        "Set password. The account's sessions are closed.",
+        set_password,
+    );
+    registry.add(
+        "user.lock",
+        "PUT /users/{account}/lock",
+        UserManager,
+        "Lock. The account's sessions are closed, and it cannot log in.",
+        lock,
+    );
+    registry.add("user.unlock", "DELETE /users/{account}/lock", UserManager, "Unlock", unlock).effect = Effect::Change;
+    registry.add(
+        "user.remove",
+        "DELETE /users/{account}",
+        UserManager,
+        "Remove. Deletes the account with its contacts, messages and files.",
+        remove,
+    );
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct List {
+    /// The domain.
+    domain: Domain,
+    /// The beginning of the user name.
+    search: Option<String>,
+    /// Only locked accounts.
+    #[serde(default)]
+    locked: bool,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct User {
+    #[schemars(extend("format" = "account"))]
+    account: String,
+    /// `active` or `locked`.
+    status: &'static str,
+    created: Time,
+    /// When its last session began, or the last midnight that a session lasted over.
+    last_seen: Option<Time>,
+    /// The software of that session.
+    client: Option<String>,
+}
+
+macro_rules! select_users {
+    ($rest:literal) => {
+        concat!(
+            "SELECT a.account, a.created_at, COALESCE(s.seen_at, 0) AS seen_at, s.client, l.account AS locked FROM accounts a \
+             LEFT JOIN account_activity s ON s.account = a.account LEFT JOIN account_locks l ON l.account = a.account WHERE ",
+            $rest
+        )
+    };
+}
+
+fn user(row: &Record) -> Result<User> {
+    Ok(User {
+        account: row.text("account")?,
+        status: if row.optional("locked")?.is_some() { "locked" } else { "active" },
+        created: Time(row.number("created_at")?),
+        last_seen: Some(row.number("seen_at")?).filter(|time| *time > 0).map(Time),
+        client: row.optional("client")?,
+    })
+}
+
+async fn list(call: Call, List { domain, search, locked, paging }: List) -> Result<Page<User>> {
+    call.check_host(domain.as_str())?;
+    let sql = match locked {
+        true => {
+            select_users!("(a.domain || '') = $1 AND l.account >= $2 AND l.account < $3 ORDER BY l.account LIMIT $4")
+        }
+        false => select_users!("a.domain = $1 AND a.account >= $2 AND a.account < $3 ORDER BY a.account LIMIT $4"),
+    };
+    let (from, to) = paging.range(search.as_deref());
+    let params = [domain.as_str().into(), from.as_str().into(), to.as_str().into(), paging.fetch().into()];
+    let users = call.store.query(sql, &params).await?.iter().map(user).collect::<Result<_>>()?;
+    Ok(paging.page(users, |user| user.account.clone()))
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Count {
+    users: u64,
+    locked: u64,
+}
+
+async fn count(call: Call, OneDomain { domain }: OneDomain) -> Result<Count> {
+    call.check_host(domain.as_str())?;
+    let sql = "SELECT COUNT(*) AS users, COUNT(l.account) AS locked FROM accounts a \
+               LEFT JOIN account_locks l ON l.account = a.account WHERE a.domain = $1";
+    let row = call.store.query(sql, &[domain.as_str().into()]).await?.pop().ok_or_else(|| missing("count"))?;
+    Ok(Count { users: row.number("users")?, locked: row.number("locked")? })
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Details {
+    #[serde(flatten)]
+    user: User,
+    role: Option<Role>,
+    sessions: u64,
+    offline_messages: u64,
+}
+
+/// Fails unless the account exists. Rooms and other entities are in the same table.
+pub(super) async fn check(call: &Call, account: &Account) -> Result<Record> {
+    let row = call.store.query(select_users!("a.account = $1"), &[account.as_str().into()]).await?.pop();
+    row.filter(|_| call.check_host(account.domain()).is_ok()).ok_or_else(|| missing(format!("account {account}")))
+}
+
+async fn show(call: Call, OneAccount { account }: OneAccount) -> Result<Details> {
+    let user = user(&check(&call, &account).await?)?;
+    let sql = "SELECT COUNT(*) AS count FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting";
+    let offline_messages =
+        call.store.query(sql, &[account.as_str().into()]).await?.first().map_or(Ok(0), |it| it.number("count"))?;
+    let role = call.grant_of(&account).await?.map(|grant| grant.role);
+    let sessions = sessions::total(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
+    Ok(Details { user, role, sessions, offline_messages })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewUser {
+    /// The account, as user@domain.
+    account: Account,
+    /// The password.
+    password: Password,
+    /// The full name.
+    name: Option<String>,
+    /// The email address.
+    email: Option<String>,
+}
+
+async fn add(call: Call, NewUser { account, password, name, email }: NewUser) -> Result<Done> {
+    call.act(&account, AccountAction::Create { password: password.0 }).await?;
+    if name.is_some() || email.is_some() {
+        let saved = profiles::save(&call, &account, Profile { name, email, ..Profile::default() }).await;
+        saved.map_err(|error| invalid(format!("{account} was created without a profile: {error}")))?;
+    }
+    done(format!("Created {account}."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewPassword {
+    /// The account, as user@domain.
+    account: Account,
+    /// The new password.
+    password: Password,
+}
+
+async fn set_password(call: Call, NewPassword { account, password }: NewPassword) -> Result<Done> {
+    call.act(&account, AccountAction::SetPassword { password: password.0 }).await?;
+    done(format!("{account} has a new password."))
+}
+
+async fn lock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
+    check(&call, &account).await?;
+    if call.caller.account.as_ref() == Some(&account) {
+        return Err(invalid("you cannot lock your own account"));
+    }
+    call.store
+        .query("INSERT INTO account_locks (account) VALUES ($1) ON CONFLICT DO NOTHING", &[account.as_str().into()])
+        .await?;
+    call.act(&account, AccountAction::CloseSessions { resource: None }).await?;
+    done(format!("Locked {account}."))
+}
+
+async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
+    check(&call, &account).await?;
+    call.store.query("DELETE FROM account_locks WHERE account = $1", &[account.as_str().into()]).await?;
+    done(format!("Unlocked {account}."))
+}
+
+async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
+    call.act(&account, AccountAction::Remove).await?;
+    done(format!("Removed {account}."))
+}

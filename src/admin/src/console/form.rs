@@ -1,0 +1,200 @@
+//! A command's form, and its submission. Parameters that begin with an underscore are the console's own.
+
+use askama::Template;
+use axum::extract::Path;
+use axum::http::StatusCode;
+use axum::response::Response;
+
+use super::login::{Visit, local, redirect_with_notice};
+use super::{Frame, Link, pages, panel, render, sentence, url};
+use crate::error::{Result, invalid};
+use crate::registry::{Command, Effect, Field, Kind, command, commands, text_of};
+use crate::{Error, ErrorKind};
+
+/// The most rows of one bulk action.
+const BULK_MAX: usize = 1_000;
+
+/// One field of a form.
+#[derive(Template)]
+#[template(path = "control.html")]
+pub(super) struct Control {
+    id: String,
+    name: String,
+    label: String,
+    help: String,
+    /// An `input` type, `textarea`, `select`, or `fixed` for a value that cannot be edited.
+    kind: &'static str,
+    value: String,
+    choices: Vec<String>,
+    is_required: bool,
+}
+
+impl Control {
+    pub(super) fn new(field: &Field, values: &[(String, String)], form: usize) -> Self {
+        let kind = match (field.kind, field.format.as_str()) {
+            _ if !field.choices.is_empty() => "select",
+            (Kind::List, _) | (_, "multiline") => "textarea",
+            (Kind::Flag, _) => "checkbox",
+            (Kind::Number, _) => "number",
+            (_, "password") => "password",
+            (_, "date") => "date",
+            _ => "text",
+        };
+        let values = values
+            .iter()
+            .filter(|(name, _)| *name == field.name && kind != "password")
+            .map(|(_, value)| value.as_str());
+        Self {
+            id: format!("field-{form}-{}", field.name),
+            name: field.name.clone(),
+            label: field.label(),
+            help: field.description.replace('`', "") + if field.kind == Kind::List { " One per line." } else { "" },
+            kind,
+            value: values.collect::<Vec<_>>().join("\n"),
+            choices: field.choices.clone(),
+            is_required: field.is_required,
+        }
+    }
+}
+
+/// The input that takes a value which pages know by another name.
+fn input_for<'a>(command: &'a Command, name: &str) -> Option<&'a Field> {
+    let other = match name {
+        "account" => command.input("accounts").or(command.input("to")),
+        "session" => command.input("to"),
+        "domain" => command.input("invited"),
+        _ => None,
+    };
+    command.input(name).or(other)
+}
+
+/// A button that opens a command's form with these values, if the caller may run the command.
+pub(super) fn link(visit: &Visit, name: &str, values: &[(String, String)], back: &str) -> Option<Link> {
+    let command = command(name).ok().filter(|command| command.is_open_to(&visit.caller))?;
+    let values =
+        values.iter().filter_map(|(name, value)| Some((input_for(command, name)?.name.as_str(), value.as_str())));
+    let href = url(&format!("/run/{name}"), values.chain(Some(("_back", back)).filter(|_| !back.is_empty())));
+    let class = match command.effect {
+        Effect::Destructive => "danger",
+        _ if name.ends_with(".create") || name.ends_with(".add") => "primary",
+        _ => "",
+    };
+    Some(Link { label: command.title.into(), href, class })
+}
+
+#[derive(Template)]
+#[template(path = "form.html")]
+struct FormView {
+    frame: Frame,
+    command: &'static Command,
+    is_destructive: bool,
+    controls: Vec<Control>,
+    /// The rows of a bulk action, and the name of their column.
+    each: Vec<String>,
+    field: String,
+    back: String,
+    error: String,
+}
+
+fn selected(visit: &Visit) -> Vec<String> {
+    visit.parameters.iter().filter(|(name, _)| name == "_each").map(|(_, value)| value.clone()).collect()
+}
+
+fn open_command(visit: &Visit, name: &str) -> Result<&'static Command> {
+    let command = command(name)?;
+    if !command.is_open_to(&visit.caller) {
+        return Err(ErrorKind::Forbidden.because("your role does not allow this command"));
+    }
+    match selected(visit).len() {
+        0 if visit.get("_field").is_some() => Err(invalid("select at least one row first")),
+        count if count > BULK_MAX => Err(invalid(format!("select at most {BULK_MAX} rows"))),
+        _ => Ok(command),
+    }
+}
+
+fn form(visit: &Visit, command: &'static Command, each: Vec<String>, error: Option<&Error>) -> Response {
+    let field = visit.get("_field").unwrap_or_default();
+    let bulk_input = input_for(command, field).map(|it| &it.name);
+    let control = |field: &Field| {
+        let mut control = Control::new(field, &visit.parameters, 0);
+        let is_subject = command.path.contains(&format!("{{{}}}", field.name));
+        // After an error, the user may have to correct it.
+        if is_subject && !control.value.is_empty() && error.is_none() {
+            control.kind = "fixed";
+        }
+        if field.name == "domain" && control.kind != "fixed" && visit.caller.grant.domain.is_none() {
+            (control.kind, control.choices) = ("select", visit.admin.hosts());
+        }
+        control
+    };
+    let view = FormView {
+        frame: visit.frame(command.title, ""),
+        command,
+        is_destructive: command.effect == Effect::Destructive,
+        controls: command.inputs.iter().filter(|it| Some(&it.name) != bulk_input).map(control).collect(),
+        each,
+        field: field.into(),
+        back: local(visit.get("_back").unwrap_or("/commands")).into(),
+        error: error.map(|error| sentence(&error.detail)).unwrap_or_default(),
+    };
+    render(error.map_or(StatusCode::OK, |error| error.kind.status()), &view)
+}
+
+pub(super) async fn show(Path(name): Path<String>, visit: Visit) -> Response {
+    open_command(&visit, &name)
+        .map_or_else(|error| visit.failure(&error), |command| form(&visit, command, selected(&visit), None))
+}
+
+pub(super) async fn submit(Path(name): Path<String>, visit: Visit) -> Response {
+    let command = match open_command(&visit, &name) {
+        Ok(command) => command,
+        Err(error) => return visit.failure(&error),
+    };
+    let values =
+        || visit.parameters.iter().filter(|(name, _)| !name.starts_with('_')).map(|(name, value)| (name, value));
+    let back = local(visit.get("_back").unwrap_or("/commands"));
+    if let Some(field) = input_for(command, visit.get("_field").unwrap_or_default()) {
+        let each = selected(&visit);
+        for (done, value) in each.iter().enumerate() {
+            if let Err(error) = visit
+                .admin
+                .call(&visit.caller, &name, command.input_from_text(values().chain([(&field.name, value)])))
+                .await
+            {
+                let error =
+                    error.kind.because(format!("{done} of {} are done, and {value} has failed: {error}", each.len()));
+                return form(&visit, command, each[done..].to_vec(), Some(&error));
+            }
+        }
+        return redirect_with_notice(back, &format!("{}: {} done.", command.title, each.len()));
+    }
+    match visit.admin.call(&visit.caller, &name, command.input_from_text(values())).await {
+        Ok(output) if output["message"].is_string() => redirect_with_notice(back, &text_of(&output["message"])),
+        Ok(output) => {
+            let plain = pages::panel(command.name);
+            let mut view = panel::frame(command, 0, &plain);
+            view.fill(&visit, command, &plain, &Vec::new(), &output);
+            render(
+                StatusCode::OK,
+                &visit.plain_page(
+                    command.title,
+                    vec![view],
+                    Some(Link { label: "Back".into(), href: back.into(), class: "" }),
+                ),
+            )
+        }
+        Err(error) => form(&visit, command, Vec::new(), Some(&error)),
+    }
+}
+
+#[derive(Template)]
+#[template(path = "commands.html")]
+struct IndexView {
+    frame: Frame,
+    commands: Vec<&'static Command>,
+}
+
+pub(super) async fn index(visit: Visit) -> Response {
+    let commands = commands().iter().filter(|command| command.is_open_to(&visit.caller)).collect();
+    render(StatusCode::OK, &IndexView { frame: visit.frame("All commands", ""), commands })
+}

@@ -1,0 +1,270 @@
+//! Logins: the session cookie, the check of each request (T44 to T46), and the first administrator.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Extension;
+use axum::extract::{FromRequest, RawQuery, Request, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use serde_json::json;
+use vesta_xmpp::Secret;
+
+use super::pages::{Page, Scope};
+use super::{render, sentence};
+use crate::access::tokens::digest;
+use crate::access::{Caller, Grant};
+use crate::error::{Result, invalid};
+use crate::listener::{Client, body, header_text, pairs};
+use crate::{Admin, Error, ErrorKind, audit};
+
+const SESSION: &str = "vesta_session";
+/// Carries the result of a change to the next page.
+const NOTICE: &str = "vesta_notice";
+pub(super) const CLEAR_NOTICE: &str = "vesta_notice=; Path=/; Max-Age=0";
+/// The parameters that say which account, room or node a page is about.
+const CONTEXT: [&str; 6] = ["domain", "account", "room", "name", "node", "session"];
+
+/// A logged-in request.
+pub(super) struct Visit {
+    pub(super) admin: Arc<Admin>,
+    pub(super) caller: Caller,
+    pub(super) secret: String,
+    /// The query of a GET, or the form of a POST.
+    pub(super) parameters: Vec<(String, String)>,
+    /// The path and query.
+    pub(super) here: String,
+    pub(super) notice: String,
+}
+
+fn find<'a>(pairs: &'a [(String, String)], name: &str) -> &'a str {
+    pairs.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value)
+}
+
+fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
+    header_text(headers, header::COOKIE)
+        .split(';')
+        .find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
+        .unwrap_or_default()
+}
+
+/// A path of this site, for a redirection.
+pub(super) fn local(path: &str) -> &str {
+    let is_local = path.starts_with('/')
+        && !path.starts_with("//")
+        && path.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+    if is_local { path } else { "/" }
+}
+
+/// Reads the form of a request that this site's own pages have sent.
+async fn own_form(admin: &Admin, head: &Parts, content: axum::body::Body) -> Result<Vec<(String, String)>> {
+    let (origin, host) = (header_text(&head.headers, header::ORIGIN), header_text(&head.headers, header::HOST));
+    if !origin.is_empty()
+        && origin != admin.config.console_url
+        && origin.split_once("://").is_none_or(|(_, name)| name != host)
+    {
+        return Err(ErrorKind::Forbidden.because("the request came from another site"));
+    }
+    Ok(pairs(&body(content).await?))
+}
+
+impl FromRequest<Arc<Admin>> for Visit {
+    type Rejection = Response;
+
+    async fn from_request(request: Request, admin: &Arc<Admin>) -> std::result::Result<Self, Response> {
+        let (head, content) = request.into_parts();
+        let (secret, here) = (
+            cookie(&head.headers, SESSION).to_owned(),
+            head.uri.path_and_query().map_or("/", |it| it.as_str()).to_owned(),
+        );
+        let caller = admin.session_caller(&secret, !here.starts_with("/live")).await.map_err(|error| {
+            let text = if error.kind == ErrorKind::Unauthenticated { String::new() } else { sentence(&error.detail) };
+            let next =
+                if head.method == Method::GET && head.uri.path() != "/login" { here.clone() } else { "/".into() };
+            render(error.kind.status(), &LoginView { next, error: text, ..LoginView::default() })
+        })?;
+        let notice = percent_decode_str(cookie(&head.headers, NOTICE)).decode_utf8_lossy().into_owned();
+        let parameters = pairs(head.uri.query().unwrap_or_default().as_bytes());
+        let mut visit = Self { admin: admin.clone(), caller, secret, parameters, here, notice };
+        if !head.method.is_safe() {
+            visit.parameters = own_form(admin, &head, content).await.map_err(|error| visit.failure(&error))?;
+            if !Secret::from(visit.csrf().as_str()).matches(find(&visit.parameters, "_csrf").as_bytes()) {
+                return Err(
+                    visit.failure(&ErrorKind::Forbidden.because("the form belongs to an earlier login; open it again"))
+                );
+            }
+        }
+        Ok(visit)
+    }
+}
+
+impl Visit {
+    pub(super) fn csrf(&self) -> String {
+        digest(format!("csrf {}", self.secret))
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        Some(find(&self.parameters, name)).filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn context(&self) -> Vec<(String, String)> {
+        CONTEXT.iter().filter_map(|name| Some((name.to_string(), self.get(name)?.to_owned()))).collect()
+    }
+
+    /// Fills in the domain that a page needs.
+    pub(super) fn on(mut self, page: &Page) -> Self {
+        if page.scope == Scope::OneDomain && self.get("domain").is_none() {
+            let domain = self.caller.grant.domain.as_ref().unwrap_or(&self.admin.config.default_domain);
+            self.parameters.insert(0, ("domain".into(), domain.clone()));
+        }
+        self
+    }
+}
+
+/// Redirects to a page that then shows a message.
+pub(super) fn redirect_with_notice(path: &str, notice: &str) -> Response {
+    let notice: String = notice.chars().take(300).collect();
+    let cookie = format!(
+        "{NOTICE}={}; Path=/; Max-Age=30; HttpOnly; SameSite=Strict",
+        utf8_percent_encode(&notice, NON_ALPHANUMERIC)
+    );
+    ([(header::SET_COOKIE, cookie)], Redirect::to(local(path))).into_response()
+}
+
+#[derive(Default, Template)]
+#[template(path = "login.html")]
+struct LoginView {
+    /// The set-up token, or empty for a normal login.
+    token: String,
+    account: String,
+    next: String,
+    error: String,
+}
+
+fn refusal(error: &Error, view: LoginView) -> Response {
+    render(error.kind.status(), &LoginView { error: sentence(&error.detail), ..view })
+}
+
+/// The cookie is `Secure` unless the browser uses loopback, or the plain URL that the operator has configured.
+fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str> {
+    let (origin, host) = (header_text(headers, header::ORIGIN), header_text(headers, header::HOST));
+    let name = host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(host, |(name, _)| name);
+    let is_plain_allowed =
+        ["localhost", "127.0.0.1", "[::1]"].contains(&name) || admin.config.console_url == format!("http://{host}");
+    match origin {
+        _ if is_plain_allowed && !origin.starts_with("https:") => Ok("Path=/; HttpOnly; SameSite=Strict"),
+        _ if origin.starts_with("http:") => {
+            Err(invalid("the console needs HTTPS; to allow plain HTTP, set console.public_url to this address"))
+        }
+        _ => Ok("Path=/; HttpOnly; SameSite=Strict; Secure"),
+    }
+}
+
+async fn begin(admin: &Admin, head: &Parts, Client(client): Client, form: &[(String, String)]) -> Result<Response> {
+    let attributes = cookie_attributes(admin, &head.headers)?;
+    let caller = admin.log_in(find(form, "account"), find(form, "password"), client, "console").await?;
+    let cookie = format!("{SESSION}={}; {attributes}", admin.begin_session(&caller).await?);
+    audit::record(
+        admin,
+        &caller,
+        "console.login",
+        caller.grant.domain.as_deref().unwrap_or_default(),
+        &json!({ "address": client }),
+        None,
+    )
+    .await;
+    Ok(([(header::SET_COOKIE, cookie)], Redirect::to(local(find(form, "next")))).into_response())
+}
+
+pub(super) async fn log_in(
+    State(admin): State<Arc<Admin>>,
+    Extension(client): Extension<Client>,
+    request: Request,
+) -> Response {
+    let (head, content) = request.into_parts();
+    match own_form(&admin, &head, content).await {
+        Ok(form) => begin(&admin, &head, client, &form).await.unwrap_or_else(|error| {
+            refusal(
+                &error,
+                LoginView {
+                    account: find(&form, "account").into(),
+                    next: find(&form, "next").into(),
+                    ..LoginView::default()
+                },
+            )
+        }),
+        Err(error) => refusal(&error, LoginView::default()),
+    }
+}
+
+pub(super) async fn log_out(visit: Visit) -> Response {
+    match visit.admin.revoke(&visit.secret).await {
+        Ok(_) => ([(header::SET_COOKIE, format!("{SESSION}=; Path=/; Max-Age=0"))], Redirect::to("/")).into_response(),
+        Err(error) => visit.failure(&error),
+    }
+}
+
+fn used_link() -> Error {
+    ErrorKind::Unauthenticated
+        .because("the set-up link was used or has expired; log in, or run `vesta ctl console setup`")
+}
+
+pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query): RawQuery) -> Response {
+    let token = find(&pairs(query.unwrap_or_default().as_bytes()), "token").to_owned();
+    match admin.check_setup(&token).await {
+        Ok(()) => render(
+            StatusCode::OK,
+            &LoginView { token, account: format!("admin@{}", admin.config.default_domain), ..LoginView::default() },
+        ),
+        Err(error) if error.kind == ErrorKind::Unauthenticated => refusal(&used_link(), LoginView::default()),
+        Err(error) => refusal(&error, LoginView::default()),
+    }
+}
+
+pub(super) async fn set_up(
+    State(admin): State<Arc<Admin>>,
+    Extension(client): Extension<Client>,
+    request: Request,
+) -> Response {
+    let (head, content) = request.into_parts();
+    let form = match own_form(&admin, &head, content).await {
+        Ok(form) => form,
+        Err(error) => return refusal(&error, LoginView::default()),
+    };
+    let [token, account, password, repeated] =
+        ["token", "account", "password", "repeated"].map(|name| find(&form, name));
+    let outcome = async {
+        admin
+            .check_setup(token)
+            .await
+            .map_err(|error| if error.kind == ErrorKind::Unauthenticated { used_link() } else { error })?;
+        cookie_attributes(&admin, &head.headers)?;
+        if password != repeated {
+            return Err(invalid("the two passwords differ"));
+        }
+        let caller = Caller { name: "set-up link".into(), account: None, grant: Grant::ALL, via: "console" };
+        admin.run(&caller, "user.add", json!({ "account": account, "password": password })).await?;
+        // Of two requests with one link, only one gets the role.
+        if !admin.revoke(token).await? {
+            return Err(used_link());
+        }
+        admin.run(&caller, "role.grant", json!({ "account": account, "role": "administrator" })).await?;
+        begin(&admin, &head, client, &form).await
+    };
+    outcome.await.unwrap_or_else(|error| {
+        refusal(&error, LoginView { token: token.into(), account: account.into(), ..LoginView::default() })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn redirections_stay_on_this_site() {
+        for path in ["//evil.example", "/\\evil.example", "https://evil.example", "/\t/evil.example", ""] {
+            assert_eq!(super::local(path), "/");
+        }
+        assert_eq!(super::local("/users?search=a%20b"), "/users?search=a%20b");
+    }
+}

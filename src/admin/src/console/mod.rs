@@ -1,0 +1,232 @@
+//! The web console. Pages are declared as panels of commands, and rendered from the commands' schemas.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `pages` | which commands appear where |
+//! | `panel`, `cell`, `chart` | a command's output as a table, facts or charts |
+//! | `form` | a command's input as a form, and its submission |
+//! | `login` | the cookie, the check of each request, and the first administrator |
+//! | `export` | CSV |
+//!
+//! Every page works without scripts. `console.js` adds dialogs and live updates.
+
+mod cell;
+mod chart;
+mod export;
+mod form;
+mod login;
+mod pages;
+mod panel;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Router;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::sse::{Event, Sse};
+use axum::response::{Html, IntoResponse, Redirect, Response};
+use axum::routing::{get, post};
+use futures_util::future::join_all;
+use futures_util::{Stream, StreamExt, stream};
+
+use self::login::Visit;
+use self::pages::{PAGES, Page, Scope};
+use self::panel::PanelView;
+use crate::error::missing;
+use crate::nodes::REPORT_INTERVAL;
+use crate::{Admin, Error, ErrorKind};
+
+/// Every handler but the first four takes a [`Visit`], which only a logged-in request has (T44).
+pub(crate) fn routes() -> Router<Arc<Admin>> {
+    let asset = |kind: &'static str, text: &'static str| get(async move || ([(header::CONTENT_TYPE, kind)], text));
+    let assets = Router::new()
+        .route("/console.css", asset("text/css", include_str!("assets/console.css")))
+        .route("/console.js", asset("text/javascript", include_str!("assets/console.js")))
+        .route("/icon.svg", asset("image/svg+xml", include_str!("assets/icon.svg")));
+    let routes = Router::new()
+        .nest("/assets", assets)
+        .route("/login", post(login::log_in))
+        .route("/setup", get(login::show_setup).post(login::set_up))
+        .route("/logout", post(login::log_out))
+        .route("/run/{command}", get(form::show).post(form::submit))
+        .route("/export/{command}", get(export::download))
+        .route("/commands", get(form::index))
+        .fallback(async |visit: Visit| visit.failure(&missing("such page")));
+    PAGES.iter().fold(routes, |routes, page| {
+        let routes = routes.route(page.path, get(move |visit| show(visit, page)));
+        routes.route(&format!("/live{}", page.path), get(async move |visit| live(visit, page)))
+    })
+}
+
+/// A link or a button.
+struct Link {
+    label: String,
+    href: String,
+    class: &'static str,
+}
+
+/// An entry of the navigation.
+struct Entry {
+    section: &'static str,
+    starts_section: bool,
+    title: &'static str,
+    icon: &'static str,
+    href: String,
+    is_current: bool,
+}
+
+/// What surrounds every page.
+struct Frame {
+    title: String,
+    navigation: Vec<Entry>,
+    account: String,
+    role: String,
+    csrf: String,
+    notice: String,
+}
+
+fn url<K: AsRef<str>, V: AsRef<str>>(path: &str, pairs: impl IntoIterator<Item = (K, V)>) -> String {
+    let query = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish();
+    if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") }
+}
+
+fn render(status: StatusCode, template: &impl Template) -> Response {
+    match template.render() {
+        Ok(text) => (status, Html(text)).into_response(),
+        Err(error) => ErrorKind::Unavailable.because(format!("cannot render the page: {error}")).into_response(),
+    }
+}
+
+#[derive(Template)]
+#[template(path = "page.html")]
+struct PageView {
+    frame: Frame,
+    parent: Option<Link>,
+    /// The choices of the domain selector. An empty one means all domains.
+    domains: Vec<String>,
+    domain: String,
+    actions: Vec<Link>,
+    panels: Vec<PanelView>,
+    /// The URL of the event stream, or empty.
+    live: String,
+    error: String,
+}
+
+impl Visit {
+    fn frame(&self, title: &str, current: &str) -> Frame {
+        let mut section = "";
+        let entry = |page: &'static Page| Entry {
+            section: page.section,
+            starts_section: std::mem::replace(&mut section, page.section) != page.section,
+            title: page.title,
+            icon: page.icon,
+            href: url(
+                page.path,
+                self.get("domain").filter(|_| page.scope == Scope::OneDomain).map(|it| ("domain", it)),
+            ),
+            is_current: page.path == current,
+        };
+        let grant = &self.caller.grant;
+        Frame {
+            title: title.into(),
+            navigation: PAGES
+                .iter()
+                .filter(|page| page.parent.is_none() && page.is_open_to(&self.caller))
+                .map(entry)
+                .collect(),
+            account: self.caller.name.clone(),
+            role: [grant.role.name()].into_iter().chain(grant.domain.as_deref()).collect::<Vec<_>>().join(" at "),
+            csrf: self.csrf(),
+            notice: self.notice.clone(),
+        }
+    }
+
+    fn plain_page(&self, title: &str, panels: Vec<PanelView>, parent: Option<Link>) -> PageView {
+        let (domains, domain, actions, live, error) = Default::default();
+        PageView { frame: self.frame(title, ""), parent, domains, domain, actions, panels, live, error }
+    }
+
+    fn failure(&self, error: &Error) -> Response {
+        let status = error.kind.status();
+        let page = self.plain_page(status.canonical_reason().unwrap_or_default(), Vec::new(), None);
+        render(status, &PageView { error: sentence(&error.detail), ..page })
+    }
+}
+
+/// An error's text with a capital and a full stop.
+fn sentence(text: &str) -> String {
+    let (first, rest) = text.split_at(text.chars().next().map_or(0, char::len_utf8));
+    let is_address = text.split(' ').next().is_some_and(|word| word.contains(['@', '.', '_']));
+    format!("{}{}.", if is_address { first.into() } else { first.to_uppercase() }, rest.trim_end_matches('.'))
+}
+
+async fn show(visit: Visit, page: &'static Page) -> Response {
+    if !page.is_open_to(&visit.caller) {
+        return match PAGES.iter().find(|other| page.path == "/" && other.is_open_to(&visit.caller)) {
+            Some(first) => Redirect::to(first.path).into_response(),
+            None => visit.failure(&ErrorKind::Forbidden.because("your role does not allow this page")),
+        };
+    }
+    let visit = visit.on(page);
+    let panels =
+        join_all(page.open_panels(&visit.caller).map(|(index, panel)| panel::load(&visit, page, index, panel))).await;
+    let parent = PAGES.iter().find(|other| Some(other.path) == page.parent);
+    // The subject of a detail page is missing, or belongs to another domain.
+    if let Some(error) = panels.first().and_then(|panel| panel.failure.as_ref()).filter(|_| parent.is_some()) {
+        return visit.failure(error);
+    }
+    let domain = visit.get("domain");
+    let parent = parent.map(|it| Link {
+        label: it.title.into(),
+        href: url(it.path, domain.map(|it| ("domain", it))),
+        class: "",
+    });
+    let context = visit.context();
+    let action = |name: &&str| {
+        let ends_subject =
+            parent.as_ref().filter(|_| [".remove", ".close", ".delete"].iter().any(|verb| name.ends_with(verb)));
+        form::link(&visit, name, &context, ends_subject.map_or(&visit.here, |parent| &parent.href))
+    };
+    let hosts = Some(visit.admin.hosts())
+        .filter(|hosts| hosts.len() > 1 && page.scope != Scope::None && visit.caller.grant.domain.is_none());
+    let view = PageView {
+        frame: visit.frame(
+            page.parent.and_then(|_| visit.get(page.title)).unwrap_or(page.title),
+            page.parent.unwrap_or(page.path),
+        ),
+        domains: hosts
+            .map(|hosts| (page.scope == Scope::AnyDomain).then(String::new).into_iter().chain(hosts).collect())
+            .unwrap_or_default(),
+        domain: domain.unwrap_or_default().into(),
+        actions: page.actions.iter().filter_map(action).collect(),
+        live: if page.panels.iter().any(|panel| panel.is_live) {
+            format!("/live{}", visit.here)
+        } else {
+            String::new()
+        },
+        error: String::new(),
+        parent,
+        panels,
+    };
+    let mut response = render(StatusCode::OK, &view);
+    if !visit.notice.is_empty() {
+        response.headers_mut().append(header::SET_COOKIE, HeaderValue::from_static(login::CLEAR_NOTICE));
+    }
+    response
+}
+
+/// Sends the page's live panels again and again, for as long as the login is valid.
+fn live(visit: Visit, page: &'static Page) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
+    let stop = visit.admin.stop().cancelled_owned();
+    let here = visit.here.trim_start_matches("/live").to_owned();
+    let updates = stream::unfold(Visit { here, ..visit }.on(page), move |mut visit| async move {
+        tokio::time::sleep(REPORT_INTERVAL).await;
+        visit.caller = visit.admin.session_caller(&visit.secret, false).await.ok()?;
+        let panels = page.open_panels(&visit.caller).filter(|(_, panel)| panel.is_live);
+        let panels = join_all(panels.map(|(index, panel)| panel::load(&visit, page, index, panel))).await;
+        let html: Vec<_> = panels.iter().map(|panel| (&panel.id, panel.render().unwrap_or_default())).collect();
+        Some((Ok(Event::default().data(serde_json::json!(html).to_string())), visit))
+    });
+    Sse::new(updates.take_until(stop))
+}

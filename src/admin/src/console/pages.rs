@@ -1,0 +1,287 @@
+//! The console's pages.
+
+use crate::access::Caller;
+use crate::registry::command;
+
+/// Whether a page has a domain selector.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    None,
+    OneDomain,
+    /// One domain, or all.
+    AnyDomain,
+}
+
+pub(super) struct Page {
+    pub(super) path: &'static str,
+    /// For a detail page, the parameter that holds its title.
+    pub(super) title: &'static str,
+    pub(super) section: &'static str,
+    /// An SVG path on a grid of 24.
+    pub(super) icon: &'static str,
+    /// The list that a detail page belongs to.
+    pub(super) parent: Option<&'static str>,
+    pub(super) scope: Scope,
+    pub(super) actions: &'static [&'static str],
+    pub(super) panels: &'static [Panel],
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum View {
+    /// A table for a list, and otherwise labelled values.
+    Plain,
+    Tiles,
+    /// One chart for each of these columns, over the first column.
+    Charts(&'static [&'static str]),
+}
+
+/// One command's output.
+#[derive(Clone, Copy)]
+pub(super) struct Panel {
+    pub(super) command: &'static str,
+    pub(super) view: View,
+    pub(super) is_live: bool,
+    pub(super) is_half: bool,
+    /// Whether it is loaded only when the user asks for it.
+    pub(super) is_on_demand: bool,
+    /// The inputs that the user can set.
+    pub(super) filters: &'static [&'static str],
+    pub(super) hidden: &'static [&'static str],
+    /// The detail page that the first column links to.
+    pub(super) link: Option<&'static str>,
+    pub(super) actions: &'static [&'static str],
+    pub(super) row_actions: &'static [&'static str],
+    pub(super) bulk_actions: &'static [&'static str],
+}
+
+pub(super) const fn panel(command: &'static str) -> Panel {
+    Panel {
+        command,
+        view: View::Plain,
+        is_live: false,
+        is_half: false,
+        is_on_demand: false,
+        filters: &[],
+        hidden: &[],
+        link: None,
+        actions: &[],
+        row_actions: &[],
+        bulk_actions: &[],
+    }
+}
+
+const fn half(command: &'static str) -> Panel {
+    Panel { is_half: true, ..panel(command) }
+}
+
+const fn live(command: &'static str) -> Panel {
+    Panel { is_live: true, ..panel(command) }
+}
+
+const fn searchable(command: &'static str) -> Panel {
+    Panel { filters: &["search"], ..panel(command) }
+}
+
+impl Page {
+    pub(super) fn open_panels<'a>(
+        &self,
+        caller: &'a Caller,
+    ) -> impl Iterator<Item = (usize, &'static Panel)> + use<'a> {
+        self.panels.iter().enumerate().filter(|(_, panel)| command(panel.command).is_ok_and(|it| it.is_open_to(caller)))
+    }
+
+    pub(super) fn is_open_to(&self, caller: &Caller) -> bool {
+        self.open_panels(caller).next().is_some()
+    }
+}
+
+const PAGE: Page =
+    Page { path: "", title: "", section: "", icon: "", parent: None, scope: Scope::None, actions: &[], panels: &[] };
+const SESSIONS: Panel =
+    Panel { hidden: &["priority", "shard", "resumable"], row_actions: &["session.close"], ..live("session.list") };
+
+#[rustfmt::skip]
+pub(super) static PAGES: &[Page] = &[
+    Page {
+        path: "/", title: "Overview", section: "Monitor", icon: "M3 12h4l3-8 4 16 3-8h4",
+        panels: &[
+            Panel { view: View::Tiles, ..live("cluster.load") },
+            Panel { view: View::Charts(&["sessions", "messages_per_second", "latency_ms", "errors_per_second"]), ..live("cluster.samples") },
+            Panel { hidden: &["logins_per_second"], ..live("cluster.managers") },
+            Panel { hidden: &["address"], ..live("cluster.routers") },
+        ],
+        ..PAGE
+    },
+    Page {
+        path: "/analytics", title: "Analytics", section: "Monitor", icon: "M5 20v-8M12 20V4M19 20V9", scope: Scope::OneDomain,
+        actions: &["analytics.refresh"],
+        panels: &[
+            Panel {
+                view: View::Charts(&["daily_active", "monthly_active", "messages", "logins", "new_accounts", "storage"]),
+                filters: &["days"], ..panel("analytics.daily")
+            },
+            half("analytics.rooms"),
+            half("analytics.clients"),
+        ],
+        ..PAGE
+    },
+    Page {
+        path: "/warnings", title: "Warnings", section: "Monitor", icon: "M12 4 3 20h18zM12 10v4M12 17v.1",
+        panels: &[Panel { is_live: true, ..searchable("cluster.warnings") }],
+        ..PAGE
+    },
+    Page {
+        path: "/users", title: "Users", section: "People", icon: "M8 8a4 4 0 1 0 8 0 4 4 0 1 0-8 0M4 21c1-7 15-7 16 0",
+        scope: Scope::OneDomain, actions: &["user.add"],
+        panels: &[Panel { filters: &["search", "locked"], bulk_actions: &["user.lock", "user.unlock", "user.remove"], ..panel("user.list") }],
+        ..PAGE
+    },
+    Page {
+        path: "/user", title: "account", parent: Some("/users"),
+        actions: &["message.send", "user.passwd", "user.lock", "user.unlock", "user.remove"],
+        panels: &[
+            Panel { hidden: &["account"], actions: &["role.grant"], ..half("user.show") },
+            Panel { actions: &["user.set-profile"], ..half("user.profile") },
+            SESSIONS,
+            Panel { actions: &["user.set-contact"], row_actions: &["user.set-contact", "user.remove-contact"], ..searchable("user.roster") },
+            Panel { link: Some("/group"), ..half("user.groups") },
+            half("user.devices"),
+            Panel { row_actions: &["user.remove-node"], ..half("user.nodes") },
+            Panel { actions: &["user.set-properties"], ..half("user.properties") },
+            Panel { actions: &["stanzas.trace"], ..live("stanzas.list") },
+        ],
+        ..PAGE
+    },
+    Page {
+        path: "/groups", title: "Groups", section: "People", icon: "M6 9a3 3 0 1 0 6 0 3 3 0 1 0-6 0M2 20c1-6 13-6 14 0M16 6c3 1 3 5 0 6M19 16c2 1 3 2 3 4",
+        scope: Scope::OneDomain, actions: &["group.create"],
+        panels: &[Panel { link: Some("/group"), bulk_actions: &["group.delete"], ..searchable("group.list") }],
+        ..PAGE
+    },
+    Page {
+        path: "/group", title: "name", parent: Some("/groups"), actions: &["group.add", "group.delete"],
+        panels: &[
+            Panel { bulk_actions: &["group.remove"], ..searchable("group.show") },
+            Panel { actions: &["group.set-properties"], ..panel("group.properties") },
+        ],
+        ..PAGE
+    },
+    Page {
+        path: "/sessions", title: "Sessions", section: "People", icon: "M3 5h18v11H3zM8 20h8M12 16v4", scope: Scope::AnyDomain,
+        actions: &["message.broadcast", "message.send", "message.motd", "message.welcome"],
+        panels: &[Panel { filters: &["search"], bulk_actions: &["session.close"], ..SESSIONS }],
+        ..PAGE
+    },
+    Page {
+        path: "/session", title: "session", parent: Some("/sessions"), actions: &["message.send", "session.close"],
+        panels: &[live("session.show")],
+        ..PAGE
+    },
+    Page {
+        path: "/invitations", title: "Invitations", section: "People", icon: "M3 6h18v12H3zM3 7l9 6 9-6", scope: Scope::OneDomain,
+        actions: &["invite.create"],
+        panels: &[Panel { bulk_actions: &["invite.revoke"], ..panel("invite.list") }],
+        ..PAGE
+    },
+    Page {
+        path: "/rooms", title: "Rooms", section: "Content", icon: "M4 5h16v11H9l-5 4z", scope: Scope::OneDomain,
+        actions: &["room.create"],
+        panels: &[Panel { bulk_actions: &["room.close"], ..searchable("room.list") }],
+        ..PAGE
+    },
+    Page {
+        path: "/room", title: "room", parent: Some("/rooms"), actions: &["room.close"],
+        panels: &[
+            Panel { actions: &["room.set-subject"], ..panel("room.subject") },
+            Panel { is_live: true, row_actions: &["room.kick"], ..panel("room.occupants") },
+            Panel { actions: &["room.affiliation"], row_actions: &["room.affiliation"], ..panel("room.affiliations") },
+            Panel { is_on_demand: true, hidden: &["to", "archive"], ..panel("room.history") },
+            Panel { actions: &["room.configure"], row_actions: &["room.set"], ..panel("room.show") },
+        ],
+        ..PAGE
+    },
+    Page {
+        path: "/nodes", title: "Pubsub nodes", section: "Content", icon: "M5 11a8 8 0 0 1 8 8M5 5a14 14 0 0 1 14 14M5 18v.1",
+        scope: Scope::OneDomain, actions: &["pubsub.create"],
+        panels: &[Panel { link: Some("/node"), bulk_actions: &["pubsub.purge", "pubsub.delete"], ..searchable("pubsub.list") }],
+        ..PAGE
+    },
+    Page {
+        path: "/node", title: "node", parent: Some("/nodes"), actions: &["pubsub.purge", "pubsub.delete"],
+        panels: &[
+            Panel { actions: &["pubsub.affiliation"], row_actions: &["pubsub.affiliation"], ..half("pubsub.affiliations") },
+            half("pubsub.subscriptions"),
+            Panel { is_on_demand: true, ..panel("pubsub.items") },
+            Panel { actions: &["pubsub.configure"], row_actions: &["pubsub.set"], ..panel("pubsub.show") },
+        ],
+        ..PAGE
+    },
+    Page {
+        path: "/archive", title: "Archive", section: "Content", icon: "M4 11a7 7 0 1 0 14 0 7 7 0 1 0-14 0M16 16l5 5",
+        scope: Scope::OneDomain, actions: &["archive.reindex"],
+        panels: &[Panel { is_on_demand: true, filters: &["text", "account", "with", "room", "start", "end", "reason"], ..panel("archive.search") }],
+        ..PAGE
+    },
+    Page {
+        path: "/abuse", title: "Abuse", section: "Content", icon: "M5 21V4h13l-3 4 3 4H5", scope: Scope::OneDomain,
+        panels: &[panel("report.list"), Panel { actions: &["ban.add"], bulk_actions: &["ban.lift"], ..panel("ban.list") }],
+        ..PAGE
+    },
+    Page {
+        path: "/cluster", title: "Cluster", section: "Server", icon: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.1M8 17h.1",
+        actions: &["cluster.size", "cluster.restart", "cluster.shutdown"],
+        panels: &[
+            live("cluster.health"),
+            Panel { row_actions: &["cluster.drain"], ..live("cluster.managers") },
+            Panel { row_actions: &["cluster.decommission"], ..live("cluster.routers") },
+            live("cluster.shards"),
+        ],
+        ..PAGE
+    },
+    Page {
+        path: "/domains", title: "Domains", section: "Server", icon: "M3 12a9 9 0 1 0 18 0 9 9 0 1 0-18 0h18M12 3c-5 5-5 13 0 18 5-5 5-13 0-18",
+        actions: &["domain.add"],
+        panels: &[Panel { row_actions: &["domain.remove"], ..panel("domain.list") }, live("cluster.certificates")],
+        ..PAGE
+    },
+    Page {
+        path: "/settings", title: "Settings", section: "Server", icon: "M4 7h16M4 17h16M9 4v6M15 14v6", scope: Scope::AnyDomain,
+        panels: &[Panel { row_actions: &["setting.set", "setting.reset"], ..searchable("setting.list") }],
+        ..PAGE
+    },
+    Page {
+        path: "/access", title: "Access", section: "Server", icon: "M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4", scope: Scope::AnyDomain,
+        panels: &[
+            Panel { actions: &["role.grant"], row_actions: &["role.revoke"], ..panel("role.list") },
+            Panel { actions: &["token.create"], row_actions: &["token.revoke"], ..panel("token.list") },
+        ],
+        ..PAGE
+    },
+    Page {
+        path: "/audit", title: "Audit log", section: "Server", icon: "M6 3h12v18H6zM9 8h6M9 12h6M9 16h3", scope: Scope::AnyDomain,
+        panels: &[searchable("audit.list")],
+        ..PAGE
+    },
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pages_name_only_existing_commands_and_fields() {
+        for page in PAGES {
+            for panel in page.panels {
+                let shown = command(panel.command).unwrap();
+                assert!(
+                    shown.is_read() && panel.filters.iter().all(|name| shown.input(name).is_some()),
+                    "{}",
+                    shown.name
+                );
+                for action in [page.actions, panel.actions, panel.row_actions, panel.bulk_actions].concat() {
+                    assert!(!command(action).unwrap().is_read(), "{action}");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! A command's output on a page.
+
+use askama::Template;
+use serde_json::Value;
+
+use super::cell::{Cell, cell, label};
+use super::chart::{Chart, chart};
+use super::form::{self, Control};
+use super::login::Visit;
+use super::pages::{Page, Panel, View};
+use super::{Link, sentence, url};
+use crate::Error;
+use crate::registry::{Command, Kind, command, text_of};
+
+type Pairs = Vec<(String, String)>;
+
+pub(super) struct Row {
+    /// The value that a bulk action gets.
+    key: String,
+    cells: Vec<Cell>,
+    actions: Vec<Link>,
+}
+
+/// The template renders the part that live updates replace.
+#[derive(Default, Template)]
+#[template(path = "panel.html")]
+pub(super) struct PanelView {
+    pub(super) id: String,
+    pub(super) title: &'static str,
+    pub(super) details: &'static str,
+    pub(super) class: &'static str,
+    pub(super) actions: Vec<Link>,
+    pub(super) filters: Vec<Control>,
+    /// The fields that the filter form carries along.
+    pub(super) carried: Pairs,
+    pub(super) failure: Option<Error>,
+    error: String,
+    is_list: bool,
+    /// Each column's label and class.
+    columns: Vec<(String, &'static str)>,
+    rows: Vec<Row>,
+    has_row_actions: bool,
+    facts: Vec<Cell>,
+    charts: Vec<Chart>,
+    bulk_actions: Vec<Link>,
+    /// The fields that the bulk form carries along.
+    bulk_fields: Pairs,
+    /// Paging and export.
+    footer: Vec<Link>,
+}
+
+/// Runs a panel's command with the page's parameters.
+pub(super) async fn load(visit: &Visit, page: &Page, index: usize, panel: &Panel) -> PanelView {
+    let command = command(panel.command).expect("a test checks the pages' commands");
+    let (cursor, demand) = (format!("cursor{index}"), format!("show{index}"));
+    let mut context = visit.context();
+    context.retain(|(name, _)| !panel.filters.contains(&name.as_str()));
+    let filters = panel.filters.iter().filter_map(|name| Some((name.to_string(), visit.get(name)?.to_owned())));
+    let arguments: Pairs =
+        context.iter().cloned().chain(filters).filter(|(name, _)| command.input(name).is_some()).collect();
+    let link = |label: &str, href| Link { label: label.into(), href, class: "" };
+    let this_page = |extra: Option<(&str, &str)>| {
+        let kept = visit
+            .parameters
+            .iter()
+            .filter(|(name, _)| *name != cursor)
+            .map(|(name, value)| (name.as_str(), value.as_str()));
+        format!("{}#panel-{index}", url(page.path, kept.chain(extra)))
+    };
+    let (mut view, mut facts) = (frame(command, index, panel), Value::Null);
+    if !panel.is_on_demand || visit.get(&demand).is_some() {
+        let paging = visit.get(&cursor).map(|value| ("cursor".to_owned(), value.to_owned()));
+        match visit
+            .admin
+            .call(&visit.caller, command.name, command.input_from_text(arguments.iter().cloned().chain(paging)))
+            .await
+        {
+            Ok(output) => {
+                view.fill(visit, command, panel, &context, &output);
+                view.footer.extend(visit.get(&cursor).map(|_| link("First page", this_page(None))));
+                view.footer
+                    .extend(output["next"].as_str().map(|next| link("Next page", this_page(Some((&cursor, next))))));
+                let has_rows = output["items"].as_array().is_some_and(|items| !items.is_empty());
+                if has_rows && page.path != "/" {
+                    view.footer.push(link("Export CSV", url(&format!("/export/{}", command.name), arguments)));
+                }
+                facts = output;
+            }
+            Err(error) => (view.error, view.failure) = (sentence(&error.detail), Some(error)),
+        }
+    } else if panel.filters.is_empty() {
+        view.footer.push(link("Show, and record that in the audit log", this_page(Some((&demand, "1")))));
+    }
+    let known = if command.is_list { context.clone() } else { with_row(&context, &facts) };
+    view.actions = panel.actions.iter().filter_map(|name| form::link(visit, name, &known, &visit.here)).collect();
+    view.filters = panel
+        .filters
+        .iter()
+        .filter_map(|name| Some(Control::new(command.input(name)?, &visit.parameters, index)))
+        .collect();
+    view.carried = context.into_iter().chain(panel.is_on_demand.then(|| (demand.clone(), "1".into()))).collect();
+    view
+}
+
+pub(super) fn frame(command: &Command, index: usize, panel: &Panel) -> PanelView {
+    let class = match panel.view {
+        View::Tiles => "tiles",
+        _ if panel.is_half => "half",
+        _ => "",
+    };
+    PanelView {
+        id: format!("panel-{index}"),
+        title: command.title,
+        details: command.details,
+        class,
+        ..PanelView::default()
+    }
+}
+
+/// A row's values, and the page's parameters that it does not have.
+fn with_row(context: &Pairs, row: &Value) -> Pairs {
+    let fields = row.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
+    let mut pairs: Pairs = fields.map(|(name, value)| (name.clone(), text_of(value))).collect();
+    pairs.extend(context.iter().filter(|(name, _)| row[name].is_null()).cloned());
+    pairs
+}
+
+/// Whether an action makes sense for a row. What the configuration file sets cannot be changed.
+fn applies(action: &str, row: &Value) -> bool {
+    row["source"] != "file" && (action != "setting.reset" || row["source"] == "database")
+}
+
+impl PanelView {
+    pub(super) fn fill(&mut self, visit: &Visit, command: &Command, panel: &Panel, context: &Pairs, output: &Value) {
+        let fields: Vec<_> =
+            command.outputs.iter().filter(|field| !panel.hidden.contains(&field.name.as_str())).collect();
+        let cells = |row: &Value| Vec::from_iter(fields.iter().map(|field| cell(field, &row[&field.name])));
+        let Some((items, first)) = output["items"].as_array().zip(fields.first()) else {
+            self.facts = cells(output);
+            return;
+        };
+        if let View::Charts(names) = panel.view {
+            self.charts = names
+                .iter()
+                .filter_map(|name| Some(chart(items, first, fields.iter().find(|it| it.name == *name)?)))
+                .collect();
+            return;
+        }
+        let row = |item: &Value| {
+            let (mut cells, known) = (cells(item), with_row(context, item));
+            if let Some(path) = panel.link {
+                let domain = visit.get("domain").or_else(|| Some(visit.get("account")?.rsplit_once('@')?.1));
+                cells[0].href = url(path, [("domain", domain.unwrap_or_default()), (&first.name, &cells[0].text)]);
+            }
+            let actions = panel.row_actions.iter().filter(|name| applies(name, item));
+            Row {
+                key: text_of(&item[&first.name]),
+                cells,
+                actions: actions.filter_map(|name| form::link(visit, name, &known, &visit.here)).collect(),
+            }
+        };
+        self.is_list = true;
+        self.rows = items.iter().map(row).collect();
+        self.has_row_actions = self.rows.iter().any(|row| !row.actions.is_empty());
+        self.columns =
+            fields.iter().map(|field| (label(field), if field.kind == Kind::Number { "number" } else { "" })).collect();
+        self.bulk_actions = panel.bulk_actions.iter().filter_map(|name| form::link(visit, name, &[], "")).collect();
+        self.bulk_fields = context
+            .iter()
+            .cloned()
+            .chain([("_back".into(), visit.here.clone()), ("_field".into(), first.name.clone())])
+            .collect();
+    }
+}

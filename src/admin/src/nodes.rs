@@ -1,0 +1,154 @@
+//! The reports that each connection manager sends to every router, and the routers' answers.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::settings::Entry;
+use crate::types::{Time, now};
+
+/// How often a connection manager reports.
+pub const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+/// A report is forgotten after this time.
+const REPORT_LIFETIME_MS: u64 = 7_000;
+/// Five minutes.
+const SAMPLES_MAX: usize = 150;
+
+/// A warning or error from a node's log.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Warning {
+    /// When it was logged.
+    pub time: Time,
+    /// `warn` or `error`.
+    pub level: String,
+    /// The node. Whoever collects the warnings fills it in.
+    pub node: String,
+    /// The message and its fields.
+    pub message: String,
+}
+
+/// The load of a connection manager, or of all of them. Rates are for the last report interval.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct Load {
+    /// Bound sessions.
+    pub sessions: u64,
+    /// Messages from clients.
+    pub messages_per_second: f64,
+    /// New and resumed sessions.
+    pub logins_per_second: f64,
+    /// Error stanzas to clients.
+    pub errors_per_second: f64,
+    /// The bound that 99 % of deliveries met, in milliseconds. For the cluster, that of the slowest connection manager.
+    pub latency_ms: f64,
+}
+
+/// What a connection manager says of itself.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    /// Vesta's version.
+    pub version: String,
+    /// [`Directive::settings_hash`] of the rows that it has.
+    pub settings_hash: String,
+    /// Its load.
+    pub load: Load,
+    /// Each certificate's name and expiry, in seconds since 1970.
+    pub certificates: Vec<(String, i64)>,
+    /// Banned addresses, with the ban's end in milliseconds since 1970.
+    pub bans: Vec<(String, u64)>,
+    /// Its last warnings. Empty if it shares a process with the router.
+    pub warnings: Vec<Warning>,
+}
+
+/// How a connection manager's process is to end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// As after SIGTERM.
+    Stop,
+    /// Likewise, and then it starts again.
+    Restart,
+}
+
+/// A router's answer to a report.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Directive {
+    /// A hash of the run-time settings. Empty while the router has not read them.
+    pub settings_hash: String,
+    /// The settings, if the report had another hash.
+    pub settings: Option<Vec<Entry>>,
+    /// An administrator's order.
+    pub order: Option<Order>,
+}
+
+#[derive(Default)]
+pub(crate) struct Nodes(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    reports: BTreeMap<String, (u64, Report, Option<Order>)>,
+    samples: VecDeque<(u64, Load)>,
+}
+
+impl State {
+    fn forget_old(&mut self) {
+        self.reports.retain(|_, (at, ..)| *at + REPORT_LIFETIME_MS > now());
+    }
+
+    fn total(&self) -> Load {
+        self.reports.values().map(|(_, report, _)| &report.load).fold(Load::default(), |total, load| Load {
+            sessions: total.sessions + load.sessions,
+            messages_per_second: total.messages_per_second + load.messages_per_second,
+            logins_per_second: total.logins_per_second + load.logins_per_second,
+            errors_per_second: total.errors_per_second + load.errors_per_second,
+            latency_ms: total.latency_ms.max(load.latency_ms),
+        })
+    }
+}
+
+impl Nodes {
+    /// Stores a report, and returns the order that waited for its sender.
+    pub(crate) fn receive(&self, manager: &str, report: Report) -> Option<Order> {
+        let (mut state, now) = (self.0.lock(), now());
+        let order = state.reports.insert(manager.to_owned(), (now, report, None)).and_then(|(.., order)| order);
+        if state.samples.back().is_none_or(|(at, _)| at + REPORT_INTERVAL.as_millis() as u64 * 9 / 10 <= now) {
+            state.forget_old();
+            let total = state.total();
+            if state.samples.len() == SAMPLES_MAX {
+                state.samples.pop_front();
+            }
+            state.samples.push_back((now, total));
+        }
+        order
+    }
+
+    /// Sends an order with the answer to the next report of one manager, or of all. Returns how many there are.
+    pub(crate) fn order(&self, manager: Option<&str>, order: Order) -> usize {
+        let mut state = self.0.lock();
+        state.forget_old();
+        let meant = state.reports.iter_mut().filter(|(name, _)| manager.is_none_or(|manager| manager == *name));
+        meant.fold(0, |count, (_, (.., pending))| {
+            *pending = Some(order);
+            count + 1
+        })
+    }
+
+    pub(crate) fn reports(&self) -> Vec<(String, Report)> {
+        let mut state = self.0.lock();
+        state.forget_old();
+        state.reports.iter().map(|(name, (_, report, _))| (name.clone(), report.clone())).collect()
+    }
+
+    pub(crate) fn total(&self) -> Load {
+        let mut state = self.0.lock();
+        state.forget_old();
+        state.total()
+    }
+
+    pub(crate) fn samples(&self) -> Vec<(u64, Load)> {
+        self.0.lock().samples.iter().cloned().collect()
+    }
+}

@@ -1,0 +1,131 @@
+//! The API's two formats. Handlers see only JSON values.
+
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde_json::{Map, Value, json};
+use vesta_xmpp::Element;
+
+use crate::error::{Result, invalid};
+use crate::registry::text_of;
+use crate::types::parse_document;
+
+pub(super) enum Reply {
+    Done,
+    Created,
+    /// The name of the root element in XML, and the content.
+    Document(&'static str, Value),
+    Xml(String),
+}
+
+impl Reply {
+    /// A list, whose root element and JSON key have the same name.
+    pub(super) fn list(name: &'static str, items: impl IntoIterator<Item = Value>) -> Self {
+        Reply::Document(name, json!({ name: Value::from_iter(items) }))
+    }
+
+    pub(super) fn write(self, status: StatusCode, wants_json: bool) -> Response {
+        let (kind, text) = match self {
+            Reply::Done | Reply::Created => return status.into_response(),
+            Reply::Document(_, value) if wants_json => ("application/json", without_nulls(value).to_string()),
+            Reply::Document(root, value) => {
+                ("application/xml", String::from_utf8_lossy(&document(root, &value).to_bytes("")).into_owned())
+            }
+            Reply::Xml(text) => ("application/xml", text),
+        };
+        (status, [(header::CONTENT_TYPE, kind)], text).into_response()
+    }
+}
+
+fn without_nulls(value: Value) -> Value {
+    match value {
+        Value::Object(fields) => {
+            fields.into_iter().filter(|(_, it)| !it.is_null()).map(|(name, it)| (name, without_nulls(it))).collect()
+        }
+        Value::Array(items) => items.into_iter().map(without_nulls).collect(),
+        other => other,
+    }
+}
+
+fn singular(name: &str) -> &str {
+    if name == "properties" { "property" } else { name.strip_suffix('s').unwrap_or(name) }
+}
+
+/// The items of a list at the top have no wrapper but the root.
+fn document(root: &str, value: &Value) -> Element {
+    match value.as_object().filter(|fields| fields.len() == 1).and_then(|fields| fields.iter().next()) {
+        Some((name, Value::Array(items))) => {
+            Element::new("", root).with_children(items.iter().map(|it| element(singular(name), it)))
+        }
+        _ => element(root, value),
+    }
+}
+
+fn element(name: &str, value: &Value) -> Element {
+    let empty = Element::new("", name);
+    match value {
+        Value::Object(_) if name == "property" => {
+            empty.with("key", text_of(&value["key"])).with("value", text_of(&value["value"]))
+        }
+        Value::Object(fields) => {
+            empty.with_children(fields.iter().filter(|(_, it)| !it.is_null()).map(|(name, it)| element(name, it)))
+        }
+        Value::Array(items) => empty.with_children(items.iter().map(|item| element(singular(name), item))),
+        other => empty.with_text(text_of(other)),
+    }
+}
+
+/// Reads a body in either format. Scripts often label it wrongly, so its first character decides.
+pub(super) fn read(text: &str) -> Result<Value> {
+    match text.trim_start_matches('\u{feff}').trim() {
+        "" => Ok(Value::Null),
+        xml if xml.starts_with('<') => Ok(value(&parse_document(xml)?)),
+        json => serde_json::from_str(json).map_err(|error| invalid(format!("invalid JSON: {error}"))),
+    }
+}
+
+fn value(element: &Element) -> Value {
+    let mut fields: Map<_, _> = element.attributes().map(|(_, name, value)| (name.to_owned(), value.into())).collect();
+    for child in element.children() {
+        match fields.entry(child.name()).or_insert(Value::Null) {
+            slot @ Value::Null => *slot = value(child),
+            Value::Array(items) => items.push(value(child)),
+            slot => *slot = json!([slot.take(), value(child)]),
+        }
+    }
+    if fields.is_empty() { element.text().into() } else { fields.into() }
+}
+
+/// The items of the list `name`, in any of the shapes that XML and the two generations of JSON give it.
+pub(super) fn items<'a>(parent: &'a Value, name: &str) -> Vec<&'a Value> {
+    let outer = parent.get(name).unwrap_or(parent);
+    match outer.get(singular(name)).or(parent.get(name)) {
+        Some(Value::Array(items)) => items.iter().collect(),
+        Some(Value::String(text)) if text.trim().is_empty() => Vec::new(),
+        Some(Value::Null) | None => Vec::new(),
+        Some(single) => vec![single],
+    }
+}
+
+pub(super) fn texts(parent: &Value, name: &str) -> Vec<String> {
+    items(parent, name).into_iter().map(text_of).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_are_read_in_every_shape() {
+        for body in [
+            r#"{"groups":["a","b"]}"#,
+            r#"{"groups":{"group":["a","b"]}}"#,
+            "<?xml version='1.0'?>\n<x><groups>\n<group>a</group><group>b</group></groups></x>",
+            "<groups><group>a</group><group>b</group></groups>",
+        ] {
+            assert_eq!(texts(&read(body).unwrap(), "groups"), ["a", "b"], "{body}");
+        }
+        for body in ["", r#"{"groups":null}"#, "<x><groups>\n</groups></x>"] {
+            assert!(texts(&read(body).unwrap(), "groups").is_empty(), "{body}");
+        }
+    }
+}

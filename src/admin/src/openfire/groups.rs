@@ -1,0 +1,78 @@
+//! Groups. A group's description and administrators are kept as its properties, and have no effect.
+
+use serde_json::{Value, json};
+
+use super::format::{Reply, texts};
+use super::{Call, unknown_route};
+use crate::error::{Result, invalid};
+use crate::registry::text_of;
+
+pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {
+    match (method, path) {
+        ("GET", []) => {
+            let mut groups = Vec::new();
+            for group in call.list("group.list", json!({ "domain": call.domain })).await? {
+                groups.push(summary(call, &text_of(&group["name"])).await?);
+            }
+            Ok(Reply::list("groups", groups))
+        }
+        ("POST", []) => {
+            let name = call.required("name")?;
+            call.run("group.create", input(call, name)).await?;
+            update(call, name).await.map(|()| Reply::Created)
+        }
+        ("GET", [name]) => {
+            let (members, mut group) = (members(call, name).await?, summary(call, name).await?);
+            let admins = texts(&group, "admins");
+            group["members"] = members.into_iter().filter(|member| !admins.contains(member)).collect();
+            Ok(Reply::Document("group", group))
+        }
+        ("PUT", [name]) if call.required("name").is_ok_and(|new| new != *name) => {
+            Err(invalid("groups cannot be renamed"))
+        }
+        ("PUT", [name]) => update(call, name).await.map(|()| Reply::Done),
+        ("DELETE", [name]) => call.run("group.delete", input(call, name)).await.map(|_| Reply::Done),
+        _ => Err(unknown_route()),
+    }
+}
+
+fn input(call: &Call, name: &str) -> Value {
+    json!({ "domain": call.domain, "name": name })
+}
+
+pub(super) async fn members(call: &Call, name: &str) -> Result<Vec<String>> {
+    Ok(call.list("group.show", input(call, name)).await?.iter().map(|member| text_of(&member["account"])).collect())
+}
+
+async fn summary(call: &Call, name: &str) -> Result<Value> {
+    let properties = texts(&call.run("group.properties", input(call, name)).await?, "properties");
+    let values = |prefix| properties.iter().filter_map(move |property| property.strip_prefix::<&str>(prefix));
+    Ok(
+        json!({ "name": name, "description": values("description=").next(), "shared": true, "admins": Value::from_iter(values("admin=")) }),
+    )
+}
+
+/// Lists that the body leaves out stay as they are.
+async fn update(call: &Call, name: &str) -> Result<()> {
+    let (present, old) = (members(call, name).await?, summary(call, name).await?);
+    let given = |list| {
+        (!call.body[list].is_null())
+            .then(|| Vec::from_iter(texts(&call.body, list).iter().map(|it| call.account(it).to_lowercase())))
+    };
+    let admins = given("admins").unwrap_or_else(|| texts(&old, "admins"));
+    let wanted = [given("members").unwrap_or_else(|| present.clone()), admins.clone()].concat();
+    for (command, these, without) in [("group.add", &wanted, &present), ("group.remove", &present, &wanted)] {
+        for accounts in Vec::from_iter(these.iter().filter(|account| !without.contains(account))).chunks(500) {
+            call.run(command, json!({ "domain": call.domain, "name": name, "accounts": accounts })).await?;
+        }
+    }
+    let mut properties = texts(&call.run("group.properties", input(call, name)).await?, "properties");
+    properties.retain(|property| !property.starts_with("description=") && !property.starts_with("admin="));
+    properties.extend(
+        call.body["description"].as_str().or(old["description"].as_str()).map(|text| format!("description={text}")),
+    );
+    properties.extend(admins.iter().map(|admin| format!("admin={admin}")));
+    call.run("group.set-properties", json!({ "domain": call.domain, "name": name, "properties": properties }))
+        .await
+        .map(drop)
+}

@@ -1,0 +1,165 @@
+//! The routes of Openfire's REST API plug-in, translated to commands. They concern one domain: the caller's, or else the first.
+
+mod format;
+mod groups;
+mod rooms;
+mod sessions;
+mod users;
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::Response;
+use axum::routing::{any, get};
+use axum::{Extension, Router};
+use base64::Engine as _;
+use serde_json::{Value, json};
+
+use self::format::Reply;
+use crate::access::{Caller, Grant};
+use crate::error::{Result, invalid, missing};
+use crate::listener::{Client, body, credentials, header_text, pairs};
+use crate::{Admin, Error, ErrorKind};
+
+const BASE: &str = "/plugins/restapi/v1";
+/// These routes have no paging.
+const LIST_MAX: usize = 100_000;
+/// Commands that run at a time for one list.
+const CONCURRENCY: usize = 8;
+
+pub(crate) fn routes() -> Router<Arc<Admin>> {
+    let readiness = async |State(admin): State<Arc<Admin>>| match admin.router.problem() {
+        None => StatusCode::OK,
+        Some(_) => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    Router::new()
+        .route(&format!("{BASE}/system/liveness"), get(async || StatusCode::OK))
+        .route(&format!("{BASE}/system/readiness"), get(readiness))
+        .route(&format!("{BASE}/{{*rest}}"), any(handle))
+}
+
+/// An authenticated request.
+struct Call {
+    admin: Arc<Admin>,
+    caller: Caller,
+    domain: String,
+    query: Vec<(String, String)>,
+    text: String,
+    body: Value,
+}
+
+impl Call {
+    async fn run(&self, command: &str, input: Value) -> Result<Value> {
+        self.admin.run(&self.caller, command, input).await
+    }
+
+    async fn list(&self, command: &str, input: Value) -> Result<Vec<Value>> {
+        let items = self.admin.list(&self.caller, command, input, LIST_MAX + 1).await?;
+        if items.len() > LIST_MAX {
+            Err(invalid(format!("there are more than {LIST_MAX} items; use /api/v1, which has paging")))
+        } else {
+            Ok(items)
+        }
+    }
+
+    fn parameter(&self, name: &str) -> Option<&str> {
+        self.query.iter().find(|(key, value)| key == name && !value.is_empty()).map(|(_, value)| value.as_str())
+    }
+
+    /// The address of a user name. An address stays as it is.
+    fn account(&self, name: &str) -> String {
+        if name.contains('@') { name.to_owned() } else { format!("{name}@{}", self.domain) }
+    }
+
+    fn required(&self, field: &str) -> Result<&str> {
+        self.body[field].as_str().filter(|text| !text.is_empty()).ok_or_else(|| invalid(format!("{field} is required")))
+    }
+}
+
+fn localpart(address: &Value) -> &str {
+    address.as_str().unwrap_or_default().split('@').next().unwrap_or_default()
+}
+
+fn unknown_route() -> Error {
+    missing("such route")
+}
+
+async fn handle(State(admin): State<Arc<Admin>>, Extension(client): Extension<Client>, request: Request) -> Response {
+    let (head, content) = request.into_parts();
+    let path = head.uri.path().strip_prefix(BASE).unwrap_or_default().trim_matches('/').split('/');
+    let path: Vec<_> = path.map(|segment| percent_encoding::percent_decode_str(segment).decode_utf8_lossy()).collect();
+    let path: Vec<&str> = path.iter().map(AsRef::as_ref).collect();
+    let outcome = async {
+        let caller = authenticate(&admin, &head, client).await?;
+        let text = String::from_utf8(body(content).await?.into()).map_err(|_| invalid("the body is not UTF-8"))?;
+        let domain = caller.grant.domain.clone().unwrap_or_else(|| admin.config.default_domain.clone());
+        let query = pairs(head.uri.query().unwrap_or_default().as_bytes());
+        let (call, method) =
+            (Call { admin, caller, domain, query, body: format::read(&text)?, text }, head.method.as_str());
+        match path[0] {
+            "users" | "lockouts" => Box::pin(users::route(&call, method, &path)).await,
+            "groups" => Box::pin(groups::route(&call, method, &path[1..])).await,
+            "chatrooms" | "chatservices" => Box::pin(rooms::route(&call, method, &path)).await,
+            _ => sessions::route(&call, method, &path).await,
+        }
+    };
+    let wants_json = header_text(&head.headers, header::ACCEPT).contains("json");
+    let (status, reply) = match outcome.await {
+        Ok(reply @ Reply::Created) => (StatusCode::CREATED, reply),
+        Ok(reply) => (StatusCode::OK, reply),
+        Err(error) => {
+            let body =
+                json!({ "resource": path.get(1), "message": error.detail, "exception": exception(&error, path[0]) });
+            (error.kind.status(), Reply::Document("error", body))
+        }
+    };
+    let mut response = reply.write(status, wants_json);
+    if status == StatusCode::UNAUTHORIZED {
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"Vesta\""));
+    }
+    response
+}
+
+/// HTTP Basic with an account that has a role; or the bare shared secret, or an API token in its place.
+async fn authenticate(admin: &Admin, head: &Parts, Client(client): Client) -> Result<Caller> {
+    const VIA: &str = "openfire-rest";
+    // A browser that has cached Basic credentials would attach them to another site's request.
+    if head.headers.contains_key(header::ORIGIN)
+        || header_text(&head.headers, header::HeaderName::from_static("sec-fetch-site")) == "cross-site"
+    {
+        return Err(ErrorKind::Forbidden.because("this API cannot be called from a web page"));
+    }
+    if let Some(basic) = credentials(&head.headers, "Basic") {
+        let decoded = base64::engine::general_purpose::STANDARD.decode(basic).unwrap_or_default();
+        let decoded = String::from_utf8_lossy(&decoded);
+        let (name, password) = decoded.split_once(':').unwrap_or_default();
+        return admin.log_in(name, password, client, VIA).await;
+    }
+    let secret =
+        credentials(&head.headers, "Bearer").unwrap_or_else(|| header_text(&head.headers, header::AUTHORIZATION));
+    match &admin.config.openfire_secret {
+        Some(shared) if !secret.starts_with("vesta_") => {
+            admin.check_secret(shared, secret, client).await?;
+            Ok(Caller { name: "shared secret".into(), account: None, grant: Grant::ALL, via: VIA })
+        }
+        _ => admin.token_caller(secret, VIA).await,
+    }
+}
+
+/// Clients choose their own error by this name.
+fn exception(error: &Error, subject: &str) -> &'static str {
+    match (error.kind, subject) {
+        (ErrorKind::NotFound, _) if error.detail.contains("no group") => "GroupNotFoundException",
+        (ErrorKind::NotFound, _) if error.detail.contains("no room service") => "MUCServiceNotFoundException",
+        (ErrorKind::NotFound, "chatrooms") => "RoomNotFoundException",
+        (ErrorKind::NotFound, _) => "UserNotFoundException",
+        (ErrorKind::Conflict, "users") => "UserAlreadyExistsException",
+        (ErrorKind::Conflict, "groups") => "GroupAlreadyExistsException",
+        (ErrorKind::Conflict, _) => "AlreadyExistsException",
+        (ErrorKind::Invalid, _) => "IllegalArgumentException",
+        (ErrorKind::Unauthenticated, _) => "RequestNotAuthorised",
+        _ => "NotAllowedException",
+    }
+}

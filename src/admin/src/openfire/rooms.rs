@@ -1,0 +1,229 @@
+//! Chat rooms. A group in an affiliation stands for its members at the time of the request.
+
+use serde_json::{Value, json};
+
+use super::format::{Reply, items, texts};
+use super::sessions::timestamp;
+use super::{Call, groups, localpart, unknown_route};
+use crate::error::{Result, invalid, missing};
+use crate::registry::text_of;
+use crate::types::matches;
+
+/// Openfire's fields with the room settings that they are.
+const TEXTS: [(&str, &str); 3] = [("naturalName", "roomname"), ("description", "roomdesc"), ("allowPM", "allowpm")];
+const FLAGS: [(&str, &str); 7] = [
+    ("persistent", "persistentroom"),
+    ("publicRoom", "publicroom"),
+    ("canOccupantsChangeSubject", "changesubject"),
+    ("canOccupantsInvite", "allowinvites"),
+    ("logEnabled", "enablearchiving"),
+    ("membersOnly", "membersonly"),
+    ("moderated", "moderatedroom"),
+];
+/// Each list of users, the list of groups, and their affiliation.
+const LISTS: [(&str, &str, &str); 4] = [
+    ("owners", "ownerGroups", "owner"),
+    ("admins", "adminGroups", "admin"),
+    ("members", "memberGroups", "member"),
+    ("outcasts", "outcastGroups", "outcast"),
+];
+
+pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {
+    let service = call.admin.service("muc", &call.domain)?;
+    let subdomain = service.as_str().split('.').next().unwrap_or_default();
+    if let Some(name) = call.parameter("servicename").filter(|name| !["conference", subdomain].contains(name)) {
+        return Err(missing(format!("room service {name:?}")));
+    }
+    let address = |name: &str| format!("{}@{service}", name.to_lowercase());
+    let room = &address(path.get(1).unwrap_or(&""));
+    match (method, path) {
+        ("GET", ["chatservices"]) => {
+            return Ok(Reply::Document(
+                "chatServices",
+                json!({ "chatService": [{ "serviceName": subdomain, "hidden": false }] }),
+            ));
+        }
+        ("GET", ["chatrooms"]) => return list(call).await,
+        ("POST", ["chatrooms"]) => create(call, &address(call.required("roomName")?), &call.body).await?,
+        ("POST", ["chatrooms", "bulk"]) => {
+            let (mut success, mut failure) = (Vec::new(), Vec::new());
+            for fields in items(&call.body, "chatRooms") {
+                match create(call, &address(&text_of(&fields["roomName"])), fields).await {
+                    Ok(()) => success.push(
+                        json!({ "roomName": fields["roomName"], "resultType": "Success", "message": "Created." }),
+                    ),
+                    Err(error) => failure.push(
+                        json!({ "roomName": fields["roomName"], "resultType": "Failure", "message": error.detail }),
+                    ),
+                }
+            }
+            return Ok(Reply::Document("results", json!({ "success": success, "failure": failure, "other": [] })));
+        }
+        ("GET", ["chatrooms", name]) => {
+            let rows =
+                call.admin.list(&call.caller, "room.list", json!({ "domain": call.domain, "search": room }), 1).await?;
+            let row = rows.first().ok_or_else(|| missing(format!("room {name:?}")))?;
+            return Ok(Reply::Document("chatRoom", show(call, row).await?));
+        }
+        ("PUT", ["chatrooms", _]) if call.required("roomName").is_ok_and(|name| address(name) != *room) => {
+            return Err(invalid("rooms cannot be renamed"));
+        }
+        ("PUT", ["chatrooms", _]) => update(call, room, &call.body).await?,
+        ("DELETE", ["chatrooms", _]) => drop(call.run("room.close", json!({ "room": room })).await?),
+        ("GET", ["chatrooms", _, "participants"]) => {
+            return Ok(Reply::list("participants", occupants(call, room).await?));
+        }
+        ("GET", ["chatrooms", _, "occupants"]) => return Ok(Reply::list("occupants", occupants(call, room).await?)),
+        ("GET", ["chatrooms", _, "chathistory"]) => return history(call, room).await,
+        ("POST", ["chatrooms", _, "invite", named @ ..]) => {
+            for user in named.iter().map(|name| name.to_string()).chain(texts(&call.body, "jidsToInvite")) {
+                let body = format!("You are invited to xmpp:{room}?join {}", text_of(&call.body["reason"]));
+                call.run("message.send", json!({ "to": call.account(&user), "body": body.trim() })).await?;
+            }
+            return Ok(Reply::Done);
+        }
+        (_, ["chatrooms", _, list, rest @ ..]) => return affiliations(call, method, room, list, rest).await,
+        _ => return Err(unknown_route()),
+    }
+    Ok(if method == "POST" { Reply::Created } else { Reply::Done })
+}
+
+async fn list(call: &Call) -> Result<Reply> {
+    let mut rooms = Vec::new();
+    for row in call.list("room.list", json!({ "domain": call.domain })).await? {
+        let is_found = [localpart(&row["room"]), &text_of(&row["title"])]
+            .iter()
+            .any(|text| matches(call.parameter("search"), text));
+        if is_found && (row["public"] == true || call.parameter("type") == Some("all")) {
+            rooms.extend(crate::error::optional(show(call, &row).await)?);
+        }
+    }
+    Ok(Reply::list("chatRooms", rooms))
+}
+
+async fn show(call: &Call, row: &Value) -> Result<Value> {
+    let input = json!({ "room": row["room"] });
+    let (settings, affiliates) =
+        (call.list("room.show", input.clone()).await?, call.list("room.affiliations", input).await?);
+    let setting =
+        |name: &str| settings.iter().find(|it| it["name"] == name).map(|it| text_of(&it["value"])).unwrap_or_default();
+    let mut room = json!({
+        "roomName": localpart(&row["room"]),
+        "subject": call.run("room.subject", json!({ "room": row["room"] })).await?["subject"],
+        "creationDate": timestamp(&row["created"]),
+        "modificationDate": timestamp(&row["created"]),
+        "maxUsers": setting("maxusers").parse::<u64>().unwrap_or(0),
+        "canAnyoneDiscoverJID": setting("whois") == "anyone",
+        "broadcastPresenceRoles": Value::from_iter(setting("presencebroadcast").lines()),
+    });
+    TEXTS.iter().for_each(|(field, name)| room[field] = setting(name).into());
+    FLAGS.iter().for_each(|(field, name)| room[field] = matches!(setting(name).as_str(), "1" | "true").into());
+    for (list, groups, affiliation) in LISTS {
+        room[list] =
+            affiliates.iter().filter(|it| it["affiliation"] == affiliation).map(|it| it["member"].clone()).collect();
+        room[groups] = json!([]);
+    }
+    Ok(room)
+}
+
+fn settings(fields: &Value) -> Vec<String> {
+    let given = |field: &str| (!fields[field].is_null()).then(|| text_of(&fields[field]));
+    let mut lines: Vec<_> =
+        TEXTS.iter().chain(&FLAGS).filter_map(|(field, name)| Some(format!("{name}={}", given(field)?))).collect();
+    lines.extend(given("maxUsers").filter(|count| count != "0").map(|count| format!("maxusers={count}")));
+    lines.extend(
+        given("canAnyoneDiscoverJID")
+            .map(|flag| format!("whois={}", if flag == "true" { "anyone" } else { "moderators" })),
+    );
+    lines.extend(texts(fields, "broadcastPresenceRoles").iter().map(|role| format!("presencebroadcast={role}")));
+    if let Some(password) = given("password") {
+        lines.extend([format!("passwordprotectedroom={}", !password.is_empty()), format!("roomsecret={password}")]);
+    }
+    lines
+}
+
+async fn create(call: &Call, room: &str, fields: &Value) -> Result<()> {
+    let mut owners: Vec<_> = texts(fields, "owners").iter().map(|owner| call.account(owner)).collect();
+    if owners.is_empty() {
+        owners.push(call.caller.account.as_ref().map_or_else(|| call.domain.clone(), ToString::to_string));
+    }
+    call.run("room.create", json!({ "room": room, "owner": owners, "settings": settings(fields) })).await?;
+    set_subject_and_lists(call, room, fields).await
+}
+
+async fn update(call: &Call, room: &str, fields: &Value) -> Result<()> {
+    call.run("room.configure", json!({ "room": room, "settings": settings(fields) })).await?;
+    set_subject_and_lists(call, room, fields).await
+}
+
+async fn set_subject_and_lists(call: &Call, room: &str, fields: &Value) -> Result<()> {
+    if let Some(subject) = fields["subject"].as_str() {
+        call.run("room.set-subject", json!({ "room": room, "subject": subject })).await?;
+    }
+    for (list, group_list, affiliation) in
+        LISTS.into_iter().filter(|(list, groups, _)| !fields[list].is_null() || !fields[groups].is_null())
+    {
+        let mut users = texts(fields, list);
+        for group in texts(fields, group_list) {
+            users.extend(groups::members(call, &group).await?);
+        }
+        if !users.is_empty() || affiliation != "owner" {
+            replace(call, room, affiliation, &users).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn holders(call: &Call, room: &str, affiliation: &str) -> Result<Vec<String>> {
+    let all = call.list("room.affiliations", json!({ "room": room })).await?;
+    Ok(all.iter().filter(|it| it["affiliation"] == affiliation).map(|it| text_of(&it["member"])).collect())
+}
+
+async fn affiliate(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
+    for user in users {
+        let member = if *user == call.domain { user.clone() } else { call.account(user) };
+        call.run("room.affiliation", json!({ "room": room, "member": member, "affiliation": affiliation })).await?;
+    }
+    Ok(())
+}
+
+async fn replace(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
+    let mut surplus = holders(call, room, affiliation).await?;
+    surplus.retain(|holder| !users.iter().any(|user| user == holder || call.account(user).to_lowercase() == *holder));
+    affiliate(call, room, affiliation, users).await?;
+    affiliate(call, room, "none", &surplus).await
+}
+
+async fn affiliations(call: &Call, method: &str, room: &str, list: &str, rest: &[&str]) -> Result<Reply> {
+    let (list, _, affiliation) = LISTS.into_iter().find(|(name, ..)| *name == list).ok_or_else(unknown_route)?;
+    let mut users = match rest {
+        [] => texts(&call.body, list),
+        [user] => vec![user.to_string()],
+        ["group", group] => groups::members(call, group).await?,
+        _ => return Err(unknown_route()),
+    };
+    match method {
+        "GET" => Ok(Reply::list(list, holders(call, room, affiliation).await?.into_iter().map(Value::from))),
+        "POST" => affiliate(call, room, affiliation, &users).await.map(|()| Reply::Created),
+        "PUT" => replace(call, room, affiliation, &users).await.map(|()| Reply::Created),
+        "DELETE" => {
+            let holders = holders(call, room, affiliation).await?;
+            users.retain(|user| holders.contains(&call.account(user).to_lowercase()));
+            affiliate(call, room, "none", &users).await.map(|()| Reply::Done)
+        }
+        _ => Err(unknown_route()),
+    }
+}
+
+async fn occupants(call: &Call, room: &str) -> Result<Vec<Value>> {
+    let occupant = |it: &Value| json!({ "jid": format!("{room}/{}", text_of(&it["nick"])), "userAddress": it["address"], "role": it["role"], "affiliation": it["affiliation"] });
+    Ok(call.list("room.occupants", json!({ "room": room })).await?.iter().map(occupant).collect())
+}
+
+async fn history(call: &Call, room: &str) -> Result<Reply> {
+    let newest = call.admin.list(&call.caller, "room.history", json!({ "room": room }), 100).await?;
+    let messages = newest.iter().rev().map(|it| {
+        json!({ "to": room, "from": it["from"], "type": "groupchat", "body": it["body"], "delay_stamp": it["time"], "delay_from": room })
+    });
+    Ok(Reply::Document("messages", json!({ "message": Value::from_iter(messages) })))
+}

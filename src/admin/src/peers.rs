@@ -1,0 +1,73 @@
+//! The parts of commands that every router runs on its own state. A router that does not answer contributes nothing.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use vesta_router::inspection::Handler;
+use vesta_wire::administration::AdministrationError;
+
+use crate::Admin;
+use crate::commands::{archive, sessions};
+use crate::error::{ErrorKind, Result};
+use crate::nodes::{Directive, Report, Warning};
+use crate::types::Account;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Request {
+    Sessions { filter: sessions::Filter, from: String, limit: usize },
+    CountSessions(sessions::Filter),
+    Broadcast { domain: Option<String>, body: String },
+    Trace { account: Account, duration: Duration },
+    Stanzas(Account),
+    Warnings,
+    FlushStatistics,
+}
+
+impl Admin {
+    /// The answers of all routers.
+    pub(crate) async fn gather<T: DeserializeOwned>(&self, request: Request) -> Result<Vec<T>> {
+        let unreadable = |error: serde_json::Error| {
+            ErrorKind::Unavailable.because(format!("cannot read a router's answer: {error}"))
+        };
+        let others = self.router.call_peers(json!(request).to_string().into());
+        let (own, others) = tokio::join!(self.answer(request), others);
+        let others = others.iter().map(|answer| serde_json::from_slice::<Result<T>>(answer).map_err(unreadable)?);
+        [serde_json::from_value(own?).map_err(unreadable)].into_iter().chain(others).collect()
+    }
+
+    async fn answer(&self, request: Request) -> Result<Value> {
+        Ok(match request {
+            Request::Sessions { filter, from, limit } => json!(sessions::local_page(self, &filter, &from, limit)),
+            Request::CountSessions(filter) => json!(sessions::local_count(self, &filter)),
+            Request::Broadcast { domain, body } => json!(sessions::local_broadcast(self, domain, &body).await?),
+            Request::Trace { account, duration } => json!(self.router.inspection.tap.start(&account, duration)),
+            Request::Stanzas(account) => json!(archive::local_stanzas(self, &account)),
+            Request::Warnings => {
+                let named = |warning| Warning { node: self.router.config.name.clone(), ..warning };
+                json!((self.warnings)().into_iter().map(named).collect::<Vec<_>>())
+            }
+            Request::FlushStatistics => json!(crate::statistics::flush(self).await?),
+        })
+    }
+}
+
+#[async_trait]
+impl Handler for Admin {
+    async fn peer_call(&self, request: Bytes) -> std::result::Result<Bytes, AdministrationError> {
+        let request =
+            serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string()))?;
+        Ok(json!(self.answer(request).await).to_string().into())
+    }
+
+    fn manager_report(&self, manager: &str, report: &[u8]) -> Bytes {
+        let unreadable = |error: &_| tracing::debug!(manager, %error, "cannot read a connection manager's report");
+        let report: Report = serde_json::from_slice(report).inspect_err(unreadable).unwrap_or_default();
+        let (settings_hash, entries) = self.settings.get().unwrap_or_default();
+        let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash).then(|| entries.to_vec());
+        json!(Directive { settings_hash, settings, order: self.nodes.receive(manager, report) }).to_string().into()
+    }
+}

@@ -1,0 +1,130 @@
+//! The fields of an input or output, as read from its JSON schema.
+
+use serde_json::Value;
+
+use super::Input;
+use crate::error::{Result, invalid};
+
+const TEXT_BYTES_MAX: usize = 64 * 1024;
+
+/// The JSON type of a field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A string.
+    Text,
+    /// A number.
+    Number,
+    /// A boolean.
+    Flag,
+    /// An array of strings.
+    List,
+}
+
+/// One field.
+#[derive(Clone, Debug)]
+pub struct Field {
+    /// Its name.
+    pub name: String,
+    /// Its documentation.
+    pub description: String,
+    /// Its type.
+    pub kind: Kind,
+    /// The schema's `format`, or empty.
+    pub format: String,
+    /// Its possible values, if it is an enumeration.
+    pub choices: Vec<String>,
+    /// Whether an input must have it.
+    pub is_required: bool,
+    pub(crate) schema: Value,
+}
+
+/// A value as one piece of text.
+pub fn text_of(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(text_of).collect::<Vec<_>>().join("\n"),
+        other => other.to_string(),
+    }
+}
+
+fn choices(schema: &Value) -> Vec<String> {
+    let list = |key: &str| schema[key].as_array().into_iter().flatten();
+    let own = list("enum").chain([&schema["const"]]).filter_map(Value::as_str).map(str::to_owned);
+    own.chain(list("oneOf").chain(list("anyOf")).flat_map(choices)).collect()
+}
+
+impl Field {
+    pub(super) fn all(object: &Value) -> Vec<Field> {
+        let field = |(name, schema): (&String, &Value)| {
+            let types = text_of(&schema["type"]);
+            let kind = match types.lines().find(|it| *it != "null") {
+                Some("integer" | "number") => Kind::Number,
+                Some("boolean") => Kind::Flag,
+                Some("array") => Kind::List,
+                _ => Kind::Text,
+            };
+            Field {
+                name: name.clone(),
+                description: text_of(&schema["description"]).replace('\n', " "),
+                kind,
+                format: text_of(&schema["format"]),
+                choices: choices(schema),
+                is_required: object["required"].as_array().is_some_and(|names| names.iter().any(|it| it == name)),
+                schema: schema.clone(),
+            }
+        };
+        object["properties"].as_object().into_iter().flatten().map(field).collect()
+    }
+
+    /// Its name for people.
+    pub fn label(&self) -> String {
+        let text = self.name.replace('_', " ");
+        text[..1].to_uppercase() + &text[1..]
+    }
+
+    /// Text that does not fit the type stays text, and is refused later.
+    pub(super) fn read_text(&self, text: &str, input: &mut Input) {
+        let value = match (self.kind, text.trim()) {
+            (Kind::List, _) => {
+                let items = text.lines().map(str::trim).filter(|line| !line.is_empty()).map(Value::from);
+                if let Value::Array(list) = input.entry(&self.name).or_insert(Value::Array(Vec::new())) {
+                    list.extend(items);
+                }
+                return;
+            }
+            (_, "") if !self.is_required => return,
+            (Kind::Flag, "true" | "on" | "1") => true.into(),
+            (Kind::Flag, "false" | "off" | "0") => false.into(),
+            (Kind::Number, number) => number.parse::<i64>().map_or_else(|_| text.into(), Value::from),
+            _ => text.into(),
+        };
+        input.insert(self.name.clone(), value);
+    }
+}
+
+/// Refuses unknown and missing fields, values of the wrong type, and text that XML or SQL cannot hold.
+pub(super) fn check(fields: &[Field], input: &Input) -> Result<()> {
+    if let Some(field) = fields.iter().find(|field| field.is_required && !input.contains_key(&field.name)) {
+        return Err(invalid(format!("{} is required", field.name)));
+    }
+    for (name, value) in input {
+        let field = fields.iter().find(|field| field.name == *name);
+        let expected = match (field.ok_or_else(|| invalid(format!("there is no field {name:?}")))?.kind, value) {
+            (Kind::Text, Value::String(_)) | (Kind::Number, Value::Number(_)) | (Kind::Flag, Value::Bool(_)) => None,
+            (Kind::List, Value::Array(items)) if items.iter().all(Value::is_string) => None,
+            (Kind::Text, _) => Some("text"),
+            (Kind::Number, _) => Some("a whole number"),
+            (Kind::Flag, _) => Some("true or false"),
+            (Kind::List, _) => Some("a list of texts"),
+        };
+        let is_forbidden =
+            |it: char| (it < ' ' && !matches!(it, '\t' | '\n' | '\r')) || matches!(it, '\u{fffe}' | '\u{ffff}');
+        let text = text_of(value);
+        let is_storable = text.len() <= TEXT_BYTES_MAX && !text.contains(is_forbidden);
+        if let Some(expected) = expected.or((!is_storable).then_some("at most 64 KiB, without control characters")) {
+            return Err(invalid(format!("{name} must be {expected}")));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,312 @@
+//! The registry of commands. Every front end calls [`Admin::call`], which authorizes the caller and writes the audit log (T49).
+//!
+//! A command belongs to the virtual host that its input names in one of [`SCOPE_FIELDS`]. A command without such a field concerns the
+//! whole deployment, and a role that is limited to one domain may not run it.
+
+mod fields;
+
+use std::sync::{Arc, LazyLock};
+
+use futures_util::future::BoxFuture;
+use schemars::JsonSchema;
+use schemars::generate::SchemaSettings;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+use vesta_xmpp::Jid;
+
+pub use self::fields::{Field, Kind, text_of};
+use crate::access::{Caller, Role};
+use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::{Admin, audit};
+
+/// The input fields that hold a local address or domain.
+pub const SCOPE_FIELDS: [&str; 6] = ["domain", "account", "room", "session", "to", "invited"];
+
+/// A command's input.
+pub type Input = Map<String, Value>;
+
+/// What a command does to the server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// Reads.
+    Read,
+    /// Reads users' content, and is recorded in the audit log.
+    AuditedRead,
+    /// Changes something.
+    Change,
+    /// Changes something that cannot be undone.
+    Destructive,
+}
+
+/// What a handler is given beside its input.
+pub(crate) struct Call {
+    pub(crate) admin: Arc<Admin>,
+    pub(crate) caller: Caller,
+}
+
+impl std::ops::Deref for Call {
+    type Target = Admin;
+
+    fn deref(&self) -> &Admin {
+        &self.admin
+    }
+}
+
+type Handler = Box<dyn Fn(Call, Input) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
+
+/// One command.
+pub struct Command {
+    /// `subject.verb`, which are also its words in `vesta ctl`.
+    pub name: &'static str,
+    /// The HTTP method.
+    pub method: &'static str,
+    /// The path below `/api/v1`.
+    pub path: &'static str,
+    /// The least role that may run it.
+    pub role: Role,
+    /// Its effect.
+    pub effect: Effect,
+    /// A short imperative, for buttons and menus.
+    pub title: &'static str,
+    /// What else a user needs to know. May be empty.
+    pub details: &'static str,
+    /// The input's fields.
+    pub inputs: Vec<Field>,
+    /// The output's fields, or those of a list's items.
+    pub outputs: Vec<Field>,
+    /// Whether the output is a list.
+    pub is_list: bool,
+    pub(crate) output_schema: Value,
+    handler: Handler,
+}
+
+/// Collects the commands.
+#[derive(Default)]
+pub(crate) struct Registry(Vec<Command>);
+
+static REGISTRY: LazyLock<Vec<Command>> = LazyLock::new(|| crate::commands::all().0);
+
+/// All commands.
+pub fn commands() -> &'static [Command] {
+    &REGISTRY
+}
+
+/// The command with this name.
+///
+/// # Errors
+/// There is none.
+pub fn command(name: &str) -> Result<&'static Command> {
+    commands().iter().find(|command| command.name == name).ok_or_else(|| missing(format!("command {name:?}")))
+}
+
+fn schema<T: JsonSchema>(settings: SchemaSettings) -> Value {
+    let settings = settings.with(|it| (it.inline_subschemas, it.meta_schema) = (true, None));
+    settings.into_generator().into_root_schema_for::<T>().to_value()
+}
+
+impl Registry {
+    /// `route` is a method and a path. A GET reads, a DELETE is destructive, and the others change something. `text` is the title,
+    /// and then the details after a full stop.
+    pub(crate) fn add<I, O, F>(
+        &mut self,
+        name: &'static str,
+        route: &'static str,
+        role: Role,
+        text: &'static str,
+        handler: fn(Call, I) -> F,
+    ) -> &mut Command
+    where
+        I: DeserializeOwned + JsonSchema + Send + 'static,
+        O: Serialize + JsonSchema,
+        F: Future<Output = Result<O>> + Send + 'static,
+    {
+        let (method, path) = route.split_once(' ').expect("a route is a method and a path");
+        let (title, details) = text.split_once(". ").unwrap_or((text, ""));
+        let effect = match method {
+            "GET" => Effect::Read,
+            "DELETE" => Effect::Destructive,
+            _ => Effect::Change,
+        };
+        let handler: Handler = Box::new(move |call, input| {
+            Box::pin(async move {
+                let input = serde_json::from_value(input.into()).map_err(|error| invalid(error.to_string()))?;
+                let output = handler(call, input).await?;
+                serde_json::to_value(output).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
+            })
+        });
+        let output_schema = schema::<O>(SchemaSettings::draft2020_12().for_serialize());
+        let items = output_schema.pointer("/properties/items/items");
+        let (outputs, is_list) = (Field::all(items.unwrap_or(&output_schema)), items.is_some());
+        let inputs = Field::all(&schema::<I>(SchemaSettings::draft2020_12()));
+        self.0.push_mut(Command {
+            name,
+            method,
+            path,
+            role,
+            effect,
+            title,
+            details,
+            inputs,
+            outputs,
+            is_list,
+            output_schema,
+            handler,
+        })
+    }
+}
+
+impl Command {
+    /// The input field with this name.
+    pub fn input(&self, name: &str) -> Option<&Field> {
+        self.inputs.iter().find(|field| field.name == name)
+    }
+
+    /// Whether it changes nothing.
+    pub fn is_read(&self) -> bool {
+        matches!(self.effect, Effect::Read | Effect::AuditedRead)
+    }
+
+    /// Whether a caller may run it for some input.
+    pub(crate) fn is_open_to(&self, caller: &Caller) -> bool {
+        let has_scope = SCOPE_FIELDS.iter().any(|name| self.input(name).is_some());
+        caller.grant.role >= self.role && (caller.grant.domain.is_none() || has_scope)
+    }
+
+    /// Builds an input from text values, as forms and query strings have them. Empty values count as missing where they may be.
+    pub fn input_from_text<K: AsRef<str>, V: AsRef<str>>(&self, pairs: impl IntoIterator<Item = (K, V)>) -> Input {
+        let mut input = Input::new();
+        for (name, text) in pairs {
+            match self.input(name.as_ref()) {
+                Some(field) => field.read_text(text.as_ref(), &mut input),
+                None => drop(input.insert(name.as_ref().into(), text.as_ref().into())),
+            }
+        }
+        input
+    }
+}
+
+impl Admin {
+    /// Runs a command.
+    ///
+    /// # Errors
+    /// The caller may not, the input is wrong, or the command fails.
+    pub async fn call(self: &Arc<Self>, caller: &Caller, name: &str, mut input: Input) -> Result<Value> {
+        let command = command(name)?;
+        input.retain(|_, value| !value.is_null());
+        let domain = self.authorize(caller, command, &mut input).await?;
+        fields::check(&command.inputs, &input)?;
+        let call = Call { admin: self.clone(), caller: caller.clone() };
+        if command.effect == Effect::Read {
+            return (command.handler)(call, input).await;
+        }
+        // In a task, so that a caller who disconnects leaves nothing half done. Without an audit entry, nothing is done.
+        let (sender, outcome) = tokio::sync::oneshot::channel();
+        self.router.spawn(async move {
+            let admin = call.admin.clone();
+            let audited = async {
+                let recorded = audit::redacted(command, &input);
+                let entry = audit::begin(&admin, &call.caller, command.name, &domain, &recorded).await?;
+                let outcome = (command.handler)(call, input).await;
+                audit::finish(&admin, entry, outcome.as_ref().err().map(ToString::to_string)).await;
+                outcome
+            };
+            let _ = sender.send(audited.await);
+        });
+        outcome.await.map_err(|_| ErrorKind::Unavailable.because("the router is stopping"))?
+    }
+
+    /// [`Admin::call`] with a JSON object.
+    pub(crate) async fn run(self: &Arc<Self>, caller: &Caller, name: &str, input: Value) -> Result<Value> {
+        self.call(caller, name, if let Value::Object(input) = input { input } else { Input::new() }).await
+    }
+
+    /// The items of all pages of a list, up to `limit`.
+    pub(crate) async fn list(
+        self: &Arc<Self>,
+        caller: &Caller,
+        name: &str,
+        mut input: Value,
+        limit: usize,
+    ) -> Result<Vec<Value>> {
+        let mut items = Vec::new();
+        if command(name)?.input("limit").is_some() {
+            input["limit"] = limit.min(1000).into();
+        }
+        loop {
+            let mut page = self.run(caller, name, input.clone()).await?;
+            items.append(page["items"].as_array_mut().unwrap_or(&mut Vec::new()));
+            input["cursor"] = page["next"].take();
+            if input["cursor"].is_null() || items.len() >= limit {
+                items.truncate(limit);
+                return Ok(items);
+            }
+        }
+    }
+
+    /// Fills in the domain where the caller has left it out, and returns the virtual host that the call concerns.
+    async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
+        let forbidden = |text: String| Err(ErrorKind::Forbidden.because(text));
+        let own = caller.grant.domain.as_ref();
+        if !command.is_open_to(caller) {
+            let scope = if own.is_some() && caller.grant.role >= command.role { " for all domains" } else { "" };
+            return forbidden(format!("{} needs the role {}{scope}", command.name, command.role.name()));
+        }
+        if let Some(field) = command.input("domain")
+            && let Some(domain) = own.or(field.is_required.then_some(&self.config.default_domain))
+        {
+            input.entry("domain").or_insert_with(|| domain.as_str().into());
+        }
+        let mut concerned = String::new();
+        for (name, value) in input.iter().filter(|(name, _)| SCOPE_FIELDS.contains(&name.as_str())) {
+            let address = value.as_str().and_then(|text| Jid::parse(text.trim()).ok());
+            let host = address.as_ref().and_then(|address| self.host_of(address.domain()));
+            if let Some(own) = own.filter(|own| host.as_ref() != Some(own)) {
+                return forbidden(format!("your role is limited to {own}"));
+            }
+            // Otherwise a user manager could set an administrator's password.
+            if let Some(account) = address.filter(|_| name == "account" && !command.is_read())
+                && self.grant_of(&account.to_bare()).await?.is_some_and(|grant| !caller.grant.covers(&grant))
+            {
+                return forbidden(format!("{account} has more rights than you"));
+            }
+            concerned = host.unwrap_or(concerned);
+        }
+        Ok(concerned)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_and_routes_are_unique_and_path_parameters_are_inputs() {
+        for (at, command) in commands().iter().enumerate() {
+            let clashes = |other: &Command| {
+                other.name == command.name || (other.method, other.path) == (command.method, command.path)
+            };
+            assert!(!commands()[..at].iter().any(clashes), "{}", command.name);
+            for parameter in command.path.split('/').filter_map(|it| it.strip_prefix('{')?.strip_suffix('}')) {
+                assert!(
+                    command.input(parameter).is_some_and(|field| field.is_required),
+                    "{}: {parameter}",
+                    command.name
+                );
+            }
+            assert!(command.inputs.iter().all(|field| !field.description.is_empty()), "{}", command.name);
+        }
+    }
+
+    /// Otherwise a role that is limited to one domain could leave the scope out.
+    #[test]
+    fn only_the_domain_is_an_optional_scope() {
+        for command in commands().iter().filter(|command| command.input("domain").is_none()) {
+            assert!(
+                SCOPE_FIELDS.iter().filter_map(|name| command.input(name)).all(|it| it.is_required),
+                "{}",
+                command.name
+            );
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! The REST API: one route per command, with bearer tokens and RFC 9457 errors.
+
+mod openapi;
+
+use std::sync::Arc;
+
+use axum::extract::rejection::RawPathParamsRejection;
+use axum::extract::{RawPathParams, Request, State};
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodFilter, any, get, on};
+use axum::{Json, Router};
+use serde_json::{Value, json};
+
+use crate::error::{Result, invalid, missing};
+use crate::listener::{body, credentials, pairs};
+use crate::registry::{Command, Input, commands};
+use crate::{Admin, Error};
+
+const BASE: &str = "/api/v1";
+
+pub(crate) fn routes() -> Router<Arc<Admin>> {
+    let mut routes = Router::new().route("/openapi.json", get(async || Json(openapi::document())));
+    for command in commands() {
+        let method = Method::from_bytes(command.method.as_bytes()).ok().and_then(|it| MethodFilter::try_from(it).ok());
+        let handler =
+            move |State(admin), path, request| async move { call(&admin, command, path, request).await.map(Json) };
+        routes = routes.route(command.path, on(method.expect("commands use standard methods"), handler));
+    }
+    let wrong_method = async || problem(StatusCode::METHOD_NOT_ALLOWED, "this path does not take that method");
+    let unknown = any(async || missing("such route; see /api/v1/openapi.json"));
+    Router::new().nest(BASE, routes.method_not_allowed_fallback(wrong_method).fallback(unknown))
+}
+
+async fn call(
+    admin: &Arc<Admin>,
+    command: &Command,
+    path: std::result::Result<RawPathParams, RawPathParamsRejection>,
+    request: Request,
+) -> Result<Value> {
+    let (head, content) = request.into_parts();
+    let caller = admin.token_caller(credentials(&head.headers, "Bearer").unwrap_or_default(), "rest").await?;
+    let mut input = match body(content).await? {
+        bytes if bytes.is_empty() => Input::new(),
+        bytes => serde_json::from_slice(&bytes)
+            .map_err(|error| invalid(format!("the body is not a JSON object: {error}")))?,
+    };
+    input.extend(command.input_from_text(pairs(head.uri.query().unwrap_or_default().as_bytes())));
+    input.extend(command.input_from_text(&path.map_err(|_| invalid("the path is not UTF-8"))?));
+    admin.call(&caller, command.name, input).await
+}
+
+fn problem(status: StatusCode, detail: &str) -> Response {
+    let body = json!({ "type": "about:blank", "title": status.canonical_reason(), "status": status.as_u16(), "detail": detail });
+    let mut response = (status, [(header::CONTENT_TYPE, "application/problem+json")], body.to_string()).into_response();
+    if status == StatusCode::UNAUTHORIZED {
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+    }
+    response
+}
+
+impl IntoResponse for Error {
+    fn into_response(self) -> Response {
+        problem(self.kind.status(), &self.detail)
+    }
+}

@@ -1,0 +1,173 @@
+//! Hosts, settings and bans that change at run time. They are rows in the database, which every router polls and passes on to the
+//! connection managers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::RwLock;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::Admin;
+use crate::access::tokens::digest;
+use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::types::now;
+
+/// The key of a row that adds the virtual host in its scope.
+pub const HOST: &str = "host";
+/// The key of a row that bans the address in its scope. Its value is the end of the ban, in milliseconds since 1970.
+pub const BAN: &str = "ban";
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const ROWS_MAX: usize = 10_000;
+
+/// One row.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    /// The domain that a setting applies to, or empty for all.
+    pub scope: String,
+    /// A configuration key, [`HOST`] or [`BAN`].
+    pub key: String,
+    /// The value, as text.
+    pub value: String,
+    /// When it was written, in milliseconds since 1970.
+    pub changed_at: u64,
+}
+
+/// Where a value comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Source {
+    /// Nobody has set it.
+    Default,
+    /// It was set at run time for all domains, and not for this one.
+    Inherited,
+    /// It was set at run time.
+    Database,
+    /// The configuration file or the environment sets it, and it cannot be changed at run time.
+    File,
+}
+
+/// A setting that can change at run time.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct Setting {
+    /// Its key.
+    pub key: String,
+    /// Its current value. A list is separated by commas.
+    pub value: String,
+    /// Where that comes from.
+    pub source: Source,
+    /// Its documentation.
+    pub description: String,
+}
+
+/// The server's configuration, which the rows are laid under.
+pub trait Configuration: Send + Sync {
+    /// The settings of one virtual host, or of all. Fails with the reason if the rows give an invalid configuration.
+    fn describe(&self, entries: &[Entry], domain: Option<&str>) -> std::result::Result<Vec<Setting>, String>;
+
+    /// Makes this router use the rows.
+    fn apply(&self, entries: &[Entry]) -> std::result::Result<(), String>;
+}
+
+/// The rows that this router has applied, and a hash of them.
+#[derive(Default)]
+pub(crate) struct Current(RwLock<Option<(String, Arc<Vec<Entry>>)>>);
+
+impl Current {
+    pub(crate) fn get(&self) -> Option<(String, Arc<Vec<Entry>>)> {
+        self.0.read().clone()
+    }
+}
+
+pub(crate) async fn follow(admin: Arc<Admin>) {
+    let mut seen = None;
+    loop {
+        let sql = "SELECT COUNT(*) AS count, CAST(COALESCE(SUM(changed_at), 0) AS BIGINT) AS sum FROM runtime_settings";
+        let poll = async {
+            let row = admin.store.query(sql, &[]).await?.pop().ok_or_else(|| missing("row"))?;
+            let summary = Some((row.number("count")?, row.number("sum")?));
+            if summary != seen {
+                admin.refresh_settings().await?;
+            }
+            Result::Ok(summary)
+        };
+        match poll.await {
+            Ok(summary) => seen = summary,
+            // The store reports an outage itself.
+            Err(error) => tracing::debug!(%error, "cannot read the run-time settings; retrying"),
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+impl Admin {
+    /// Whether the rows have been read at least once.
+    pub fn has_settings(&self) -> bool {
+        self.settings.get().is_some()
+    }
+
+    pub(crate) async fn entries(&self) -> Result<Vec<Entry>> {
+        let rows = self
+            .store
+            .query("SELECT scope, key, value, changed_at FROM runtime_settings ORDER BY scope, key", &[])
+            .await?;
+        let entry = |row: &vesta_storage::sql::Record| {
+            Ok(Entry {
+                scope: row.text("scope")?,
+                key: row.text("key")?,
+                value: row.text("value")?,
+                changed_at: row.number("changed_at")?,
+            })
+        };
+        rows.iter().map(entry).collect()
+    }
+
+    /// Reads the rows and applies them.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn refresh_settings(&self) -> Result<()> {
+        let entries = self.entries().await?;
+        let mut current = self.settings.0.write();
+        if let Err(error) = self.configuration.apply(&entries) {
+            tracing::error!(%error, "the run-time settings do not fit this node's configuration; correct them in the console");
+        }
+        *current = Some((digest(format!("{entries:?}")), Arc::new(entries)));
+        Ok(())
+    }
+
+    /// The current value of a setting at a virtual host.
+    pub(crate) fn setting(&self, host: &str, key: &str) -> Result<String> {
+        let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
+        let settings = self.configuration.describe(&entries, Some(host)).map_err(invalid)?;
+        settings
+            .into_iter()
+            .find(|it| it.key == key)
+            .map(|it| it.value)
+            .ok_or_else(|| missing(format!("setting {key}")))
+    }
+
+    /// Writes or deletes a row, if the result is a valid configuration, and applies it at this router.
+    pub(crate) async fn put_entry(&self, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
+        if let Some(value) = value {
+            let mut entries = self.entries().await?;
+            entries.retain(|entry| (entry.scope.as_str(), entry.key.as_str()) != (scope, key));
+            if entries.len() >= ROWS_MAX {
+                return Err(
+                    ErrorKind::Conflict.because(format!("there can be at most {ROWS_MAX} domains, settings and bans"))
+                );
+            }
+            entries.push(Entry { scope: scope.into(), key: key.into(), value: value.into(), changed_at: 0 });
+            self.configuration.describe(&entries, None).map_err(invalid)?;
+            let sql = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \
+                       ON CONFLICT (scope, key) DO UPDATE SET value = excluded.value, changed_at = excluded.changed_at";
+            self.store.query(sql, &[scope.into(), key.into(), value.into(), now().into()]).await?;
+        } else {
+            self.store
+                .query("DELETE FROM runtime_settings WHERE scope = $1 AND key = $2", &[scope.into(), key.into()])
+                .await?;
+        }
+        self.refresh_settings().await
+    }
+}

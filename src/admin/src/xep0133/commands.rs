@@ -1,0 +1,305 @@
+//! The use cases of XEP-0133 §4, as calls of the registry's commands.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use vesta_xmpp::payload::data_form::FieldKind::{JidMulti, JidSingle, ListSingle, TextMulti, TextPrivate, TextSingle};
+use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form};
+use vesta_xmpp::{Element, ns};
+
+use crate::Admin;
+use crate::access::Caller;
+use crate::error::{Result, invalid};
+use crate::registry::text_of;
+
+/// A form field's name, type and label.
+type Question = (&'static str, FieldKind, &'static str);
+
+pub(super) struct Definition {
+    pub(super) name: &'static str,
+    pub(super) title: &'static str,
+    /// The registry's command whose role it needs.
+    pub(super) needs: &'static str,
+    pub(super) fields: &'static [Question],
+}
+
+const fn define(
+    name: &'static str,
+    title: &'static str,
+    needs: &'static str,
+    fields: &'static [Question],
+) -> Definition {
+    Definition { name, title, needs, fields }
+}
+
+/// The longest list that an answer has.
+const ITEMS_MAX: usize = 2_000;
+const ACCOUNT: Question = ("accountjid", JidSingle, "Account");
+const ACCOUNTS: Question = ("accountjids", JidMulti, "Accounts");
+const PASSWORD: Question = ("password", TextPrivate, "Password");
+const MAX_ITEMS: Question = ("max_items", ListSingle, "Maximum number of items");
+const ANNOUNCEMENT: Question = ("announcement", TextMulti, "Announcement");
+const MOTD: Question = ("motd", TextMulti, "Message of the day");
+const DELAY: Question = ("delay", ListSingle, "Delay in seconds");
+const NEW_USER: [Question; 6] = [
+    ACCOUNT,
+    PASSWORD,
+    ("password-verify", TextPrivate, "Password again"),
+    ("email", TextSingle, "Email address"),
+    ("given_name", TextSingle, "Given name"),
+    ("surname", TextSingle, "Family name"),
+];
+
+#[rustfmt::skip]
+pub(super) const COMMANDS: [Definition; 30] = [
+    define("add-user", "Add user", "user.add", &NEW_USER),
+    define("delete-user", "Delete users", "user.remove", &[ACCOUNTS]),
+    define("disable-user", "Disable users", "user.lock", &[ACCOUNTS]),
+    define("reenable-user", "Re-enable users", "user.unlock", &[ACCOUNTS]),
+    define("end-user-session", "End sessions", "session.close", &[ACCOUNTS]),
+    define("change-user-password", "Change password", "user.passwd", &[ACCOUNT, PASSWORD]),
+    define("get-user-roster", "Get roster", "user.roster", &[ACCOUNTS]),
+    define("get-user-lastlogin", "Get last login", "user.show", &[ACCOUNTS]),
+    define("user-stats", "Get user statistics", "user.roster", &[ACCOUNT]),
+    define("edit-blacklist", "Edit blocked addresses", "setting.set", &[("blacklistjids", JidMulti, "Blocked")]),
+    define("edit-whitelist", "Edit allowed addresses", "setting.set", &[("whitelistjids", JidMulti, "Allowed")]),
+    define("get-registered-users-num", "Count registered users", "user.count", &[]),
+    define("get-disabled-users-num", "Count disabled users", "user.count", &[]),
+    define("get-online-users-num", "Count online users", "session.count", &[]),
+    define("get-active-users-num", "Count active users", "session.count", &[]),
+    define("get-idle-users-num", "Count idle users", "session.count", &[]),
+    define("get-registered-users-list", "List registered users", "user.list", &[MAX_ITEMS]),
+    define("get-disabled-users-list", "List disabled users", "user.list", &[MAX_ITEMS]),
+    define("get-online-users-list", "List online users", "session.list", &[MAX_ITEMS]),
+    define("get-active-users", "List active users", "session.list", &[MAX_ITEMS]),
+    define("get-idle-users", "List idle users", "session.list", &[MAX_ITEMS]),
+    define("announce", "Send announcement", "message.broadcast", &[ANNOUNCEMENT]),
+    define("set-motd", "Set message of the day", "message.motd", &[MOTD]),
+    define("edit-motd", "Edit message of the day", "message.motd", &[MOTD]),
+    define("delete-motd", "Delete message of the day", "message.motd", &[]),
+    define("set-welcome", "Set welcome message", "message.welcome", &[("welcome", TextMulti, "Welcome message")]),
+    define("delete-welcome", "Delete welcome message", "message.welcome", &[]),
+    define("edit-admin", "Edit administrators", "role.grant", &[("adminjids", JidMulti, "Administrators")]),
+    define("restart", "Restart service", "cluster.restart", &[DELAY, ANNOUNCEMENT]),
+    define("shutdown", "Shut down service", "cluster.shutdown", &[DELAY, ANNOUNCEMENT]),
+];
+
+/// One execution, at the domain that it was sent to.
+pub(super) struct Run<'a> {
+    pub(super) admin: &'a Arc<Admin>,
+    pub(super) caller: &'a Caller,
+    pub(super) domain: &'a str,
+    pub(super) form: Option<&'a Form>,
+}
+
+fn answer(name: &str, kind: FieldKind, values: impl IntoIterator<Item = String>) -> Field {
+    Field { kind: Some(kind), ..Field::new(name, values) }
+}
+
+impl Run<'_> {
+    async fn call(&self, command: &str, input: Value) -> Result<Value> {
+        self.admin.run(self.caller, command, input).await
+    }
+
+    async fn list(&self, command: &str, input: Value) -> Result<Vec<Value>> {
+        let limit = self.text("max_items").and_then(|text| text.parse().ok()).unwrap_or(ITEMS_MAX);
+        self.admin.list(self.caller, command, input, limit.min(ITEMS_MAX)).await
+    }
+
+    fn values(&self, name: &str) -> &[String] {
+        self.form.and_then(|form| form.field(name)).map_or(&[], |field| &field.values)
+    }
+
+    fn text(&self, name: &str) -> Option<String> {
+        Some(self.values(name).join("\n")).filter(|text| !text.is_empty())
+    }
+
+    fn accounts(&self) -> Result<&[String]> {
+        let given =
+            [self.values("accountjids"), self.values("accountjid")].into_iter().find(|values| !values.is_empty());
+        given.ok_or_else(|| invalid("name an account"))
+    }
+
+    async fn setting(&self, key: &str) -> Result<String> {
+        let settings = self.list("setting.list", json!({ "domain": self.domain, "search": key })).await?;
+        Ok(settings.iter().find(|it| it["key"] == key).map(|it| text_of(&it["value"])).unwrap_or_default())
+    }
+
+    /// The administrators of this domain alone. Roles for all domains are changed in the console.
+    async fn administrators(&self) -> Result<Vec<String>> {
+        let roles = self.list("role.list", json!({ "domain": self.domain })).await?;
+        Ok(roles.iter().filter(|it| it["role"] == "administrator").map(|it| text_of(&it["account"])).collect())
+    }
+
+    /// The form's fields, with the current values.
+    pub(super) async fn questions(&self, definition: &Definition) -> Result<Vec<Field>> {
+        let split = |text: String, by: char| {
+            text.split(by).map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
+        };
+        let mut fields = Vec::new();
+        for &(name, kind, label) in definition.fields {
+            let (values, options): (Vec<String>, &[&str]) = match name {
+                "blacklistjids" => (split(self.setting("modules.access_lists.blocked").await?, ','), &[]),
+                "whitelistjids" => (split(self.setting("modules.access_lists.allowed").await?, ','), &[]),
+                "motd" | "welcome" => (split(self.setting(&format!("modules.announcements.{name}")).await?, '\n'), &[]),
+                "adminjids" => (self.administrators().await?, &[]),
+                "max_items" => (vec!["100".into()], &["25", "100", "500", "2000"]),
+                "delay" => (vec!["30".into()], &["0", "30", "60", "120", "300"]),
+                _ => (Vec::new(), &[]),
+            };
+            let options = options.iter().map(|value| FieldOption { label: None, value: value.to_string() }).collect();
+            let required = name.starts_with("account") || name == "password";
+            fields.push(Field { label: Some(label.into()), options, required, ..answer(name, kind, values) });
+        }
+        Ok(fields)
+    }
+
+    /// The result's fields, and a roster if one was asked for.
+    pub(super) async fn complete(&self, name: &str) -> Result<(Vec<Field>, Option<Element>)> {
+        let fields = match name {
+            "get-user-roster" => return self.roster().await,
+            "get-user-lastlogin" | "user-stats" => self.about_user(name).await?,
+            _ if name.starts_with("get-") => vec![self.users(name).await?],
+            _ => self.change(name).await.map(|()| Vec::new())?,
+        };
+        Ok((fields, None))
+    }
+
+    async fn roster(&self) -> Result<(Vec<Field>, Option<Element>)> {
+        let account = &self.accounts()?[0];
+        let items = self.list("user.roster", json!({ "account": account })).await?.into_iter().map(|it| {
+            let groups = text_of(&it["groups"]);
+            let groups = groups.lines().map(|group| Element::new(ns::ROSTER, "group").with_text(group));
+            let item = Element::new(ns::ROSTER, "item")
+                .with("jid", text_of(&it["contact"]))
+                .with_optional("name", it["name"].as_str());
+            item.with("subscription", text_of(&it["subscription"])).with_children(groups)
+        });
+        Ok((
+            vec![answer("accountjids", JidMulti, [account.clone()])],
+            Some(Element::new(ns::ROSTER, "query").with_children(items)),
+        ))
+    }
+
+    async fn about_user(&self, name: &str) -> Result<Vec<Field>> {
+        let account = &self.accounts()?[0];
+        let input = json!({ "account": account });
+        if name == "get-user-lastlogin" {
+            let time = text_of(&self.call("user.show", input).await?["last_seen"]);
+            return Ok(vec![
+                answer("accountjids", JidMulti, [account.clone()]),
+                answer("lastlogin", TextSingle, [time]),
+            ]);
+        }
+        let (contacts, sessions) = (
+            self.admin.list(self.caller, "user.roster", input.clone(), usize::MAX).await?,
+            self.list("session.list", input).await?,
+        );
+        let resources = sessions.iter().filter_map(|it| Some(it["session"].as_str()?.split_once('/')?.1.to_owned()));
+        Ok(vec![
+            answer("accountjid", JidSingle, [account.clone()]),
+            answer("rostersize", TextSingle, [contacts.len().to_string()]),
+            answer("onlineresources", TextMulti, resources),
+        ])
+    }
+
+    /// The counts and lists. A session is idle if its presence is `away` or `xa`.
+    async fn users(&self, name: &str) -> Result<Field> {
+        let kind = name.split('-').nth(1).unwrap_or_default();
+        let is_accounts = matches!(kind, "registered" | "disabled");
+        let sessions = json!({ "domain": self.domain, "away": (kind != "online").then_some(kind == "idle") });
+        if name.ends_with("-num") {
+            let counts = if is_accounts {
+                self.call("user.count", json!({ "domain": self.domain })).await?
+            } else {
+                self.call("session.count", sessions).await?
+            };
+            let count = text_of(&counts[if kind == "disabled" { "locked" } else { "users" }]);
+            return Ok(answer(&format!("{kind}usersnum"), TextSingle, [count]));
+        }
+        let (command, input, column) = match is_accounts {
+            true => ("user.list", json!({ "domain": self.domain, "locked": kind == "disabled" }), "account"),
+            false => ("session.list", sessions, "session"),
+        };
+        let rows = self.list(command, input).await?;
+        let accounts: BTreeSet<_> =
+            rows.iter().filter_map(|it| Some(it[column].as_str()?.split('/').next()?.to_owned())).collect();
+        Ok(answer(&format!("{kind}userjids"), JidMulti, accounts))
+    }
+
+    async fn change(&self, name: &str) -> Result<()> {
+        let domain = self.domain;
+        let each = |command, field: &str| {
+            Result::Ok(self.accounts()?.iter().map(|it| (command, json!({ field: it }))).collect())
+        };
+        let access_list = |key, field| {
+            vec![("setting.set", json!({ "domain": domain, "key": key, "value": self.values(field).join(",") }))]
+        };
+        let calls: Vec<(&str, Value)> = match name {
+            "add-user" if self.text("password-verify").is_some_and(|again| Some(again) != self.text("password")) => {
+                return Err(invalid("the two passwords differ"));
+            }
+            "add-user" => {
+                let name = [self.text("given_name"), self.text("surname")]
+                    .into_iter()
+                    .flatten()
+                    .reduce(|a, b| format!("{a} {b}"));
+                vec![(
+                    "user.add",
+                    json!({ "account": self.text("accountjid"), "password": self.text("password"), "name": name, "email": self.text("email") }),
+                )]
+            }
+            "delete-user" => each("user.remove", "account")?,
+            "disable-user" => each("user.lock", "account")?,
+            "reenable-user" => each("user.unlock", "account")?,
+            "end-user-session" => each("session.close", "session")?,
+            "change-user-password" => {
+                vec![("user.passwd", json!({ "account": self.text("accountjid"), "password": self.text("password") }))]
+            }
+            "edit-blacklist" => access_list("modules.access_lists.blocked", "blacklistjids"),
+            "edit-whitelist" => access_list("modules.access_lists.allowed", "whitelistjids"),
+            "announce" => vec![("message.broadcast", json!({ "domain": domain, "body": self.text("announcement") }))],
+            "set-motd" | "edit-motd" | "delete-motd" => {
+                vec![("message.motd", json!({ "domain": domain, "body": self.text("motd") }))]
+            }
+            "set-welcome" | "delete-welcome" => {
+                vec![("message.welcome", json!({ "domain": domain, "body": self.text("welcome") }))]
+            }
+            "edit-admin" => {
+                let (old, new) = (self.administrators().await?, self.values("adminjids"));
+                let granted = new.iter().filter(|it| !old.contains(it));
+                let granted = granted
+                    .map(|it| ("role.grant", json!({ "account": it, "role": "administrator", "domain": domain })));
+                granted
+                    .chain(
+                        old.iter().filter(|it| !new.contains(it)).map(|it| ("role.revoke", json!({ "account": it }))),
+                    )
+                    .collect()
+            }
+            _ => return self.stop(if name == "restart" { "cluster.restart" } else { "cluster.shutdown" }).await,
+        };
+        for (command, input) in calls {
+            self.call(command, input).await?;
+        }
+        Ok(())
+    }
+
+    async fn stop(&self, command: &'static str) -> Result<()> {
+        let delay = self
+            .text("delay")
+            .map_or(Ok(0), |text| text.parse::<u16>())
+            .map_err(|_| invalid("the delay must be a number of seconds"))?;
+        if let Some(body) = self.text("announcement") {
+            self.call("message.broadcast", json!({ "body": body })).await?;
+        }
+        let (admin, caller) = (self.admin.clone(), self.caller.clone());
+        self.admin.router.spawn(async move {
+            tokio::time::sleep(std::time::Duration::from_secs(delay.into())).await;
+            if let Err(error) = admin.run(&caller, command, Value::Null).await {
+                tracing::warn!(command, %error, "a delayed administrative command has failed");
+            }
+        });
+        Ok(())
+    }
+}

@@ -1,0 +1,177 @@
+//! XEP-0133: service administration with ad-hoc commands, for accounts that have a role.
+
+mod commands;
+
+use std::sync::{Arc, OnceLock, Weak};
+
+use async_trait::async_trait;
+use tokio::sync::Semaphore;
+use vesta_engine::admin_requests;
+use vesta_engine::hooks::{Context, DeferredIq, DiscoNodes, Hooks, IqAnswer, IqRequest, Scope};
+use vesta_engine::module::{Module, Spec};
+use vesta_xmpp::payload::command::{Action, Command, Status};
+use vesta_xmpp::payload::data_form::{Form, FormKind};
+use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, StanzaError, ns};
+
+use self::commands::{COMMANDS, Run};
+use crate::access::Caller;
+use crate::{Admin, Error, ErrorKind, registry};
+
+const NAMESPACE: &str = "http://jabber.org/protocol/admin";
+const VIA: &str = "xmpp";
+/// Commands that one router runs at a time (P7). Further ones are answered as unknown.
+const RUNNING_MAX: usize = 64;
+
+/// The module. One value serves all hosts, and outlives changes of the engine.
+pub struct ServiceAdministration {
+    admin: OnceLock<Weak<Admin>>,
+    running: Arc<Semaphore>,
+}
+
+impl Default for ServiceAdministration {
+    fn default() -> Self {
+        Self { admin: OnceLock::new(), running: Arc::new(Semaphore::new(RUNNING_MAX)) }
+    }
+}
+
+impl ServiceAdministration {
+    /// Connects the module to the commands. Before that, it offers none.
+    pub fn connect(&self, admin: &Arc<Admin>) {
+        self.admin.get_or_init(|| Arc::downgrade(admin));
+    }
+
+    fn admin(&self) -> Option<Arc<Admin>> {
+        self.admin.get()?.upgrade()
+    }
+}
+
+impl Module for ServiceAdministration {
+    fn name(&self) -> &'static str {
+        "service_administration"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.server.feature(ns::COMMANDS);
+        hooks.nodes.push(self.clone());
+        hooks.deferred.push(self);
+    }
+}
+
+fn name_of(node: &str) -> Option<&str> {
+    node.strip_prefix(NAMESPACE)?.strip_prefix('#')
+}
+
+/// The names and titles of the commands that a caller may run.
+fn offered(caller: &Caller) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let is_open = |needs| registry::command(needs).is_ok_and(|command| command.is_open_to(caller));
+    COMMANDS.iter().filter(move |it| is_open(it.needs)).map(|it| (it.name, it.title))
+}
+
+#[async_trait]
+impl DiscoNodes for ServiceAdministration {
+    async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer {
+        let node = query.attribute("node").unwrap_or_default();
+        let is_list = node == ns::COMMANDS && query.namespace() == ns::DISCO_ITEMS;
+        let is_ours = request.scope == Scope::Server && (is_list || name_of(node).is_some());
+        let Some(admin) = self.admin().filter(|_| is_ours) else { return Ok(None) };
+        let caller = admin.caller(&request.from.to_bare(), VIA).await?;
+        let mut commands = caller.iter().flat_map(offered);
+        if is_list {
+            let host = request.stanza.to.clone().unwrap_or_else(|| context.account.jid.to_domain().into());
+            let item = |(name, title): (&str, &str)| Item {
+                jid: host.clone(),
+                node: Some(format!("{NAMESPACE}#{name}")),
+                name: Some(title.into()),
+            };
+            return Ok(Some(Items { node: Some(node.into()), items: commands.map(item).collect() }.to_element()));
+        }
+        let found = commands.find(|(name, _)| name_of(node) == Some(name) && query.namespace() == ns::DISCO_INFO);
+        Ok(found.map(|(_, title)| {
+            let identities = vec![Identity::new("automation", "command-node").with_name(title)];
+            let features = vec![ns::COMMANDS.into(), ns::DATA_FORMS.into()];
+            Info { node: Some(node.into()), identities, features, forms: Vec::new() }.to_element()
+        }))
+    }
+}
+
+impl DeferredIq for ServiceAdministration {
+    fn take(&self, request: &IqRequest<'_>) -> bool {
+        if !request.is_set()
+            || !request.stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::COMMANDS, "command"))
+        {
+            return false;
+        }
+        let command = request.payload().ok().and_then(|payload| Command::parse(&payload).ok());
+        let Some((command, admin)) = command.filter(|it| name_of(&it.node).is_some()).zip(self.admin()) else {
+            return false;
+        };
+        let Ok(permit) = self.running.clone().try_acquire_owned() else { return false };
+        let (stanza, account) = (request.stanza.clone(), request.from.to_bare());
+        admin.clone().router.spawn(async move {
+            let response = match Box::pin(execute(&admin, &account, &stanza, &command)).await {
+                Ok(answer) => Some(stanza.result(Some(&answer))),
+                Err(error) => stanza.error(&error.into()),
+            };
+            let respond = Element::new(admin_requests::NAMESPACE, "respond")
+                .with_children(response.and_then(|it| it.to_element().ok()));
+            if let Err(error) = admin.ask(&account, true, respond).await {
+                tracing::debug!(%account, %error, "cannot answer an ad-hoc command");
+            }
+            drop(permit);
+        });
+        true
+    }
+}
+
+async fn execute(
+    admin: &Arc<Admin>,
+    account: &BareJid,
+    stanza: &Envelope,
+    command: &Command,
+) -> Result<Element, Error> {
+    let forbidden = || ErrorKind::Forbidden.because("your role does not allow this command");
+    let caller = admin.caller(account, VIA).await?.ok_or_else(forbidden)?;
+    let definition = COMMANDS.iter().find(|it| name_of(&command.node) == Some(it.name));
+    let definition = definition.ok_or_else(|| crate::error::missing("such command"))?;
+    offered(&caller).find(|(name, _)| *name == definition.name).ok_or_else(forbidden)?;
+    let domain = stanza.to.as_ref().map_or(account.domain(), |to| to.domain());
+    let submitted = command.form.as_ref().filter(|form| form.kind == FormKind::Submit);
+    let run = Run { admin, caller: &caller, domain, form: submitted };
+    let form = |kind, fields: Vec<_>| {
+        let empty = Form { title: Some(definition.title.into()), ..Form::of_type(kind, NAMESPACE) };
+        fields.into_iter().fold(empty, Form::with)
+    };
+    if command.action == Some(Action::Cancel) {
+        return Ok(command.answer(Status::Canceled, None).to_element());
+    }
+    if submitted.is_none() && !definition.fields.is_empty() {
+        return Ok(command
+            .answer(Status::Executing, Some(form(FormKind::Form, run.questions(definition).await?)))
+            .to_element());
+    }
+    let (fields, roster) = run.complete(definition.name).await?;
+    let mut answer = command.answer(Status::Completed, None).to_element();
+    if !fields.is_empty() {
+        answer.push(form(FormKind::Result, fields).to_element().with_children(roster));
+    }
+    Ok(answer)
+}
+
+impl From<Error> for StanzaError {
+    fn from(error: Error) -> Self {
+        let condition = match error.kind {
+            ErrorKind::Invalid => Condition::BadRequest,
+            ErrorKind::Unauthenticated | ErrorKind::Forbidden => Condition::Forbidden,
+            ErrorKind::NotFound => Condition::ItemNotFound,
+            ErrorKind::Conflict => Condition::Conflict,
+            ErrorKind::Throttled | ErrorKind::Unavailable => Condition::ResourceConstraint,
+        };
+        StanzaError::new(condition).with_text(error.detail)
+    }
+}

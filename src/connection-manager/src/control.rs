@@ -1,0 +1,51 @@
+//! What administration can read and change in a running connection manager.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::acme::Acme;
+use crate::connection::Shared;
+use crate::manager::certificate_names;
+use crate::{Config, TlsError};
+
+/// See [`Handle::control`](crate::Handle::control).
+#[derive(Clone, Debug)]
+pub struct Control {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) acme: Option<Arc<Acme>>,
+}
+
+impl Control {
+    /// Sends a report to every linked router, and returns their responses. `None` if all of them are too old for that.
+    pub async fn report(&self, report: Bytes) -> Option<Vec<Bytes>> {
+        self.shared.uplink.report_to_routers(report).await
+    }
+
+    /// Takes the virtual hosts, their features and their certificates from `config`. Its other values are ignored.
+    ///
+    /// # Errors
+    /// A new host's certificate cannot be loaded. Nothing has changed then.
+    pub fn set_hosts(&self, config: &Config) -> Result<(), TlsError> {
+        self.shared.certificates.set_hosts(&config.tls, &certificate_names(config))?;
+        self.shared.set_hosts(config);
+        if let Some((acme, config)) = self.acme.as_ref().zip(config.acme.as_ref()) {
+            acme.set_names(config.names.clone());
+        }
+        Ok(())
+    }
+
+    /// The banned addresses, with their remaining time.
+    pub fn bans(&self) -> HashMap<IpAddr, Duration> {
+        self.shared.admission.watch.bans()
+    }
+
+    /// Bans an address. A zero duration lifts its ban.
+    pub async fn set_ban(&self, network: IpAddr, duration: Duration) {
+        let watch = &self.shared.admission.watch;
+        if duration.is_zero() { watch.lift(network).await } else { watch.ban(network, duration).await }
+    }
+}

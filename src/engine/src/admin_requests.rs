@@ -1,0 +1,90 @@
+//! What an administrator can do inside an account or in a host's name, through [`AdminCommand::Ask`](crate::engine::AdminCommand).
+//!
+//! | request | effect |
+//! |---|---|
+//! | `<as-owner>PAYLOAD</as-owner>` | Processes the IQ as if the account's owner had sent it. Only an [`IqHandler`] returns a result |
+//! | `<subscription jid='' value=''/>` | Sets the subscription state of a roster item, on this side only |
+//! | `<message><body/><to/>…</message>` | Sends a message from the host. Bare JIDs get it durably, and full JIDs by fan-out |
+//! | `<respond>IQ</respond>` | Sends the response to a [deferred](crate::hooks::DeferredIq) request |
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaType, ns};
+
+use crate::DeliveryClass;
+use crate::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
+use crate::roster::{Subscription, saving};
+use crate::routing::iq;
+
+/// The namespace of the requests.
+pub const NAMESPACE: &str = "urn:vesta:account";
+
+pub(crate) fn register(hooks: &mut Hooks) {
+    hooks.admin(NAMESPACE, Arc::new(Requests));
+}
+
+struct Requests;
+
+#[async_trait]
+impl IqHandler for Requests {
+    async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        let payload = request.payload()?;
+        if context.account.jid.local().is_some() && !context.account_exists().await? {
+            return Err(Condition::ItemNotFound.into());
+        }
+        match (payload.name(), payload.children().next()) {
+            ("as-owner", Some(query)) => return as_owner(context, request.is_set(), query).await,
+            ("subscription", _) => return set_subscription(context, &payload).await,
+            ("message", Some(body)) => send_message(context, &payload, body),
+            ("respond", Some(response)) => {
+                context.respond(Envelope::read_alone(&response.to_bytes("")).map_err(|_| Condition::BadRequest)?);
+            }
+            _ => return Err(Condition::BadRequest.into()),
+        }
+        Ok(None)
+    }
+}
+
+async fn as_owner(context: &mut Context<'_>, is_set: bool, query: &Element) -> IqAnswer {
+    let (from, kind) = (Jid::from(context.account.jid.clone()), if is_set { IqType::Set } else { IqType::Get });
+    let stanza = Envelope::iq(kind, "administration", Some(query)).with_from(from.clone());
+    match context.hooks.responders.iter().find(|(namespace, _)| *namespace == query.namespace()) {
+        Some((_, responder)) => {
+            responder.respond(context, &IqRequest { stanza: &stanza, from: &from, scope: Scope::OwnAccount }).await;
+            Ok(None)
+        }
+        None => iq::ask(context, &stanza, Scope::OwnAccount).await,
+    }
+}
+
+async fn set_subscription(context: &mut Context<'_>, request: &Element) -> IqAnswer {
+    let contact = request.attribute("jid").and_then(|jid| Jid::parse(jid).ok()).ok_or(Condition::JidMalformed)?;
+    let mut item = context.roster().await?.get(&contact).cloned().ok_or(Condition::ItemNotFound)?;
+    item.subscription = match request.attribute("value") {
+        Some("none") => Subscription::None,
+        Some("to") => Subscription::To,
+        Some("from") => Subscription::From,
+        Some("both") => Subscription::Both,
+        _ => return Err(Condition::BadRequest.into()),
+    };
+    (item.pending_in, item.pending_out) = (None, false);
+    saving::save(context, item).await?.send(context);
+    Ok(None)
+}
+
+fn send_message(context: &Context<'_>, request: &Element, body: &Element) {
+    let recipients = request.children().filter(|child| child.name() == "to");
+    let (full, bare): (Vec<_>, Vec<_>) =
+        recipients.filter_map(|to| Jid::parse(&to.text()).ok()).partition(Jid::is_full);
+    let mut message = Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
+    message.id = Some(context.random_id().into());
+    message.append(&Element::new(ns::CLIENT, "body").with_text(body.text()));
+    let message = message.with_from(context.account.jid.to_domain());
+    if !bare.is_empty() {
+        context.send(DeliveryClass::Durable, message.clone(), &bare);
+    }
+    // A headline is never stored or delivered again.
+    context.fan_out(Envelope { kind: StanzaType::Message(MessageType::Headline), ..message }, &full);
+}

@@ -1,0 +1,106 @@
+//! A domain's lists of blocked and allowed addresses. They apply to messages and subscription requests.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundMessage, InboundSubscription, Order, OutboundMessage};
+use vesta_engine::module::{Module, Spec};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, Jid, StanzaError};
+
+/// Key `access_lists`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables the module.
+    pub enabled: bool,
+    /// Addresses and domains with which this domain's users cannot exchange messages. A domain includes its subdomains.
+    pub blocked: Vec<String>,
+    /// If not empty, the only addresses and domains outside this domain with which they can.
+    pub allowed: Vec<String>,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: true, blocked: Vec::new(), allowed: Vec::new() }
+    }
+}
+
+/// The module.
+pub struct AccessLists(pub Config);
+
+impl Module for AccessLists {
+    fn name(&self) -> &'static str {
+        "access_lists"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        if !self.0.blocked.is_empty() || !self.0.allowed.is_empty() {
+            hooks.outbound_message(Order::Filters, self.clone());
+            hooks.inbound_message(Order::Filters, self.clone());
+            hooks.inbound_subscription(Order::Filters, self);
+        }
+    }
+}
+
+fn covers(entry: &str, jid: &Jid) -> bool {
+    let entry = entry.to_lowercase();
+    entry == jid.bare_str()
+        || jid.domain().strip_suffix(&entry).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+}
+
+impl AccessLists {
+    fn check(&self, context: &Context<'_>, stanza: &Envelope) -> Flow {
+        let Config { blocked, allowed, .. } = &self.0;
+        let is_allowed = |jid: &Jid| {
+            let listed = |list: &[String]| list.iter().any(|entry| covers(entry, jid));
+            !listed(blocked) && (allowed.is_empty() || listed(allowed) || covers(&context.host.domain, jid))
+        };
+        match stanza.from.iter().chain(&stanza.to).all(is_allowed) {
+            true => Flow::Continue,
+            false => {
+                Flow::Reject(StanzaError::new(Condition::PolicyViolation).with_text("The server blocks this address."))
+            }
+        }
+    }
+}
+
+macro_rules! checks {
+    ($($event:ty),*) => {$(
+        #[async_trait]
+        impl Hook<$event> for AccessLists {
+            async fn on(&self, context: &mut Context<'_>, event: &mut $event) -> Flow {
+                self.check(context, &event.stanza)
+            }
+        }
+    )*};
+}
+
+checks!(OutboundMessage, InboundMessage, InboundSubscription);
+
+#[cfg(test)]
+mod tests {
+    use crate::transcript::{chat, gets, users, world};
+
+    #[test]
+    fn listed_addresses_are_blocked_in_both_directions() {
+        let world = world("[access_lists]\nblocked = ['Tybalt@example.com']\nallowed = ['verona.example']");
+        let [romeo, juliet, tybalt] = users(&world, ["romeo", "juliet", "tybalt"]);
+        world.remote_domain("mantua.example");
+        world.forget_received();
+        for (sender, to) in
+            [(&romeo, "tybalt@example.com"), (&tybalt, "romeo@example.com"), (&romeo, "a@mantua.example")]
+        {
+            chat(sender, to);
+            gets(sender, &["policy-violation"]);
+        }
+        chat(&romeo, "juliet@example.com");
+        gets(&juliet, &["words"]);
+    }
+}

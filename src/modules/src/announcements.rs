@@ -1,0 +1,105 @@
+//! The message of the day and the welcome message. Each account gets a text once, at its next initial presence.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::StoreError;
+use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order, SessionAvailable};
+use vesta_engine::module::{Module, Spec};
+use vesta_engine::store::Change;
+use vesta_xmpp::{Element, Envelope, Flags, MessageType, StanzaType, ns};
+
+use crate::entity::hashed;
+use crate::xep0012_last_activity;
+
+/// The hash of the last message of the day that the account got. Its presence also says that the account was welcomed.
+const KEY: &str = "announced";
+
+/// Key `announcements`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables the module.
+    pub enabled: bool,
+    /// The message of the day. Each user gets it once.
+    pub motd: String,
+    /// A message for users who come online for the first time.
+    pub welcome: String,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: true, motd: String::new(), welcome: String::new() }
+    }
+}
+
+/// The module.
+pub struct Announcements(pub Config);
+
+impl Module for Announcements {
+    fn name(&self) -> &'static str {
+        "announcements"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        if !self.0.motd.is_empty() || !self.0.welcome.is_empty() {
+            hooks.session_available(Order::Copies, self);
+        }
+    }
+}
+
+#[async_trait]
+impl Hook<SessionAvailable> for Announcements {
+    fn applies(&self, event: &SessionAvailable) -> bool {
+        event.is_initial()
+    }
+
+    async fn on(&self, context: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
+        if let Err(error) = self.announce(context, event).await {
+            tracing::warn!(%error, "cannot send the message of the day; it follows at the user's next login");
+        }
+        Flow::Continue
+    }
+}
+
+impl Announcements {
+    async fn announce(&self, context: &mut Context<'_>, event: &SessionAvailable) -> Result<(), StoreError> {
+        let (seen, current) = (context.data(KEY).await?, hashed(&self.0.motd));
+        if seen.as_deref() == Some(current.as_bytes()) {
+            return Ok(());
+        }
+        let is_new = seen.is_none() && context.data(xep0012_last_activity::KEY).await?.is_none();
+        context.write(vec![Change::DataPut { key: KEY.into(), value: current.into() }]).await?;
+        for text in is_new.then_some(&self.0.welcome).into_iter().chain([&self.0.motd]).filter(|it| !it.is_empty()) {
+            let mut message =
+                Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Headline)) };
+            message.append(&Element::new(ns::CLIENT, "body").with_text(text));
+            context.deliver(event.session.key, message.with_from(context.account.jid.to_domain()));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::transcript::{received, world};
+
+    #[test]
+    fn each_text_is_sent_once() {
+        let world = world("[announcements]\nmotd = 'News'\nwelcome = 'Hello'");
+        let texts = || {
+            let romeo = world.connect("romeo@example.com/pc");
+            romeo.sends("<presence/>");
+            let all = received(&romeo).concat();
+            romeo.disconnects();
+            ["Hello", "News"].map(|text| all.matches(text).count())
+        };
+        assert_eq!([texts(), texts()], [[1, 1], [0, 0]]);
+    }
+}

@@ -1,0 +1,102 @@
+//! Records the stanzas of single accounts for a limited time. Only their structure is kept: no text, and no attribute of a payload.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use vesta_engine::Timestamp;
+use vesta_xmpp::{BareJid, Element, Envelope, FullJid, ns};
+
+use crate::clock;
+
+const ACCOUNTS_MAX: usize = 32;
+const STANZAS_MAX: usize = 200;
+const ELEMENTS_MAX: usize = 40;
+/// How long a trace can be read after it has ended.
+const KEPT_FOR: Duration = Duration::from_secs(600);
+
+/// A recorded stanza.
+#[derive(Clone, Debug)]
+pub struct Tapped {
+    /// When it passed.
+    pub at: Timestamp,
+    /// The account's session.
+    pub session: FullJid,
+    /// Whether the client has sent it.
+    pub is_from_client: bool,
+    /// The redacted stanza.
+    pub xml: String,
+}
+
+#[derive(Debug)]
+struct Trace {
+    until: Instant,
+    stanzas: VecDeque<Tapped>,
+}
+
+/// See the module's documentation.
+#[derive(Debug, Default)]
+pub struct Tap {
+    is_active: AtomicBool,
+    traces: Mutex<BTreeMap<String, Trace>>,
+}
+
+impl Tap {
+    /// Traces an account until `duration` from now. `false`: too many accounts are traced.
+    pub fn start(&self, account: &BareJid, duration: Duration) -> bool {
+        let (mut traces, now) = (self.traces.lock(), clock::instant());
+        traces.retain(|_, trace| now < trace.until + KEPT_FOR);
+        if traces.len() >= ACCOUNTS_MAX && !traces.contains_key(account.as_str()) {
+            return false;
+        }
+        traces.entry(account.to_string()).or_insert(Trace { until: now, stanzas: VecDeque::new() }).until =
+            now + duration;
+        self.is_active.store(true, Ordering::Relaxed);
+        true
+    }
+
+    /// The account's last stanzas at this router, oldest first.
+    pub fn stanzas(&self, account: &BareJid) -> Vec<Tapped> {
+        let traces = self.traces.lock();
+        let trace = traces.get(account.as_str()).filter(|trace| clock::instant() < trace.until + KEPT_FOR);
+        trace.map(|trace| trace.stanzas.iter().cloned().collect()).unwrap_or_default()
+    }
+
+    pub(crate) fn is_active(&self) -> bool {
+        self.is_active.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn record(&self, session: &FullJid, is_from_client: bool, stanza: &Envelope) {
+        let (mut traces, now) = (self.traces.lock(), clock::instant());
+        self.is_active.store(traces.values().any(|trace| now < trace.until), Ordering::Relaxed);
+        let Some(trace) = traces.get_mut(session.bare_str()).filter(|trace| now < trace.until) else { return };
+        if trace.stanzas.len() == STANZAS_MAX {
+            trace.stanzas.pop_front();
+        }
+        trace.stanzas.push_back(Tapped {
+            at: clock::now(),
+            session: session.clone(),
+            is_from_client,
+            xml: redacted(stanza),
+        });
+    }
+}
+
+fn redacted(stanza: &Envelope) -> String {
+    fn skeleton(element: &Element, budget: &mut usize) -> Element {
+        let mut copy = Element::new(element.namespace(), element.name());
+        for child in element.children() {
+            let Some(left) = budget.checked_sub(1) else { break };
+            *budget = left;
+            copy.push(skeleton(child, budget));
+        }
+        if element.text().trim().is_empty() { copy } else { copy.with_text("…") }
+    }
+    let Ok(element) = stanza.to_element() else { return String::new() };
+    let mut copy = skeleton(&element, &mut { ELEMENTS_MAX });
+    for name in ["from", "to", "type", "id"] {
+        copy = copy.with_optional(name, element.attribute(name));
+    }
+    String::from_utf8_lossy(&copy.to_bytes(ns::CLIENT)).chars().take(4096).collect()
+}

@@ -1,0 +1,56 @@
+//! Counts messages and logins in memory, until the administration layer adds them to the statistics in the database.
+
+use parking_lot::Mutex;
+use vesta_wire::ShardId;
+use vesta_xmpp::hash::HashMap;
+use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, MessageType, StanzaType};
+
+/// Shards use different locks.
+const STRIPES: usize = 16;
+/// The most keys in one map (P7). Further ones are not counted.
+const KEYS_MAX: usize = 16_384;
+
+/// The counts of one period.
+#[derive(Debug, Default)]
+pub struct Counts {
+    /// Messages with a body, by the sender's domain.
+    pub messages: HashMap<Box<str>, u64>,
+    /// Those to rooms, by room.
+    pub rooms: HashMap<Box<str>, u64>,
+    /// New sessions, by account.
+    pub logins: HashMap<Box<str>, u64>,
+}
+
+/// See the module's documentation.
+#[derive(Debug, Default)]
+pub struct Usage([Mutex<Counts>; STRIPES]);
+
+fn count(map: &mut HashMap<Box<str>, u64>, key: &str) {
+    if let Some(count) = map.get_mut(key) {
+        *count += 1;
+    } else if map.len() < KEYS_MAX {
+        map.insert(key.into(), 1);
+    }
+}
+
+impl Usage {
+    pub(super) fn sent(&self, shard: ShardId, sender: &FullJid, stanza: &Envelope) {
+        if !stanza.flags.has(Flags::BODY) || stanza.flags.has(Flags::REPEATED) {
+            return;
+        }
+        let mut counts = self.0[shard.0 as usize % STRIPES].lock();
+        count(&mut counts.messages, sender.domain());
+        if let (StanzaType::Message(MessageType::Groupchat), Some(room)) = (stanza.kind, &stanza.to) {
+            count(&mut counts.rooms, room.bare_str());
+        }
+    }
+
+    pub(crate) fn logged_in(&self, shard: ShardId, account: &BareJid) {
+        count(&mut self.0[shard.0 as usize % STRIPES].lock().logins, account.as_str());
+    }
+
+    /// The counts since the last call, in several parts.
+    pub fn take(&self) -> Vec<Counts> {
+        self.0.iter().map(|counts| std::mem::take(&mut *counts.lock())).collect()
+    }
+}

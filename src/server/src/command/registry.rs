@@ -1,0 +1,184 @@
+//! The registry's commands as subcommands of `vesta ctl`.
+//!
+//! Some commands have a hand-written subcommand from an earlier release. It keeps its output, and the registry takes over only for
+//! `--json` or for an option that the older subcommand lacks.
+
+use std::io::IsTerminal;
+
+use clap::parser::ValueSource;
+use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
+use serde_json::{Value, json};
+use vesta_admin::grpc::Request;
+use vesta_admin::registry::{Command, Field, Input, Kind, command, commands, text_of};
+use vesta_wire::administration::Administration;
+
+use super::ctl::{Options, ask_password, patiently};
+use super::{Failure, output};
+
+/// The prefix of the generated arguments' ids.
+const GENERATED: &str = "input.";
+/// A hidden flag that marks a generated subcommand.
+const MARKER: &str = "generated-command";
+/// Older subcommands' arguments, with the fields that they are.
+const OLDER_NAMES: [(&str, &str); 4] =
+    [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
+
+const SUBJECTS: [(&str, &str); 10] = [
+    ("message", "Send messages and announcements to users"),
+    ("archive", "Search the message archives"),
+    ("stanzas", "Watch one account's stanzas, without their text"),
+    ("analytics", "Read the daily statistics"),
+    ("domain", "Manage virtual hosts at run time"),
+    ("setting", "Manage settings at run time"),
+    ("role", "Manage administrators' roles"),
+    ("token", "Manage API tokens"),
+    ("audit", "Read the audit log"),
+    ("console", "Set up the web console"),
+];
+
+fn field_of<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
+    let older = || command.input(OLDER_NAMES.iter().find(|(old, _)| *old == id)?.1);
+    command.input(id.trim_start_matches(GENERATED)).or_else(older)
+}
+
+fn argument(field: &Field) -> Arg {
+    let argument =
+        Arg::new(format!("{GENERATED}{}", field.name)).help(field.description.trim_end_matches('.').to_owned());
+    let argument = argument.value_name(field.name.to_uppercase()).required(field.is_required);
+    let argument = if field.is_required { argument } else { argument.long(field.name.replace('_', "-")) };
+    match field.kind {
+        Kind::Flag => argument.num_args(0..=1).require_equals(true).default_missing_value("true"),
+        Kind::List => argument.action(ArgAction::Append),
+        _ if !field.choices.is_empty() => argument.value_parser(field.choices.clone()),
+        _ => argument,
+    }
+}
+
+pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
+    let subjects = SUBJECTS.map(|(name, about)| {
+        clap::Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
+    });
+    commands().iter().fold(ctl.subcommands(subjects), |ctl, command| {
+        let (subject, verb) = command.name.split_once('.').expect("a command's name has two words");
+        ctl.mut_subcommand(subject, |subject| {
+            // A password is read from the terminal or from standard input.
+            let fields = command.inputs.iter().filter(|field| field.format != "password");
+            let Some(older) = subject.find_subcommand(verb) else {
+                let about = format!("{}. {}", command.title, command.details);
+                let marker = Arg::new(MARKER).long(MARKER).hide(true).action(ArgAction::SetTrue);
+                let about = about.trim_end_matches(['.', ' ']).to_owned();
+                return subject
+                    .subcommand(clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument)));
+            };
+            let known: Vec<_> = older
+                .get_arguments()
+                .filter_map(|it| field_of(command, it.get_id().as_str()))
+                .map(|it| &it.name)
+                .collect();
+            let added: Vec<_> =
+                fields.filter(|field| !field.is_required && !known.contains(&&field.name)).map(argument).collect();
+            subject.mut_subcommand(verb, |older| older.args(added))
+        })
+    })
+}
+
+/// A command line that the registry serves.
+pub(super) struct Call {
+    options: Options,
+    command: &'static Command,
+    input: Input,
+}
+
+/// `None` if a hand-written subcommand serves the command line.
+pub(super) fn select(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
+    let options = Options::from_arg_matches(ctl).map_err(|error| Failure::Usage(error.to_string()))?;
+    let Some((subject, matches)) = ctl.subcommand() else { return Ok(None) };
+    let (verb, matches) = matches.subcommand().unwrap_or(("", matches));
+    let Ok(command) = command(&format!("{subject}.{verb}")) else {
+        let has_json = !options.json || (subject, verb) == ("cluster", "status");
+        return if has_json { Ok(None) } else { Err(Failure::Usage("this command has no --json".into())) };
+    };
+    let ids =
+        matches.ids().map(|id| id.as_str()).filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
+    let given: Vec<_> = ids.collect();
+    let is_generated = matches.ids().any(|id| id == MARKER) || given.iter().any(|id| id.starts_with(GENERATED));
+    if !is_generated && !options.json {
+        return Ok(None);
+    }
+    if let Some(option) = given.iter().find(|id| ["file", "wait"].contains(id)) {
+        return Err(Failure::Usage(format!("--{option} cannot be combined with --json")));
+    }
+    let mut pairs = Vec::new();
+    // `--key` is the certificate's, and no command's field.
+    for (id, field) in given.iter().filter(|id| **id != "key").filter_map(|id| Some((id, field_of(command, id)?))) {
+        pairs.extend(matches.get_raw(id).into_iter().flatten().map(|value| (&field.name, value.to_string_lossy())));
+    }
+    Ok(Some(Call { options, command, input: command.input_from_text(pairs) }))
+}
+
+impl Call {
+    pub(super) async fn run(self) -> Result<(), Failure> {
+        run(&self.options, self.command, self.input).await
+    }
+}
+
+/// Runs a command and prints its result. Without a `limit`, a list is printed with all its pages.
+pub(super) async fn run(options: &Options, command: &Command, mut input: Input) -> Result<(), Failure> {
+    let server = options.connect().await?;
+    for field in command.inputs.iter().filter(|field| field.format == "password") {
+        input.insert(field.name.clone(), String::from_utf8_lossy(ask_password()?.expose()).into());
+    }
+    let wants_all = !input.contains_key("limit");
+    if wants_all && command.input("limit").is_some() {
+        input.insert("limit".into(), 1000.into());
+    }
+    let call = async |input: &Input| -> Result<Value, Failure> {
+        let request = json!(Request { command: command.name.into(), input: input.clone() }).to_string();
+        let answer: Result<Result<Value, vesta_admin::Error>, _> =
+            serde_json::from_slice(&patiently(server.call(request.into())).await?);
+        let answer =
+            answer.map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))?;
+        if let Some(error) = answer.as_ref().err().filter(|_| options.json) {
+            output::line(format_args!("{:#}", json!({ "error": error })));
+        }
+        Ok(answer?)
+    };
+    let mut result = call(&input).await?;
+    while wants_all && command.is_list && !result["next"].is_null() {
+        input.insert("cursor".into(), result["next"].take());
+        let mut page = call(&input).await?;
+        if let (Some(all), Some(more)) = (result["items"].as_array_mut(), page["items"].as_array_mut()) {
+            all.append(more);
+        }
+        result["next"] = page["next"].take();
+    }
+    if options.json {
+        output::line(format_args!("{result:#}"))
+    } else {
+        print(command, &result)
+    }
+    Ok(())
+}
+
+fn print(command: &Command, result: &Value) {
+    let row = |item: &Value| Vec::from_iter(command.outputs.iter().map(|field| text_of(&item[&field.name])));
+    let names = command.outputs.iter().map(|field| field.name.as_str());
+    match result["items"].as_array() {
+        Some(items) => {
+            if std::io::stdout().is_terminal() {
+                output::row(names);
+            }
+            items.iter().for_each(|item| output::row(row(item).iter().map(String::as_str)));
+        }
+        None if command.outputs.len() == 1 => output::row(row(result).iter().map(String::as_str)),
+        None => names.zip(row(result)).for_each(|(name, value)| output::row([name, &value])),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_generated_interface_is_consistent() {
+        crate::command::Command::interface().debug_assert();
+    }
+}

@@ -1,0 +1,112 @@
+//! A router's administration layer, and the console's listener.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::net::TcpListener;
+use vesta_admin::settings::{Configuration, Entry, Setting};
+use vesta_admin::{Admin, Config, Parts};
+use vesta_router::Router;
+use vesta_xmpp::BareJid;
+
+use super::engine::EngineBuilder;
+use super::router::RouterParts;
+use super::{ComposeError, Roles};
+use crate::config::{LiveSettings, Settings, runtime, secrets};
+
+const DEFAULT_PORT: u16 = 9090;
+
+/// Starts the layer, with the run-time settings applied. Also returns the console's URL, if it listens.
+pub async fn start(
+    live: &LiveSettings,
+    engines: &EngineBuilder,
+    parts: &RouterParts,
+) -> Result<(Arc<Admin>, Option<String>), ComposeError> {
+    let file = live.get();
+    let listener = listen(&file, engines.roles).await?;
+    let port = listener.as_ref().and_then(|it| it.local_addr().ok()).map_or(DEFAULT_PORT, |address| address.port());
+    let public_url = file.console.public_url.as_ref().map(|url| url.trim_end_matches('/').to_owned());
+    let url = public_url.unwrap_or_else(|| format!("http://localhost:{port}"));
+    let config = Config {
+        admins: file.administration.admins.iter().filter_map(|account| BareJid::parse(account).ok()).collect(),
+        default_domain: file.hosts[0].domain.clone(),
+        console_url: url.clone(),
+        trusted_proxies: file.clients.trusted_proxies.iter().map(|range| range.0).collect(),
+        openfire_secret: secrets::openfire(&file)?,
+    };
+    let applied = Mutex::new((Vec::new(), file.clone()));
+    let configuration = RouterConfiguration {
+        file,
+        applied,
+        live: live.clone(),
+        engines: engines.clone(),
+        router: parts.router.clone(),
+    };
+    let admin = Admin::start(Parts {
+        config,
+        router: parts.router.clone(),
+        backend: parts.administration.clone(),
+        store: parts.store.clone(),
+        configuration: Arc::new(configuration),
+        warnings: crate::telemetry::warnings::recent,
+    });
+    engines.service_administration.connect(&admin);
+    if let Err(error) = admin.refresh_settings().await {
+        tracing::warn!(%error, "cannot read the run-time settings; retrying");
+    }
+    let url = listener.map(|listener| {
+        parts.router.spawn(vesta_admin::listener::serve(listener, admin.clone()));
+        tracing::info!(url, "the console is open");
+        url
+    });
+    Ok((admin, url))
+}
+
+async fn listen(settings: &Settings, roles: Roles) -> Result<Option<TcpListener>, ComposeError> {
+    match settings.console.http {
+        _ if !settings.console.enabled => Ok(None),
+        Some(address) => super::node::bind("console.http", address).await.map(Some),
+        None if roles == Roles::All => {
+            let taken = |error: &_| tracing::warn!(%error, "the console is off, because its default port 9090 is unavailable; set console.http");
+            Ok(TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT))).await.inspect_err(taken).ok())
+        }
+        None => Ok(None),
+    }
+}
+
+struct RouterConfiguration {
+    /// The configuration at start-up.
+    file: Arc<Settings>,
+    /// The rows in use, and their result.
+    applied: Mutex<(Vec<Entry>, Arc<Settings>)>,
+    live: LiveSettings,
+    engines: EngineBuilder,
+    router: Arc<Router>,
+}
+
+impl Configuration for RouterConfiguration {
+    fn describe(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<Setting>, String> {
+        let known = Some(self.applied.lock()).filter(|applied| applied.0 == entries).map(|applied| applied.1.clone());
+        let effective = match known {
+            Some(effective) => effective,
+            None => {
+                let effective = runtime::overlay(&self.file, entries)?;
+                self.engines.build(&effective).map_err(|error| error.to_string())?;
+                Arc::new(effective)
+            }
+        };
+        runtime::describe(&self.file, &effective, entries, domain)
+    }
+
+    fn apply(&self, entries: &[Entry]) -> Result<(), String> {
+        let (effective, mut applied) = (runtime::overlay(&self.file, entries)?, self.applied.lock());
+        if effective != *applied.1 {
+            self.router.replace_engine(self.engines.build(&effective).map_err(|error| error.to_string())?);
+            self.live.set_log_level(&effective.telemetry.log);
+            tracing::info!(hosts = effective.hosts.len(), "applied the run-time settings");
+        }
+        *applied = (entries.to_vec(), Arc::new(effective));
+        Ok(())
+    }
+}

@@ -1,0 +1,166 @@
+//! A connection manager's part in administration: it reports to the routers, and applies their answers.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use prometheus_client::encoding::prometheus_protobuf::encode;
+use prometheus_client::registry::Registry;
+use tokio_util::sync::CancellationToken;
+use vesta_admin::nodes::{Directive, Load, Order, REPORT_INTERVAL, Report};
+use vesta_admin::settings::{BAN, Entry};
+use vesta_admin::types::now;
+use vesta_connection_manager::{Control, Metrics};
+
+use super::engine::EngineBuilder;
+use super::{Roles, manager};
+use crate::config::{LiveSettings, Settings, runtime};
+
+/// The interval until the first settings have arrived.
+const FIRST_INTERVAL: Duration = Duration::from_millis(100);
+
+pub struct Reporter {
+    pub control: Control,
+    pub metrics: Metrics,
+    pub expiries: Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>,
+    /// The configuration at start-up.
+    pub file: Arc<Settings>,
+    pub live: LiveSettings,
+    pub data: PathBuf,
+    pub engines: EngineBuilder,
+    /// Cancelled once the manager has the run-time settings, or has found that the routers have none.
+    pub synchronized: CancellationToken,
+}
+
+impl Reporter {
+    pub async fn run(self) {
+        let mut registry = Registry::default();
+        vesta_connection_manager::register(&self.metrics, &mut registry);
+        let (mut hash, mut entries, mut effective, mut last) =
+            (String::new(), None, (*self.file).clone(), Totals::read(&registry));
+        let mut is_stopping = false;
+        loop {
+            let totals = Totals::read(&registry);
+            let load = Load { sessions: self.metrics.sessions.get().max(0) as u64, ..totals.since(&last) };
+            last = totals;
+            let answers = self.control.report(serde_json::json!(self.report(load, &hash)).to_string().into()).await;
+            let directives: Vec<Directive> =
+                answers.iter().flatten().filter_map(|it| serde_json::from_slice(it).ok()).collect();
+            let first = directives.iter().find(|it| !it.settings_hash.is_empty());
+            if let Some(Directive { settings_hash, settings: Some(new), .. }) = first {
+                if let Err(error) = self.apply(new, &mut effective) {
+                    tracing::error!(%error, "the run-time settings do not fit this node's configuration; correct them in the console");
+                }
+                self.apply_bans(new, entries.as_deref()).await;
+                (hash, entries) = (settings_hash.clone(), Some(new.clone()));
+            }
+            if first.is_some() || answers.is_none() {
+                self.synchronized.cancel();
+            }
+            if let Some(order) = directives.iter().find_map(|it| it.order).filter(|_| !is_stopping) {
+                tracing::info!(?order, "received an administrator's order");
+                is_stopping = true;
+                crate::signals::stop_self(order == Order::Restart);
+            }
+            tokio::time::sleep(if self.synchronized.is_cancelled() { REPORT_INTERVAL } else { FIRST_INTERVAL }).await;
+        }
+    }
+
+    fn report(&self, load: Load, settings_hash: &str) -> Report {
+        let bans = self
+            .control
+            .bans()
+            .into_iter()
+            .take(1_000)
+            .map(|(network, left)| (network.to_string(), now() + left.as_millis() as u64));
+        Report {
+            version: env!("CARGO_PKG_VERSION").into(),
+            settings_hash: settings_hash.into(),
+            load,
+            certificates: (self.expiries)(),
+            bans: bans.collect(),
+            warnings: if self.engines.roles == Roles::All { Vec::new() } else { crate::telemetry::warnings::recent() },
+        }
+    }
+
+    fn apply(&self, entries: &[Entry], effective: &mut Settings) -> Result<(), Box<dyn std::error::Error>> {
+        let settings = runtime::overlay(&self.file, entries)?;
+        if settings != *effective {
+            let mut config = manager::config(&settings, &self.data, &*self.engines.build(&settings)?);
+            config.web = super::web::config(&settings, &self.data, self.engines.roles)?;
+            self.control.set_hosts(&config)?;
+            self.live.set_log_level(&settings.telemetry.log);
+            *effective = settings;
+        }
+        Ok(())
+    }
+
+    async fn apply_bans(&self, entries: &[Entry], before: Option<&[Entry]>) {
+        for entry in
+            entries.iter().filter(|entry| entry.key == BAN && before.is_none_or(|before| !before.contains(entry)))
+        {
+            let left = Duration::from_millis(entry.value.parse::<u64>().unwrap_or(0).saturating_sub(now()));
+            // At start-up, a ban that ended long ago must not lift a newer automatic one.
+            if let Ok(network) = entry.scope.parse()
+                && (before.is_some() || !left.is_zero())
+            {
+                self.control.set_ban(network, left).await;
+            }
+        }
+    }
+}
+
+/// The counters that rates are computed from.
+#[derive(Default)]
+struct Totals {
+    at: u64,
+    messages: f64,
+    logins: f64,
+    errors: f64,
+    /// Cumulative counts of deliveries, by upper bound in microseconds.
+    deliveries: BTreeMap<u64, u64>,
+}
+
+impl Totals {
+    fn read(registry: &Registry) -> Self {
+        let mut totals = Self { at: now(), ..Self::default() };
+        for family in encode(registry).unwrap_or_default() {
+            for metric in &family.metric {
+                let has = |value: &str| metric.label.iter().any(|label| label.value == value);
+                let count = metric.counter.as_ref().map_or(0.0, |counter| counter.value);
+                match family.name.trim_start_matches("xmpp_server_").trim_end_matches("_total") {
+                    "stanzas" if has("in") && has("message") => totals.messages += count,
+                    "logins" if has("bound") || has("resumed") => totals.logins += count,
+                    "stanza_errors" => totals.errors += count,
+                    "delivery_duration_seconds" => {
+                        for bucket in metric.histogram.iter().flat_map(|histogram| &histogram.bucket) {
+                            *totals.deliveries.entry((bucket.upper_bound.min(60.0) * 1e6) as u64).or_default() +=
+                                bucket.cumulative_count;
+                        }
+                    }
+                    _ => {}
+                }
+            }
+        }
+        totals
+    }
+
+    fn since(&self, earlier: &Self) -> Load {
+        let seconds = self.at.saturating_sub(earlier.at).max(1_000) as f64 / 1000.0;
+        let rate = |now: f64, before: f64| ((now - before) / seconds * 10.0).round() / 10.0;
+        let counts = self
+            .deliveries
+            .iter()
+            .map(|(bound, count)| (*bound, count.saturating_sub(*earlier.deliveries.get(bound).unwrap_or(&0))));
+        let all = counts.clone().next_back().map_or(0, |(_, count)| count);
+        let percentile = counts.into_iter().find(|(_, count)| all > 0 && count * 100 >= all * 99);
+        Load {
+            sessions: 0,
+            messages_per_second: rate(self.messages, earlier.messages),
+            logins_per_second: rate(self.logins, earlier.logins),
+            errors_per_second: rate(self.errors, earlier.errors),
+            latency_ms: percentile.map_or(0.0, |(bound, _)| bound as f64 / 1000.0),
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! Lays the hosts and settings that administrators change at run time under the configuration file, which wins.
+
+use std::sync::LazyLock;
+
+use toml::{Table, Value};
+use vesta_admin::registry::text_of;
+use vesta_admin::settings::{Entry, HOST, Setting, Source};
+
+use super::Settings;
+use super::document::{Node, schema};
+use super::load::{modules_of, paths, validate};
+use super::normalize::normalize;
+
+/// The keys outside `modules` that can change. They apply to all domains.
+const GLOBAL_KEYS: [&str; 3] = ["limits.roster_items", "authentication.scram_iterations", "telemetry.log"];
+/// Parts of module keys that only the file may set: secrets, and what stored data depends on.
+const FILE_ONLY: [&str; 4] = ["secret", "_file", "subdomain", "shared_state"];
+
+static SCHEMA: LazyLock<serde_json::Value> = LazyLock::new(schema);
+
+/// The changeable keys, with their documentation.
+static KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
+    let describe = |path: Vec<String>| {
+        let (key, node) = (path.join("."), path.iter().try_fold(root(), |node, name| node.field(name))?);
+        let is_plain = !node.has_type("object") && node.items().is_none_or(|item| item.properties().is_none());
+        let is_open = key.starts_with("modules.") && !FILE_ONLY.iter().any(|part| key.contains(part));
+        (is_plain && (is_open || GLOBAL_KEYS.contains(&key.as_str())))
+            .then(|| (key, node.description().unwrap_or_default().replace('\n', " ")))
+    };
+    paths(root()).into_iter().filter_map(describe).collect()
+});
+
+fn root() -> Node<'static> {
+    Node { root: &SCHEMA, schema: &SCHEMA }
+}
+
+/// The table that a configuration was read from. It is not compared and not printed, because it may hold secrets.
+#[derive(Clone, Default)]
+pub struct Explicit(pub(super) Table);
+
+impl PartialEq for Explicit {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl std::fmt::Debug for Explicit {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("..")
+    }
+}
+
+impl Explicit {
+    /// Whether the file or the environment sets this key.
+    pub fn sets(&self, key: &str) -> bool {
+        has(&self.0, key)
+    }
+}
+
+fn has(table: &Table, key: &str) -> bool {
+    match key.split_once('.') {
+        Some((name, rest)) => table.get(name).and_then(Value::as_table).is_some_and(|table| has(table, rest)),
+        None => table.contains_key(key),
+    }
+}
+
+fn set_if_missing(table: &mut Table, key: &str, value: &str) {
+    match key.split_once('.') {
+        Some((name, rest)) => {
+            if let Value::Table(table) = table.entry(name).or_insert(Value::Table(Table::new())) {
+                set_if_missing(table, rest, value);
+            }
+        }
+        None => drop(table.entry(key).or_insert(value.into())),
+    }
+}
+
+/// The file's own table of a host.
+fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Table> {
+    file.explicit.0.get("hosts")?.get(file.hosts.iter().position(|host| host.domain == domain)?)?.as_table()
+}
+
+/// The configuration that results from the file and the rows. Rows with unknown keys are ignored, because a newer node may have
+/// written them.
+///
+/// # Errors
+/// The result is invalid.
+pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
+    let added = entries.iter().filter(|it| it.key == HOST && file.hosts.iter().all(|host| host.domain != it.scope));
+    let changes = |scope: &str| {
+        Vec::from_iter(entries.iter().filter(|it| it.scope == scope && KEYS.iter().any(|(key, _)| *key == it.key)))
+    };
+    let host = |domain: &String| {
+        let mut table = host_table(file, domain).cloned().unwrap_or_default();
+        table.insert("domain".into(), domain.as_str().into());
+        for entry in changes(domain).iter().filter(|it| it.key.starts_with("modules.") && !file.explicit.sets(&it.key))
+        {
+            set_if_missing(&mut table, &entry.key, &entry.value);
+        }
+        Value::Table(table)
+    };
+    let mut table = file.explicit.0.clone();
+    table.insert(
+        "hosts".into(),
+        Value::Array(file.hosts.iter().map(|host| &host.domain).chain(added.map(|it| &it.scope)).map(host).collect()),
+    );
+    changes("").iter().for_each(|entry| set_if_missing(&mut table, &entry.key, &entry.value));
+    normalize(&mut table, root());
+    let settings: Settings =
+        Value::Table(table).try_into().map_err(|error: toml::de::Error| error.to_string().trim().replace('\n', " "))?;
+    crate::telemetry::check_log_level(&settings.telemetry.log).map_err(|error| error.to_string())?;
+    validate(Settings { explicit: file.explicit.clone(), ..settings }).map_err(|error| error.to_string())
+}
+
+/// The changeable settings of one domain, or those for all. `effective` is the [`overlay`] of `file` and `entries`.
+///
+/// # Errors
+/// The domain's modules are misconfigured.
+pub fn describe(
+    file: &Settings,
+    effective: &Settings,
+    entries: &[Entry],
+    domain: Option<&str>,
+) -> Result<Vec<Setting>, String> {
+    let mut values = serde_json::json!({
+        "modules": effective.modules, "limits": effective.limits, "authentication": effective.authentication,
+        "telemetry": { "log": effective.telemetry.log },
+    });
+    if let Some(host) = effective.hosts.iter().find(|host| Some(host.domain.as_str()) == domain) {
+        values["modules"] = serde_json::json!(modules_of(&effective.modules, host).map_err(|error| error.to_string())?);
+    }
+    let value = |key: &str| match key.split('.').fold(&values, |value, name| &value[name]) {
+        list @ serde_json::Value::Array(_) => text_of(list).replace('\n', ", "),
+        other => text_of(other),
+    };
+    let setting = |(key, description): &(String, String)| {
+        let is_stored = |scope: &str| entries.iter().any(|entry| entry.scope == scope && entry.key == *key);
+        let source = match domain {
+            _ if file.explicit.sets(key) => Source::File,
+            Some(domain) if host_table(file, domain).is_some_and(|table| has(table, key)) => Source::File,
+            _ if is_stored(domain.unwrap_or_default()) => Source::Database,
+            _ if is_stored("") => Source::Inherited,
+            _ => Source::Default,
+        };
+        Setting { key: key.clone(), value: value(key), source, description: description.clone() }
+    };
+    let fixed = ["modules.muc.subdomain", "modules.pubsub.subdomain"].map(|key| Setting {
+        key: key.into(),
+        value: value(key),
+        source: Source::File,
+        description: "The service's subdomain. Only the configuration file can change it.".into(),
+    });
+    Ok(KEYS
+        .iter()
+        .filter(|(key, _)| domain.is_none() || key.starts_with("modules."))
+        .map(setting)
+        .chain(fixed)
+        .collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(scope: &str, key: &str, value: &str) -> Entry {
+        Entry { scope: scope.into(), key: key.into(), value: value.into(), changed_at: 0 }
+    }
+
+    #[test]
+    fn the_file_wins_then_the_domain_then_the_value_for_all() {
+        let file = crate::config::load(None, [("VESTA_MODULES_ANNOUNCEMENTS_MOTD".into(), "file".into())]).unwrap();
+        let (motd, welcome) = ("modules.announcements.motd", "modules.announcements.welcome");
+        let entries = [
+            entry("b.example", HOST, ""),
+            entry("b.example", motd, "own"),
+            entry("", welcome, "all"),
+            entry("b.example", welcome, "own"),
+        ];
+        let effective = overlay(&file, &entries).unwrap();
+        let find = |domain, key: &str| {
+            let setting = describe(&file, &effective, &entries, Some(domain))
+                .unwrap()
+                .into_iter()
+                .find(|it| it.key == key)
+                .unwrap();
+            (setting.value, setting.source)
+        };
+        assert_eq!(find("b.example", motd), ("file".into(), Source::File));
+        assert_eq!(find("b.example", welcome), ("own".into(), Source::Database));
+        assert_eq!(find("localhost", welcome), ("all".into(), Source::Inherited));
+    }
+
+    #[test]
+    fn a_hosts_nested_key_leaves_its_siblings_alone() {
+        let file = Settings::default();
+        let entries = [
+            entry("", "modules.muc.limits.occupant_list_max", "7"),
+            entry("localhost", "modules.muc.limits.rooms_per_account", "9"),
+        ];
+        let settings = describe(&file, &overlay(&file, &entries).unwrap(), &entries, Some("localhost")).unwrap();
+        for entry in entries {
+            assert_eq!(settings.iter().find(|it| it.key == entry.key).unwrap().value, entry.value);
+        }
+    }
+
+    #[test]
+    fn wrong_values_are_refused_and_secrets_are_not_listed() {
+        let error = overlay(&Settings::default(), &[entry("", "limits.roster_items", "many")]).unwrap_err();
+        assert!(error.contains("limits.roster_items"), "{error}");
+        assert!(KEYS.iter().all(|(key, _)| !key.contains("secret")));
+    }
+}

@@ -1,0 +1,39 @@
+//! Keeps the process's last warnings and errors, for the console.
+
+use std::collections::VecDeque;
+
+use parking_lot::Mutex;
+use tracing::{Event, Subscriber};
+use tracing_subscriber::Layer;
+use tracing_subscriber::fmt::FormatFields;
+use tracing_subscriber::fmt::format::{DefaultFields, Writer};
+use tracing_subscriber::layer::Context;
+use vesta_admin::nodes::Warning;
+use vesta_admin::types::{Time, now};
+
+const KEPT: usize = 50;
+const CHARS_MAX: usize = 500;
+
+static RECENT: Mutex<VecDeque<Warning>> = Mutex::new(VecDeque::new());
+
+/// The last warnings, oldest first.
+pub fn recent() -> Vec<Warning> {
+    RECENT.lock().iter().cloned().collect()
+}
+
+pub(super) struct Recorder;
+
+impl<S: Subscriber> Layer<S> for Recorder {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        let mut text = String::new();
+        // A field that cannot be formatted leaves the text before it.
+        let _ = DefaultFields::new().format_fields(Writer::new(&mut text), event);
+        let (level, message) =
+            (event.metadata().level().as_str().to_lowercase(), text.chars().take(CHARS_MAX).collect());
+        let mut recent = RECENT.lock();
+        if recent.len() == KEPT {
+            recent.pop_front();
+        }
+        recent.push_back(Warning { time: Time(now()), level, node: String::new(), message });
+    }
+}

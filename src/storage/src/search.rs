@@ -1,0 +1,183 @@
+//! The optional full-text index of the archives: a GIN index in PostgreSQL, and FTS5 in SQLite.
+//!
+//! Text is split into words here, so that both databases find the same messages, and no user's text is query syntax. An entry is
+//! indexed in the transaction that stores it.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+
+use vesta_engine::StoreError;
+use vesta_engine::log::{LogId, LogQuery, LoggedMessage};
+use vesta_engine::store::Change;
+use vesta_xmpp::{BareJid, Element, Jid, ns};
+
+use crate::SqlStore;
+use crate::database::{Connection, Value};
+use crate::fault::Fault;
+use crate::operation::Operation;
+
+const WORDS_MAX: usize = 2_000;
+const WORD_CHARS_MAX: usize = 40;
+
+const INSERT_POSTGRES: &str = "INSERT INTO search_entries (owner, id, words) \
+    SELECT l.number, (e ->> 1)::bigint, array_to_tsvector(string_to_array(e ->> 2, ' ')) \
+    FROM json_array_elements($1::json) e JOIN logs l ON l.account = e ->> 0 ON CONFLICT DO NOTHING";
+const INSERT_SQLITE: &str = "INSERT INTO search_entries (owner, id, words) SELECT l.number, e.value ->> 1, e.value ->> 2 \
+    FROM json_each($1) e CROSS JOIN logs l WHERE l.account = e.value ->> 0 ON CONFLICT DO NOTHING";
+
+/// A search's condition in the two dialects, between the two halves of its statement.
+macro_rules! matching {
+    ($store:expr, $start:literal, $end:literal) => {
+        $store.dialect(
+            concat!($start, " s.words @@ $1::tsquery ", $end),
+            concat!($start, " s.number IN (SELECT rowid FROM search_words WHERE search_words MATCH $1) ", $end),
+        )
+    };
+}
+
+/// Lower-case runs of letters and digits. In Chinese and Japanese, which have no spaces, each character is a word.
+fn words(text: &str) -> BTreeSet<String> {
+    let mut spaced = String::with_capacity(text.len());
+    for character in text.chars().flat_map(char::to_lowercase) {
+        match character {
+            '\u{3040}'..='\u{30ff}' | '\u{3400}'..='\u{9fff}' => spaced.extend([' ', character, ' ']),
+            _ => spaced.push(if character.is_alphanumeric() { character } else { ' ' }),
+        }
+    }
+    spaced.split_whitespace().take(WORDS_MAX).map(|word| word.chars().take(WORD_CHARS_MAX).collect()).collect()
+}
+
+/// The index entry of a message, as `[account, id, words]`.
+fn entry(account: &BareJid, id: LogId, stanza: &[u8]) -> Option<serde_json::Value> {
+    let words = Vec::from_iter(words(&Element::parse(stanza).ok()?.child(ns::CLIENT, "body")?.text()));
+    (!words.is_empty()).then(|| serde_json::json!([account.as_str(), id.0, words.join(" ")]))
+}
+
+/// Brings the index up to date with a transaction's writes.
+pub(crate) async fn update(
+    connection: &mut Connection,
+    writes: &[(&BareJid, &Operation)],
+    is_indexed: bool,
+) -> Result<(), Fault> {
+    let (mut added, mut replaced) = (Vec::new(), Vec::new());
+    for (account, operation) in writes {
+        let Operation::Change(changes) = operation else { continue };
+        for change in changes {
+            match change {
+                Change::Log(it) if is_indexed && it.archived => added.extend(entry(account, it.id, &it.stanza)),
+                Change::LogReplace { id, .. } => replaced.push((*account, *id)),
+                _ => {}
+            }
+        }
+    }
+    if !added.is_empty() {
+        let sql = if matches!(connection, Connection::Postgres(_)) { INSERT_POSTGRES } else { INSERT_SQLITE };
+        connection.execute(sql, &[Value::Text(&serde_json::Value::Array(added).to_string())]).await?;
+    }
+    // A retracted message must not be found by its former text, even if the index is switched off now.
+    for (account, id) in replaced {
+        let sql = "DELETE FROM search_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
+        connection.execute(sql, &[Value::Text(account.as_str()), Value::number(id.0)]).await?;
+    }
+    Ok(())
+}
+
+/// A message that a search of a whole domain has found.
+pub struct Found {
+    /// The account or room whose archive has it.
+    pub owner: String,
+    /// Its id there.
+    pub id: LogId,
+    /// The stanza.
+    pub stanza: Vec<u8>,
+}
+
+impl SqlStore {
+    /// Indexes the messages that are archived from now on, and allows searches.
+    pub fn enable_search_index(&self) {
+        self.is_indexed.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`SqlStore::enable_search_index`] was called.
+    pub fn has_search_index(&self) -> bool {
+        self.is_indexed.load(Ordering::Relaxed)
+    }
+
+    /// Indexes messages that were archived earlier.
+    pub async fn index_messages(&self, account: &BareJid, messages: &[LoggedMessage]) -> Result<(), StoreError> {
+        let entries: serde_json::Value = messages.iter().filter_map(|it| entry(account, it.id, &it.stanza)).collect();
+        self.reader
+            .rows(self.dialect(INSERT_POSTGRES, INSERT_SQLITE), &[Value::Text(&entries.to_string())])
+            .await
+            .map(drop)
+    }
+
+    /// The query that matches all words of `text`. `None` if it has none.
+    fn all_words(&self, text: &str) -> Option<String> {
+        let quote = self.dialect("'", "\"");
+        let quoted: Vec<_> = words(text).iter().take(32).map(|word| format!("{quote}{word}{quote}")).collect();
+        (!quoted.is_empty()).then(|| quoted.join(self.dialect(" & ", " AND ")))
+    }
+
+    pub(crate) async fn search_archive(
+        &self,
+        account: &BareJid,
+        text: &str,
+        query: &LogQuery,
+    ) -> Result<Option<Vec<LogId>>, StoreError> {
+        let Some(words) = self.all_words(text).filter(|_| self.has_search_index()) else {
+            return Ok(self.has_search_index().then(Vec::new));
+        };
+        let sql = matching!(
+            self,
+            "SELECT s.id FROM search_entries s JOIN log_entries e ON e.owner = s.owner AND e.id = s.id WHERE",
+            "AND s.owner = (SELECT number FROM logs WHERE account = $2) AND s.id > $3 AND s.id < $4 \
+             AND ($5 = '' OR e.peer = $5 OR substr(e.peer, 1, length($5) + 1) = $5 || '/') ORDER BY s.id * $6 LIMIT $7"
+        );
+        let values = [
+            Value::Text(&words),
+            Value::Text(account.as_str()),
+            Value::number(query.after.map_or(0, |id| id.0)),
+            Value::number(query.before.map_or(u64::MAX, |id| id.0)),
+            Value::Text(query.peer.as_ref().map_or("", Jid::as_str)),
+            Value::Integer(if query.backwards { -1 } else { 1 }),
+            Value::Integer(query.limit.into()),
+        ];
+        let rows = self.reader.rows(sql, &values).await?;
+        Ok(Some(rows.iter().map(|row| row.number("id").map(LogId)).collect::<Result<_, _>>()?))
+    }
+
+    /// Searches the archives of two domains, such as a host and its room service. The results are newest first, from `before` on,
+    /// which is an id and an owner.
+    pub async fn search_domains(
+        &self,
+        domains: [&str; 2],
+        text: &str,
+        after: LogId,
+        before: (LogId, &str),
+        limit: u32,
+    ) -> Result<Vec<Found>, StoreError> {
+        let Some(words) = self.all_words(text) else { return Ok(Vec::new()) };
+        let sql = matching!(
+            self,
+            "SELECT a.account, s.id, e.stanza FROM search_entries s JOIN logs l ON l.number = s.owner \
+             JOIN accounts a ON a.account = l.account JOIN log_entries e ON e.owner = s.owner AND e.id = s.id WHERE",
+            "AND (a.domain || '') IN ($2, $3) AND s.id > $4 AND (s.id < $5 OR (s.id = $5 AND a.account < $6)) \
+             ORDER BY s.id DESC, a.account DESC LIMIT $7"
+        );
+        let values = [
+            Value::Text(&words),
+            Value::Text(domains[0]),
+            Value::Text(domains[1]),
+            Value::number(after.0),
+            Value::number(before.0.0),
+            Value::Text(before.1),
+            Value::Integer(limit.into()),
+        ];
+        let rows = self.reader.rows(sql, &values).await?;
+        let found = rows.iter().map(|row| {
+            Ok(Found { owner: row.get("account")?, id: LogId(row.number("id")?), stanza: row.get("stanza")? })
+        });
+        Ok(found.collect::<Result<_, Fault>>()?)
+    }
+}

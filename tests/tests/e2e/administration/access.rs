@@ -1,0 +1,84 @@
+//! Who may call which route (T44, T49).
+
+use serde_json::{Value, json};
+use vesta_tests::deployment::{DOMAIN, Single};
+use vesta_tests::run;
+
+use super::{Api, OTHER, console_url, http, options};
+
+const ROLES: [&str; 4] = ["viewer", "user-manager", "operator", "administrator"];
+
+/// A request for an operation, with all of its addresses in the first domain.
+fn example(path: &str, method: &str, operation: &Value) -> (String, Value) {
+    let value = |name: &str| match name {
+        "domain" | "name" | "invited" => DOMAIN.to_owned(),
+        "room" => format!("garden@rooms.{DOMAIN}"),
+        _ => format!("romeo@{DOMAIN}"),
+    };
+    let is_scope = |name: &&str| ["domain", "account", "room", "session", "to", "invited"].contains(name);
+    let (mut path, mut query) = (path.to_owned(), String::new());
+    for parameter in operation["parameters"].as_array().expect("parameters") {
+        let name = parameter["name"].as_str().expect("a name");
+        path = path.replace(&format!("{{{name}}}"), &value(name));
+        if parameter["in"] == "query" && is_scope(&name) {
+            query += &format!("{name}={}&", value(name));
+        }
+    }
+    let fields = operation["requestBody"]["content"]["application/json"]["schema"]["properties"].as_object();
+    let body =
+        fields.into_iter().flatten().map(|(name, _)| name.as_str()).filter(is_scope).map(|name| (name, value(name)));
+    (format!("{} {path}?{query}", method.to_uppercase()), body.collect())
+}
+
+#[test]
+fn every_route_refuses_missing_expired_lesser_and_foreign_credentials() {
+    run(async {
+        let server = Single::start_with(&options("")).await;
+        server.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let api = async |grant: &str| Api::new(&server.process, &server.access, grant).await;
+        let (expired, foreign) =
+            (api("administrator --lifetime 0s").await, api(&format!("administrator --domain {OTHER}")).await);
+        let nobody = Api { url: console_url(&server.process), token: String::new(), http: http() };
+        let mut by_role = Vec::new();
+        for role in ROLES {
+            by_role.push(api(role).await);
+        }
+        let (audit, document) = (by_role[3].get("/audit").await, nobody.get("/openapi.json").await);
+        let mut routes = 0;
+        for (path, operations) in document["paths"].as_object().unwrap() {
+            for (method, operation) in operations.as_object().unwrap() {
+                let (route, body) = example(path, method, operation);
+                let lesser = &by_role[..ROLES.iter().position(|role| operation["x-role"] == *role).unwrap()];
+                for (api, status) in [(&nobody, 401), (&expired, 401), (&foreign, 403)]
+                    .into_iter()
+                    .chain(lesser.iter().map(|api| (api, 403)))
+                {
+                    let (got, problem) = api.request(&route, body.clone()).await;
+                    assert_eq!((got.as_u16(), &problem["status"]), (status, &json!(status)), "{route}: {problem}");
+                }
+                routes += 1;
+            }
+        }
+        assert!(routes > 80, "{routes}");
+        assert_eq!(by_role[3].get("/audit").await, audit, "every change would have an entry");
+    });
+}
+
+#[test]
+fn a_role_cannot_be_used_to_gain_a_higher_one() {
+    run(async {
+        let server = Single::start_with(&options("")).await;
+        for account in [format!("ann@{DOMAIN}"), format!("bob@{OTHER}")] {
+            server.access.add_user(&account).await;
+            server.access.administer(&["role", "grant", &account, "administrator"], "").await;
+        }
+        let manager = Api::new(&server.process, &server.access, "user-manager").await;
+        let password = json!({ "password": "mine now" });
+        assert_eq!(manager.request(&format!("PUT /users/ann@{DOMAIN}/password"), password.clone()).await.0, 403);
+        let local = Api::new(&server.process, &server.access, &format!("administrator --domain {OTHER}")).await;
+        assert_eq!(local.request(&format!("PUT /users/bob@{OTHER}/password"), password).await.0, 403);
+        local.ok("POST /tokens", json!({ "name": "wider", "role": "administrator" })).await;
+        assert_eq!(local.column("/tokens", "domain").await, [OTHER, OTHER]);
+        assert_eq!(local.column("/users", "account").await, [format!("bob@{OTHER}")]);
+    });
+}

@@ -1,0 +1,103 @@
+//! The console's defences (T44 to T46).
+
+use reqwest::{RequestBuilder, Response};
+use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD, Single};
+use vesta_tests::run;
+
+use super::{console_url, http, options};
+
+const ANN: &str = "ann@vesta.example";
+
+fn post(url: &str, fields: &[(&str, &str)]) -> RequestBuilder {
+    http().post(url).body(url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish())
+}
+
+async fn send(request: RequestBuilder) -> Response {
+    request.send().await.expect("a response")
+}
+
+fn header(response: &Response, name: &str) -> String {
+    response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
+}
+
+fn log_in(url: &str, password: &str) -> RequestBuilder {
+    post(&format!("{url}/login"), &[("account", ANN), ("password", password)])
+}
+
+#[test]
+fn pages_need_a_login_and_changes_need_the_token_and_the_origin() {
+    run(async {
+        let server = Single::start_with(&options("administration.admins = ['ann@vesta.example']")).await;
+        server.access.add_user(ANN).await;
+        let url = console_url(&server.process);
+        for path in [
+            "/",
+            "/users",
+            "/live/",
+            "/run/user.add",
+            "/export/user.list",
+            "/commands",
+            "/setup",
+            "/assets/%2e%2e/users",
+            "/setup/..%2fusers",
+        ] {
+            let response = send(http().get(format!("{url}{path}"))).await;
+            assert_eq!(response.status(), 401, "{path}");
+            let policy = header(&response, "content-security-policy");
+            assert!(policy.contains("default-src 'none'") && !policy.contains("unsafe"), "{policy}");
+        }
+        let public = header(&send(log_in(&url, PASSWORD).header("host", "admin.example")).await, "set-cookie");
+        assert!(
+            ["HttpOnly", "SameSite=Strict", "Secure"].iter().all(|attribute| public.contains(attribute)),
+            "{public}"
+        );
+        let cookie = public.split(';').next().unwrap();
+        let get = async |path: &str| send(http().get(format!("{url}{path}")).header("cookie", cookie)).await;
+        let page = get("/run/user.add?account=eve@vesta.example&password=x").await.text().await.unwrap();
+        let token = page.split("name=\"_csrf\" value=\"").nth(1).unwrap().split('"').next().unwrap();
+        let add = async |token, origin: &str| {
+            let request = post(
+                &format!("{url}/run/user.add"),
+                &[("_csrf", token), ("account", "eve@vesta.example"), ("password", "x")],
+            );
+            send(request.header("cookie", cookie).header("origin", origin)).await.status()
+        };
+        assert_eq!([add("", &url).await, add("wrong", &url).await, add(token, "https://evil.example").await], [403; 3]);
+        assert_eq!(get("/export/user.remove?account=ann@vesta.example").await.status(), 400);
+        assert_eq!(server.access.administer(&["user", "list", DOMAIN], "").await.trim(), ANN);
+        assert_eq!(add(token, &url).await, 303);
+        assert_eq!(
+            send(post(&format!("{url}/logout"), &[("_csrf", token)]).header("cookie", cookie)).await.status(),
+            303
+        );
+        assert_eq!(get("/users").await.status(), 401);
+    });
+}
+
+#[test]
+fn logins_and_their_throttle_hold_at_every_router() {
+    run(async {
+        let cluster = Cluster::start_with(&options("")).await;
+        let urls: Vec<_> = cluster.routers.iter().map(|router| console_url(&router.process)).collect();
+        let link = cluster.access.administer(&["console", "setup"], "").await;
+        let fields = [
+            ("token", link.trim().split_once('=').unwrap().1),
+            ("account", ANN),
+            ("password", PASSWORD),
+            ("repeated", PASSWORD),
+        ];
+        let cookie = header(&send(post(&format!("{}/setup", urls[1]), &fields)).await, "set-cookie");
+        assert_eq!(send(post(&format!("{}/setup", urls[0]), &fields)).await.status(), 401, "the link works once");
+        let status =
+            async |url: &str| send(http().get(format!("{url}/cluster")).header("cookie", &cookie)).await.status();
+        assert_eq!(status(&urls[2]).await, 200);
+        for attempt in 0..10 {
+            assert_eq!(send(log_in(&urls[attempt % 3], "wrong")).await.status(), 401);
+        }
+        assert_eq!(send(log_in(&urls[1], PASSWORD)).await.status(), 429);
+        let warnings = cluster.access.administer(&["cluster", "warnings", "--search", "login has failed"], "").await;
+        assert!(cluster.routers.iter().all(|router| warnings.contains(&router.name)), "{warnings}");
+        cluster.access.administer(&["user", "passwd", ANN], "another\n").await;
+        assert_eq!(status(&urls[0]).await, 401);
+    });
+}

@@ -1,0 +1,87 @@
+//! The command registry through its front ends. The console's pages and Openfire's API are tested in `tests/browser`.
+
+mod access;
+mod commands;
+mod console;
+mod runtime;
+mod xmpp;
+
+use reqwest::{Method, StatusCode};
+use serde_json::Value;
+use vesta_client::xmpp::Element;
+use vesta_tests::deployment::{Access, DOMAIN, Options};
+use vesta_tests::player::Player;
+use vesta_tests::process::Process;
+
+const OTHER: &str = "other.example";
+
+fn options(more: &str) -> Options {
+    Options { hosts: vec![OTHER.into()], ..Options::with_overrides(&format!("console.http = '127.0.0.1:0'\n{more}")) }
+}
+
+fn console_url(process: &Process) -> String {
+    let log = process.log();
+    let line = log.lines().rfind(|line| line.contains("the console is open")).expect("the console listens");
+    line.split('"').nth(1).expect("a URL").to_owned()
+}
+
+fn http() -> reqwest::Client {
+    reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).build().expect("a client")
+}
+
+/// The REST API of one router, with one token.
+struct Api {
+    url: String,
+    token: String,
+    http: reqwest::Client,
+}
+
+impl Api {
+    /// `grant` is the role, and further options of `vesta ctl token create`.
+    async fn new(process: &Process, access: &Access, grant: &str) -> Self {
+        let arguments: Vec<_> = ["--json", "token", "create", "test"].into_iter().chain(grant.split(' ')).collect();
+        let issued: Value = serde_json::from_str(&access.administer(&arguments, "").await).expect("JSON");
+        Self { url: console_url(process), token: issued["token"].as_str().expect("a token").into(), http: http() }
+    }
+
+    /// `route` is a method and a path.
+    async fn request(&self, route: &str, body: Value) -> (StatusCode, Value) {
+        let (method, path) = route.split_once(' ').expect("a method and a path");
+        let request = self
+            .http
+            .request(Method::from_bytes(method.as_bytes()).expect("a method"), format!("{}/api/v1{path}", self.url));
+        let request = if body.is_null() { request } else { request.json(&body) };
+        let response = request.bearer_auth(&self.token).send().await.expect("a response");
+        (response.status(), response.json().await.expect("JSON"))
+    }
+
+    async fn ok(&self, route: &str, body: Value) -> Value {
+        let (status, output) = self.request(route, body).await;
+        assert_eq!(status, StatusCode::OK, "{route}: {output}");
+        output
+    }
+
+    async fn get(&self, path: &str) -> Value {
+        self.ok(&format!("GET {path}"), Value::Null).await
+    }
+
+    /// One column of a list.
+    async fn column(&self, path: &str, name: &str) -> Vec<String> {
+        let page = self.get(path).await;
+        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        page["items"].as_array().expect("a list").iter().map(|item| text(&item[name])).collect()
+    }
+}
+
+async fn new_user(access: &Access, name: &str, manager: usize) -> Player {
+    access.add_user(&format!("{name}@{DOMAIN}")).await;
+    Player::online(name, access.client(&format!("{name}@{DOMAIN}/pc"), manager)).await
+}
+
+fn text(element: &Element) -> String {
+    String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
+}
+
+async fn sees(player: &mut Player, words: &str) -> Element {
+    player.wait_for(words, |it| text(it).contains(words)).await
+}

@@ -1,0 +1,86 @@
+//! XEP-0133.
+
+use vesta_tests::deployment::{DOMAIN, Single};
+use vesta_tests::player::Player;
+use vesta_tests::run;
+
+use super::{new_user, options, sees, text};
+
+const COMMANDS: &str = "http://jabber.org/protocol/commands";
+
+/// Without `fields`, the command is only started.
+async fn execute(player: &mut Player, name: &str, fields: Option<&[(&str, &str)]>) -> String {
+    let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
+    let form = fields.map(|fields| {
+        format!("<x xmlns='jabber:x:data' type='submit'>{}</x>", String::from_iter(fields.iter().map(field)))
+    });
+    let command = format!(
+        "<command xmlns='{COMMANDS}' node='http://jabber.org/protocol/admin#{name}'>{}</command>",
+        form.unwrap_or_default()
+    );
+    text(&player.ask(&format!("type='set' to='{DOMAIN}'"), &command).await)
+}
+
+async fn list(player: &mut Player) -> String {
+    text(
+        &player
+            .ask(
+                &format!("type='get' to='{DOMAIN}'"),
+                &format!("<query xmlns='http://jabber.org/protocol/disco#items' node='{COMMANDS}'/>"),
+            )
+            .await,
+    )
+}
+
+#[test]
+fn administrators_run_every_command_and_others_none() {
+    run(async {
+        let mut server = Single::start_with(&options("administration.admins = ['ann@vesta.example']")).await;
+        let (mut ann, mut romeo) =
+            (new_user(&server.access, "ann", 0).await, new_user(&server.access, "romeo", 0).await);
+        assert!(!list(&mut romeo).await.contains("admin#"));
+        let offered = list(&mut ann).await;
+        let names: Vec<_> = offered.split("admin#").skip(1).map(|rest| rest.split('\'').next().unwrap()).collect();
+        assert_eq!(names.len(), 30);
+        for name in names {
+            assert!(execute(&mut romeo, name, Some(&[])).await.contains("<forbidden"), "{name}");
+            assert!(execute(&mut ann, name, None).await.contains("type='result'"), "{name}");
+        }
+        let (paris, accounts) = ("paris@vesta.example", "accountjids");
+        for (name, fields, expected) in [
+            ("add-user", &[("accountjid", paris), ("password", "a"), ("password-verify", "a")][..], ""),
+            ("change-user-password", &[("accountjid", paris), ("password", "b")], ""),
+            ("get-registered-users-num", &[], "<value>3<"),
+            ("get-registered-users-list", &[("max_items", "25")], paris),
+            ("disable-user", &[(accounts, paris)], ""),
+            ("get-disabled-users-list", &[], paris),
+            ("reenable-user", &[(accounts, paris)], ""),
+            ("get-disabled-users-num", &[], "<value>0<"),
+            ("get-user-roster", &[(accounts, paris)], "jabber:iq:roster"),
+            ("get-user-lastlogin", &[(accounts, paris)], "lastlogin"),
+            ("user-stats", &[("accountjid", "romeo@vesta.example")], "<value>pc<"),
+            ("get-online-users-num", &[], "<value>2<"),
+            ("get-active-users", &[], "romeo@"),
+            ("get-idle-users-num", &[], "<value>0<"),
+            ("edit-admin", &[("adminjids", paris)], ""),
+            ("edit-blacklist", &[("blacklistjids", "spam.example")], ""),
+            ("edit-whitelist", &[("whitelistjids", "good.example")], ""),
+            ("set-motd", &[("motd", "News")], ""),
+            ("set-welcome", &[("welcome", "Hello")], ""),
+            ("announce", &[("announcement", "Hear ye")], ""),
+        ] {
+            let answer = execute(&mut ann, name, Some(fields)).await;
+            assert!(answer.contains("status='completed'") && answer.contains(expected), "{name}: {answer}");
+        }
+        sees(&mut romeo, "Hear ye").await;
+        for (name, current) in [("edit-admin", paris), ("edit-blacklist", "spam.example"), ("edit-motd", "News")] {
+            assert!(execute(&mut ann, name, None).await.contains(current), "{name}");
+        }
+        execute(&mut ann, "end-user-session", Some(&[(accounts, "romeo@vesta.example")])).await;
+        romeo.receive_the_rest().await;
+        execute(&mut ann, "delete-user", Some(&[(accounts, paris)])).await;
+        assert!(execute(&mut ann, "delete-user", Some(&[(accounts, paris)])).await.contains("<item-not-found"));
+        execute(&mut ann, "shutdown", Some(&[("delay", "1")])).await;
+        assert!(server.process.ended().await.success());
+    });
+}
