@@ -104,8 +104,8 @@ async fn greet(settings: &Settings, arguments: &RunArguments, roles: Roles, node
     let mut text = if fresh { first_steps(settings, arguments) } else { String::new() };
     text.extend(node.console_hint().await);
     text.extend(chat_hint(settings, arguments, node));
-    // A server goes on when nobody reads its greeting.
-    let _ = std::io::stdout().write_all(text.as_bytes());
+    // Standard output may be closed or full, so nothing waits for this thread.
+    std::thread::spawn(move || std::io::stdout().write_all(text.as_bytes()));
 }
 
 /// The chat page's URL, and the command that installs it if that is still needed.
