@@ -222,4 +222,20 @@ ALERTS = [
         "15m",
         "Telemetry is being dropped: {{ $labels.signal }}.",
     ),
+    Alert(
+        "VestaPeerBacklog",
+        "warning",
+        f"sum by ({CLUSTER}) (vesta_peer_queued_messages)",
+        "> 1000",
+        "30m",
+        "{{ $value | humanize }} messages wait for other servers or components.",
+    ),
+    Alert(
+        "VestaFederationFailing",
+        "warning",
+        f'sum by ({CLUSTER}) (vesta_peer_queues{{state="failing"}}) / (sum by ({CLUSTER}) (vesta_peer_queues) + 3)',
+        "> 0.5",
+        "15m",
+        "Most connections to other servers fail.",
+    ),
 ]

@@ -202,3 +202,19 @@ groups:
     annotations:
       summary: 'Telemetry is being dropped: {{ $labels.signal }}.'
       runbook_url: docs/operators/alerts.md#vestatelemetrydropped
+  - alert: VestaPeerBacklog
+    expr: (sum by (namespace, job) (vesta_peer_queued_messages)) > 1000
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value | humanize }} messages wait for other servers or components.'
+      runbook_url: docs/operators/alerts.md#vestapeerbacklog
+  - alert: VestaFederationFailing
+    expr: (sum by (namespace, job) (vesta_peer_queues{state="failing"}) / (sum by (namespace, job) (vesta_peer_queues) + 3)) > 0.5
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: Most connections to other servers fail.
+      runbook_url: docs/operators/alerts.md#vestafederationfailing

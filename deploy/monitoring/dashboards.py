@@ -178,6 +178,16 @@ def rooms() -> list[Panel]:
     ]
 
 
+def federation() -> list[Panel]:
+    return [
+        graph("Peers", "short", {"{{state}}": total("vesta_peer_queues", "state")}, "One per component, and per pair of domains."),
+        rate_by("Stanzas", "vesta_peer_stanzas_total", "outcome"),
+        per_node("Queued messages", "short", "vesta_peer_queued_messages", "`vesta ctl federation list` names the peers."),
+        per_node("Oldest queued stanza", "s", "vesta_peer_oldest_message_seconds"),
+        queues("Queue utilization", "peer"),
+    ]
+
+
 def storage() -> list[Panel]:
     duration = "vesta_database_operation_duration_seconds"
     transactions = rate(duration + '_count{operation="write"}')
@@ -249,6 +259,7 @@ DASHBOARDS = {
     "routers": ("Routers and Raft", routers),
     "delivery": ("Delivery", delivery),
     "rooms": ("Rooms and modules", rooms),
+    "federation": ("Federation and components", federation),
     "storage": ("Storage", storage),
     "security": ("Security", security),
     "capacity": ("Capacity", capacity),

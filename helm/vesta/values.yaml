@@ -119,6 +119,21 @@ redis:
   # -- The Secret's key for the URL.
   urlKey: url
 
+federation:
+  # -- Federates with other servers. Adds the ports 5269 and 5270 to the Service. `config.federation` has the policy.
+  enabled: false
+  # -- Ports at which connection managers may reach other servers. `[]` allows all, because SRV records may name any.
+  # @schema {items: {type: integer}}
+  egressPorts: []
+
+components:
+  # -- External components: keys of `[[components.external]]`, and `existingSecret`, whose key `secret` is the shared secret.
+  # @schema {items: {type: object, required: [domain, existingSecret]}}
+  external: []
+  # -- Peers that may reach port 5275 of the Service `NAME-components`. Default: the pods of the release's namespace.
+  # @schema {items: {type: object}}
+  from: [{podSelector: {}}]
+
 turn:
   # -- STUN and TURN servers for calls, as URIs such as `turn:turn.example.com:3478`.
   # @schema {items: {type: string, pattern: "^(stun|turn)s?:"}}

@@ -44,6 +44,11 @@ impl TargetArguments {
         self.servers.iter().map(|server| Self { servers: vec![*server], ..self.clone() })
     }
 
+    /// The same with another server and its domain.
+    pub fn at(&self, server: SocketAddr, domain: &str) -> Self {
+        Self { servers: vec![server], domain: domain.into(), ..self.clone() }
+    }
+
     /// The same with another server, which knows nothing of TLS.
     pub fn at_relay(&self, relay: SocketAddr) -> Self {
         Self { servers: vec![relay], security: Security::Clear, ..self.clone() }

@@ -15,6 +15,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         // Every frame is as large as the largest, and these are rare.
         .boxed(".vesta.v1.ToRouter.frame.announce")
         .boxed(".vesta.v1.ToManager.frame.resumed")
+        .boxed(".vesta.v1.ToRouter.frame.peer_call")
         // Passwords and messages of users are never printed.
         .skip_debug(["."])
         .compile_fds(protox::compile(files, [directory])?)?;

@@ -132,3 +132,17 @@ def test_routers_serve_the_console_inside_the_cluster_unless_an_ingress_is_asked
     router = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])
     assert router["console"] == {"http": ":9090", "public_url": "https://admin.example.com"}
     assert objects["Ingress/vesta-console"]["spec"]["rules"][0]["host"] == "admin.example.com"
+
+
+def test_federation_opens_its_ports_and_only_routers_get_a_components_secret():
+    gate = {"domain": "irc.example.com", "existingSecret": "gate-secret", "privileges": {"roster": "get"}}
+    tls = {"mode": "certManager", "issuerRef": {"name": "acme"}}
+    objects = render(CLUSTER | {"domain": "example.com", "tls": tls, "federation": {"enabled": True}, "components": {"external": [gate]}})
+    assert [port["port"] for port in objects["Service/vesta"]["spec"]["ports"]] == [5223, 5222, 5269, 5270]
+    assert objects["Service/vesta-components"]["spec"]["ports"][0]["port"] == 5275
+    assert [name for name, pod in pods(objects).items() if "gate-secret" in json.dumps(pod)] == [ROUTERS]
+    (certificate,) = [it for name, it in objects.items() if name.startswith("Certificate/")]
+    assert certificate["spec"]["dnsNames"] == [f"{name}example.com" for name in ["", "rooms.", "pubsub.", "irc."]]
+    assert {"ports": [{"protocol": "TCP"}]} in objects["NetworkPolicy/vesta-manager"]["spec"]["egress"]
+    router = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])
+    assert router["federation"]["starttls"] == [":5269"] and router["components"]["external"][0]["privileges"] == {"roster": "get"}

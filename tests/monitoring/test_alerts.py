@@ -49,6 +49,11 @@ CASES = {
         'xmpp_session_active{instance="a"}': "9000x90",
         'xmpp_session_active{instance="b"}': ("8000x90", "1000x90"),
     },
+    "VestaPeerBacklog": {"vesta_peer_queued_messages": ("20x90", "5000x90")},
+    "VestaFederationFailing": {
+        'vesta_peer_queues{state="failing"}': ("3x90", "40x90"),
+        'vesta_peer_queues{state="connected"}': ("40x90", "3x90"),
+    },
     "VestaOpenFilesHigh": {"vesta_ready": "1x90", "process_max_fds": "100x90", "process_open_fds": ("50x90", "90x90")},
     "VestaDiskFillingUp": {"vesta_disk_size_bytes": "99999x90", "vesta_disk_free_bytes": ("9000-1x90", "9000-20x90")},
 }

@@ -7,6 +7,13 @@ postgresql:
 redis:
   existingSecret: vesta-redis
 
+federation:
+  enabled: true
+
+components:
+  external:
+    - {domain: irc.example.com, existingSecret: biboumi}
+
 tls:
   mode: certManager
   issuerRef: {name: letsencrypt, kind: ClusterIssuer}

@@ -202,3 +202,19 @@ groups:
     annotations:
       summary: 'Telemetry is being dropped: {{ $labels.signal }}.'
       runbook_url: RUNBOOKS#vestatelemetrydropped
+  - alert: VestaPeerBacklog
+    expr: (sum by (namespace, job) (vesta_peer_queued_messages{SELECTOR})) > 1000
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value | humanize }} messages wait for other servers or components.'
+      runbook_url: RUNBOOKS#vestapeerbacklog
+  - alert: VestaFederationFailing
+    expr: (sum by (namespace, job) (vesta_peer_queues{SELECTOR,state="failing"}) / (sum by (namespace, job) (vesta_peer_queues{SELECTOR}) + 3)) > 0.5
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: Most connections to other servers fail.
+      runbook_url: RUNBOOKS#vestafederationfailing

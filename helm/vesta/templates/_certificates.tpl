@@ -14,7 +14,7 @@ kind: Certificate
 metadata: {name: {{ .tlsSecret }}}
 spec:
   secretName: {{ .tlsSecret }}
-  dnsNames: [{{ quote .domain }}]
+  dnsNames: {{ include "vesta.publicNames" (list $ .domain) }}
   issuerRef: {{ toJson $.Values.tls.issuerRef }}
 {{- end }}
 {{- end }}

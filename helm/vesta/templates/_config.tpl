@@ -72,6 +72,14 @@
 {{- if and (eq $component "router") $v.web.trustedProxies }}{{ $_ := set $config "clients" (dict "trusted_proxies" $v.web.trustedProxies) }}{{ end -}}
 {{- if $v.console.searchIndex }}{{ $_ := merge $config (dict "storage" (dict "search_index" true)) }}{{ end -}}
 
+{{- /* Routers see from the listeners that there are peers. */ -}}
+{{- if $v.federation.enabled }}{{ $_ := set $config "federation" (dict "starttls" (list ":5269") "direct_tls" (list ":5270")) }}{{ end -}}
+{{- $external := list -}}
+{{- range $index, $entry := $v.components.external -}}
+  {{- $external = append $external (set (omit $entry "existingSecret") "secret_file" (printf "/etc/vesta/component-%d/secret" $index)) -}}
+{{- end -}}
+{{- with $external }}{{ $_ := set $config "components" (dict "listen" (list ":5275") "external" .) }}{{ end -}}
+
 {{- with $v.turn.services -}}
   {{- if and (regexMatch "(^|,)turn" (join "," .)) (not $v.turn.existingSecret) }}{{ fail "turn.existingSecret is required for a TURN server" }}{{ end -}}
   {{- $_ := set $config "modules" (dict "external_services" (dict "services" . "secret_file" "/etc/vesta/turn/secret")) -}}

@@ -3,6 +3,7 @@
 {{- $managers := .Values.managers -}}
 {{- $pod := dict "root" . "component" "manager" "values" $managers "args" (list "connection-manager") -}}
 {{- $_ := set $pod "ports" (dict "starttls" 5222 "direct-tls" 5223 "web" 7070) -}}
+{{- $_ := merge $pod.ports (include "vesta.peerPorts" . | fromJson) -}}
 {{- $_ := set $pod "secrets" (include "vesta.serverSecrets" (list . "manager") | fromYamlArray) -}}
 {{- $_ := set $pod "apiAccess" $managers.podDeletionCost -}}
 {{- $rule := dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "patch") -}}

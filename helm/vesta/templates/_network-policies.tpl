@@ -28,6 +28,13 @@ spec:
   ingress:
     {{- if ne $component "router" }}
     - ports: [{port: starttls}, {port: direct-tls}]
+    {{- if $v.federation.enabled }}
+    - ports: [{port: federation}, {port: federation-tls}]
+    {{- end }}
+    {{- if $v.components.external }}
+    - ports: [{port: components}]
+      from: {{ toJson $v.components.from }}
+    {{- end }}
     - ports: [{port: web}]
       {{- with $policy.webFrom }}
       from: {{ toJson . }}
@@ -59,6 +66,14 @@ spec:
     {{- if ne $component "trial" }}
     - ports: [{port: 5280}]
       to: [{podSelector: {matchLabels: {{ include "vesta.selector" (list $ "router") }}}}]
+    {{- end }}
+    {{- if and $v.federation.enabled (ne $component "router") }}
+    - ports:
+        {{- range $v.federation.egressPorts }}
+        - {port: {{ int . }}}
+        {{- else }}
+        - {protocol: TCP}
+        {{- end }}
     {{- end }}
     {{- range $policy.extraEgress }}
     - {{ toJson . }}

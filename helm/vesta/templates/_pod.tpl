@@ -142,6 +142,9 @@ spec:
 - {name: redis, secretName: {{ quote . }}, items: [{key: {{ quote $v.redis.urlKey }}, path: url}]}
 {{- end }}
 {{- end }}
+{{- range $index, $entry := ternary (list) $v.components.external (eq $component "manager") }}
+- {name: component-{{ $index }}, secretName: {{ quote $entry.existingSecret }}, items: [{key: secret, path: secret}]}
+{{- end }}
 {{- if and $v.turn.existingSecret (ne $component "manager") }}
 - {name: turn, secretName: {{ quote $v.turn.existingSecret }}, items: [{key: secret, path: secret}]}
 {{- end }}

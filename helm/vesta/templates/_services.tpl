@@ -20,6 +20,9 @@ spec:
       nodePort: {{ int $values.nodePort }}
       {{- end }}
     {{- end }}
+    {{- range $port, $number := omit (include "vesta.peerPorts" . | fromJson) "components" }}
+    - {name: {{ $port }}, port: {{ int $number }}, targetPort: {{ $port }}, appProtocol: tcp}
+    {{- end }}
   {{- with $service.trafficDistribution }}
   trafficDistribution: {{ quote . }}
   {{- end }}

@@ -3,7 +3,7 @@ Renders every object. The files that begin with an underscore define them as pla
 the common labels, and applies `overrides`.
 */ -}}
 {{- include "vesta.validate" . -}}
-{{- $parts := list "certificates" "services" "web" "console" "networkPolicies" "monitoring" "test" -}}
+{{- $parts := list "certificates" "services" "web" "console" "components" "networkPolicies" "monitoring" "test" -}}
 {{- $parts = concat $parts (ternary (list "routers" "managers" "autoscaling" "migration") (list "trial") (not (empty .Values.postgresql.existingSecret))) -}}
 {{- $objects := list -}}
 {{- range $part := $parts -}}

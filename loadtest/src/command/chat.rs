@@ -48,7 +48,7 @@ const WARM_UP_PART: f64 = 0.2;
 #[derive(Debug, Args)]
 pub struct Chat {
     #[command(flatten)]
-    common: Common,
+    pub(super) common: Common,
     /// A bare relay to use in place of the server (`vesta-loadtest relay`): no accounts are needed.
     #[arg(long, value_name = "ADDRESS")]
     relay: Option<SocketAddr>,
@@ -110,7 +110,40 @@ impl Scenario for Chat {
 
     /// Warms up, measures, lets the last messages arrive.
     async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let ends = self.connect_all(worker).await?;
+        self.exchange(worker, None).await
+    }
+
+    fn report(&self, run: &Run) -> Result<Report, Error> {
+        Ok(self.report_as(Self::NAME, run))
+    }
+}
+
+impl Chat {
+    pub(super) fn report_as(&self, name: &'static str, run: &Run) -> Report {
+        let security = self.relay.map_or_else(|| self.common.target.security_name(), |_| "clear".to_owned());
+        let report = Report::new(name).with("security", security).with("pairs", self.pairs);
+        let report = match self.rate {
+            Some(rate) => report.with("rate", rate),
+            None => report.with("window", self.window),
+        };
+        let report = report.with("message_bytes", self.size);
+        let report = if self.acknowledge { report.with("acknowledge", true) } else { report };
+        let report = report
+            .with_cost("messages", run.tally.events(), &run.cost())
+            .with_latencies(&run.tally.latencies)
+            .with_named_latencies(ACKNOWLEDGED, &run.tally)
+            .with_timeline(&run.tally);
+        let counts = ["lost", "doubled", "overtaken", "refused", "unsent", "unacknowledged"];
+        counts.into_iter().fold(report, |report, name| report.with(name, run.tally.count(name)))
+    }
+
+    /// Runs the scenario. `remote` has the receivers' server and accounts, if they are not the senders'.
+    pub(super) async fn exchange(
+        &self,
+        worker: &mut Worker,
+        remote: Option<&(Target, Vec<Account>)>,
+    ) -> Result<Tally, Error> {
+        let ends = self.connect_all(worker, remote).await?;
         worker.meet(Gate::Connected).await?;
         let shared = Shared { recorder: Arc::new(Recorder::default()), progress: worker.progress.clone() };
         let wakes: Vec<Arc<Notify>> = ends.iter().map(|_| Arc::default()).collect();
@@ -140,26 +173,6 @@ impl Scenario for Chat {
         Ok(tally)
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
-        let security = self.relay.map_or_else(|| self.common.target.security_name(), |_| "clear".to_owned());
-        let report = Report::new(Self::NAME).with("security", security).with("pairs", self.pairs);
-        let report = match self.rate {
-            Some(rate) => report.with("rate", rate),
-            None => report.with("window", self.window),
-        };
-        let report = report.with("message_bytes", self.size);
-        let report = if self.acknowledge { report.with("acknowledge", true) } else { report };
-        let report = report
-            .with_cost("messages", run.tally.events(), &run.cost())
-            .with_latencies(&run.tally.latencies)
-            .with_named_latencies(ACKNOWLEDGED, &run.tally)
-            .with_timeline(&run.tally);
-        let counts = ["lost", "doubled", "overtaken", "refused", "unsent", "unacknowledged"];
-        Ok(counts.into_iter().fold(report, |report, name| report.with(name, run.tally.count(name))))
-    }
-}
-
-impl Chat {
     /// The open loop's plan for one process, which has so many pairs.
     fn schedule(&self, worker: &Worker, pairs: u64) -> Option<Schedule> {
         // The least rate of all processes together is one message a second for each of them.
@@ -179,7 +192,7 @@ impl Chat {
         Ok(())
     }
 
-    async fn connect_all(&self, worker: &Worker) -> Result<Vec<Ends>, Error> {
+    async fn connect_all(&self, worker: &Worker, remote: Option<&(Target, Vec<Account>)>) -> Result<Vec<Ends>, Error> {
         let numbers = worker.share.range(self.pairs);
         worker.progress.begin("connecting pairs", numbers.len() as u64);
         if let Some(relay) = self.relay {
@@ -188,14 +201,26 @@ impl Chat {
             return for_each(numbers, AT_ONCE, &worker.progress, connect).await;
         }
         let (target, accounts) = self.common.open()?;
-        let connect = |couple| self.connect(&target, couple);
+        let connect = |couple| self.connect(&target, couple, remote);
         for_each(couples(&accounts, numbers)?.chunks_exact(2), AT_ONCE, &worker.progress, connect).await
     }
 
-    async fn connect(&self, target: &Target, couple: &[Account]) -> Result<Ends, Error> {
+    async fn connect(
+        &self,
+        target: &Target,
+        couple: &[Account],
+        remote: Option<&(Target, Vec<Account>)>,
+    ) -> Result<Ends, Error> {
         let [romeo, juliet] = couple else { return Err(Error::Usage("a pair is two".into())) };
         let mechanism = self.common.mechanism;
         let (mut sender, _) = log_in(target, romeo, mechanism, "chat").await?;
+        let (target, juliet) = match remote {
+            None => (target, juliet),
+            Some((target, accounts)) => {
+                let missing = || Error::Usage(format!("the other server has no account {}", juliet.name));
+                (target, accounts.iter().find(|it| it.name == juliet.name).ok_or_else(missing)?)
+            }
+        };
         let (mut receiver, jid) = log_in(target, juliet, mechanism, "chat").await?;
         appear(&mut receiver, &jid).await?;
         if self.acknowledge {

@@ -4,6 +4,7 @@ mod accounts;
 mod archive;
 mod audience;
 mod chat;
+mod federation;
 mod idle;
 mod login;
 mod mixed;
@@ -47,6 +48,8 @@ enum Task {
     Idle(Measured<idle::Idle>),
     /// Sends messages between pairs: as fast as they arrive (closed loop), or at a fixed rate (open loop).
     Chat(Measured<chat::Chat>),
+    /// Sends messages between pairs whose receivers are on another server.
+    Federation(Measured<federation::Federation>),
     /// Logs in and out again.
     Login(Measured<login::Login>),
     /// Changes presence, and counts what arrives at contacts.
@@ -129,6 +132,7 @@ impl Command {
             Task::Accounts(it) => it.run(),
             Task::Idle(it) => it.run(),
             Task::Chat(it) => it.run(),
+            Task::Federation(it) => it.run(),
             Task::Login(it) => it.run(),
             Task::Presence(it) => it.run(),
             Task::Rooms(it) => it.run(),

@@ -11,7 +11,7 @@ use vesta_router::inspection::Handler;
 use vesta_wire::administration::AdministrationError;
 
 use crate::Admin;
-use crate::commands::{archive, sessions};
+use crate::commands::{archive, federation, sessions};
 use crate::error::{ErrorKind, Result};
 use crate::nodes::{Directive, Report, Warning};
 use crate::types::Account;
@@ -25,6 +25,7 @@ pub(crate) enum Request {
     Stanzas(Account),
     Warnings,
     FlushStatistics,
+    Peers { dial: Option<String> },
 }
 
 impl Admin {
@@ -50,6 +51,7 @@ impl Admin {
                 let named = |warning| Warning { node: self.router.config.name.clone(), ..warning };
                 json!((self.warnings)().into_iter().map(named).collect::<Vec<_>>())
             }
+            Request::Peers { dial } => json!(federation::local_peers(self, dial.as_deref())),
             Request::FlushStatistics => json!(crate::statistics::flush(self).await?),
         })
     }

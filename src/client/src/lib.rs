@@ -45,6 +45,7 @@
 //! | [`Client`], [`Events`] | the handle to a session, and what it tells |
 //! | [`Room`], [`RoomEvent`] | rooms (XEP-0045) |
 //! | [`Archive`], [`History`] | what was said before (XEP-0313) |
+//! | [`component`] | server-side programs with a domain of their own (XEP-0114) |
 //! | [`Stream`] | the low layer: a stream to speak by hand |
 //! | [`Config`] | who, where, whom to trust, how patient, what is asked of the server |
 //! | [`stanza`] | stanzas that clients send and read all the time |
@@ -68,6 +69,7 @@ mod archive;
 mod backoff;
 mod carbons;
 mod client;
+pub mod component;
 mod config;
 mod connection;
 mod discovery;

@@ -22,6 +22,8 @@ pub struct Config {
     pub direct_tls: Vec<SocketAddr>,
     /// The HTTP listeners and what they serve.
     pub web: crate::web::WebConfig,
+    /// Streams with other servers and components. `None`: there are none.
+    pub peers: Option<crate::peers::PeersConfig>,
     /// Certificates to order by ACME.
     pub acme: Option<crate::AcmeConfig>,
     /// Peers that may begin a connection with a PROXY protocol header, or send `X-Forwarded-For`.
@@ -67,6 +69,7 @@ impl Config {
             direct_tls: any(5223),
             web: Default::default(),
             acme: None,
+            peers: None,
             trusted_proxies: Vec::new(),
             backlog: 4096,
             routers: vec!["".into()],

@@ -138,6 +138,7 @@ pub(crate) async fn shutdown(shared: &Arc<Shared>) {
         let open = sessions(shared).iter().filter(|session| !session.is_parked()).count();
         tracing::warn!(sessions = open, "exiting before all streams were closed; their clients will reconnect");
     }
+    shared.peers.stop().await;
     shared.uplink.stop().await;
 }
 

@@ -24,6 +24,7 @@ mod drain;
 mod listener;
 mod manager;
 pub mod metrics;
+pub mod peers;
 mod proxy_protocol;
 mod random;
 pub mod reputation;

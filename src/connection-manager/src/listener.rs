@@ -12,8 +12,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::connection::{Encryption, Transport};
 use crate::metrics::{LimitLabel, TransportLabel};
-use crate::proxy_protocol;
 use crate::web::{self, Web};
+use crate::{peers, proxy_protocol};
 
 /// The pause after an error that more attempts would only repeat: no descriptors, no memory.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -24,6 +24,7 @@ pub(crate) enum Protocol {
     Starttls,
     DirectTls,
     Web(web::Scheme),
+    Peer(peers::Listening),
 }
 
 #[derive(Debug)]
@@ -106,6 +107,7 @@ fn serve(web: &Arc<Web>, stream: TcpStream, client: IpAddr, protocol: Protocol) 
     let (transport, encryption) = match protocol {
         Protocol::Starttls => (TransportLabel::Starttls, Encryption::Starttls),
         Protocol::DirectTls => (TransportLabel::DirectTls, Encryption::Direct),
+        Protocol::Peer(kind) => return peers::accept(&web.shared, stream, client, kind),
         Protocol::Web(scheme) => return web.accept(stream, client, scheme),
     };
     let shared = &web.shared;

@@ -119,6 +119,8 @@ fn listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
         (Protocol::Web(Scheme::AcmeOnly), config.acme.as_ref().map_or(&[], |acme| &acme.http)),
     ];
     let all = all.into_iter().flat_map(|(protocol, addresses)| addresses.iter().map(move |it| (protocol, *it)));
+    let all = all
+        .chain(config.peers.iter().flat_map(|peers| &peers.listeners).map(|(kind, it)| (Protocol::Peer(*kind), *it)));
     let mut listeners = Vec::new();
     for (protocol, address) in all {
         match Listener::bind(address, protocol, config.backlog, config.liveness.unacknowledged_max) {
@@ -176,6 +178,7 @@ impl Handle {
             self.tasks.spawn(listener.run(self.web.clone(), self.accepting.clone()));
         }
         self.web.start();
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(crate::peers::serve_dials(self.shared.clone())));
         if let Some(acme) = self.acme.clone() {
             self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(acme.run()));
         }

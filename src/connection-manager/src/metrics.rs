@@ -73,6 +73,10 @@ pub enum TransportLabel {
     Bosh,
     /// An HTTP connection that is not a WebSocket.
     Http,
+    /// A stream from another server.
+    Federation,
+    /// An external component's stream.
+    Component,
 }
 
 /// Label of connections.

@@ -32,6 +32,21 @@ pub struct Settings {
     /// The SCRAM iterations of passwords set from now on. Each login costs the client that much, and the server with PLAIN
     /// (about 5 ms for 10,000). At least [`SCRAM_ITERATIONS_MIN`], which is the default.
     pub scram_iterations: u32,
+    /// Other servers and components.
+    pub peers: PeerSettings,
+}
+
+/// Where stanzas may go outside the cluster.
+#[derive(Clone, Debug, Default)]
+pub struct PeerSettings {
+    /// The remote domains. `None` disables federation.
+    pub federation: Option<crate::DomainFilter>,
+    /// Each external component's domain, with its secret.
+    pub components: BTreeMap<String, Secret>,
+    /// How long a message waits for an unreachable peer.
+    pub queue_timeout: std::time::Duration,
+    /// The most messages in one queue.
+    pub queue_messages: u64,
 }
 
 /// Fewer iterations than this are never used (T17, XEP-0438).
@@ -39,7 +54,7 @@ pub const SCRAM_ITERATIONS_MIN: u32 = 10_000;
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { roster_items_max: 3_000, scram_iterations: SCRAM_ITERATIONS_MIN }
+        Self { roster_items_max: 3_000, scram_iterations: SCRAM_ITERATIONS_MIN, peers: PeerSettings::default() }
     }
 }
 
@@ -150,10 +165,13 @@ impl Engine {
             let served = |service: &Arc<dyn Service>| Served { host: host.clone(), service: service.clone() };
             hooks.services.iter().map(move |(domain, service)| (domain.clone(), served(service)))
         });
-        let services: BTreeMap<_, _> = services.filter(|(domain, _)| !hosts.contains_key(domain)).collect();
+        let services: BTreeMap<_, _> = services
+            .filter(|(domain, _)| !hosts.contains_key(domain) && !settings.peers.components.contains_key(domain))
+            .collect();
         let has_filters = hosts.values().any(|hooks| !hooks.filters.is_empty() || !hooks.watchers.is_empty());
-        let mut routes = RouteTable::default();
+        let mut routes = RouteTable::new(settings.peers.federation.clone());
         hosts.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
+        settings.peers.components.keys().for_each(|domain| routes.add(domain, DomainKind::Component));
         services.keys().for_each(|domain| routes.add(domain, DomainKind::Service));
         Self {
             settings,
@@ -207,9 +225,24 @@ impl Engine {
         self.hooks(domain).and_then(Hooks::registration_handler).is_some_and(|handler| handler.takes_invitations())
     }
 
-    /// The address whose shard processes a stanza: its `to`, or the entity that a service [locates](Service::locate).
+    /// The address whose shard processes a stanza: its `to`, the entity that a service [locates](Service::locate), or a peer's queue.
+    /// `None` if there is no route.
     pub fn recipient(&self, stanza: &Envelope) -> Option<Jid> {
         let to = stanza.to.as_ref()?;
+        match self.routes.kind(to.domain())? {
+            DomainKind::Host => return Some(to.clone()),
+            DomainKind::Component => return Jid::from_parts(None, to.domain(), None).ok(),
+            DomainKind::Remote => {
+                // Nothing is relayed between two other servers.
+                let local = stanza
+                    .from
+                    .as_ref()
+                    .map(Jid::domain)
+                    .filter(|it| self.routes.kind(it).is_some_and(|it| it != DomainKind::Remote));
+                return Jid::from_parts(Some(local?), to.domain(), None).ok();
+            }
+            DomainKind::Service => {}
+        }
         let entity =
             || Jid::from_parts(Some(&self.services.get(to.domain())?.service.locate(stanza)?), to.domain(), None).ok();
         Some(to.is_domain().then(entity).flatten().unwrap_or_else(|| to.clone()))

@@ -52,7 +52,7 @@ pub use account::Account;
 pub use authentication::verify_password;
 pub use delivery_class::DeliveryClass;
 pub use engine::{Engine, Settings};
-pub use host::{DomainKind, Host, RouteTable};
+pub use host::{DomainFilter, DomainKind, Host, RouteTable, is_within};
 pub use ports::Ports;
 pub use session::{Session, SessionChange, SessionKey, Slot};
 pub use store::{Fence, Store, StoreError};

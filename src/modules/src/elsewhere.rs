@@ -37,6 +37,14 @@ pub const ELSEWHERE: &[Spec] = &[
         note: "host-meta as XML and JSON",
     },
     Spec {
+        number: 185,
+        title: "Dialback Key Generation and Validation",
+        version: "1.0",
+        status: Status::Complete,
+        since: "0.1.1",
+        note: "",
+    },
+    Spec {
         number: 198,
         title: "Stream Management",
         version: "1.6.3",
@@ -45,6 +53,22 @@ pub const ELSEWHERE: &[Spec] = &[
         note: "a stanza is counted when all that it brought forth is done, durable where it has to be; resumption at any connection manager",
     },
     Spec { number: 206, title: "XMPP Over BOSH", version: "1.4", status: Status::Complete, since: "0.1.1", note: "" },
+    Spec {
+        number: 220,
+        title: "Server Dialback",
+        version: "1.1.1",
+        status: Status::Complete,
+        since: "0.1.1",
+        note: "only where the operator allows it; outgoing streams carry one pair of domains",
+    },
+    Spec {
+        number: 288,
+        title: "Bidirectional Server-to-Server Connections",
+        version: "1.0.1",
+        status: Status::Complete,
+        since: "0.1.1",
+        note: "with peers that have a valid certificate",
+    },
     Spec {
         number: 352,
         title: "Client State Indication",

@@ -22,10 +22,13 @@
 //! | [`xep0280_carbons`] | copies for the account's other clients | `carbons` |
 //! | [`xep0055_search`] | user search, off by default | `search` |
 //! | [`xep0060_pubsub`] | the publish-subscribe service | `pubsub` |
+//! | [`xep0114_components`] | external components in discovery | `components` |
 //! | [`xep0115_caps`] | entity capabilities | `caps` |
 //! | [`xep0163_pep`] | personal nodes | `pep` |
 //! | [`xep0215_external_services`] | STUN and TURN servers | `external_services` |
 //! | [`xep0292_vcard4`] | vCard4 requests | `vcard4` |
+//! | [`xep0355_delegation`] | namespaces that components answer | `delegation` |
+//! | [`xep0356_privilege`] | components that act for accounts | `privilege` |
 //! | [`xep0357_push`] | push notifications | `push` |
 //! | [`xep0363_upload`] | slots for HTTP file upload | `upload` |
 //! | [`xep0377_spam_reports`] | spam reports | `spam_reports` |
@@ -67,6 +70,7 @@ pub mod xep0055_search;
 pub mod xep0060_pubsub;
 pub mod xep0077_registration;
 pub mod xep0092_version;
+pub mod xep0114_components;
 pub mod xep0115_caps;
 pub mod xep0157_contact_addresses;
 pub mod xep0160_offline;
@@ -78,6 +82,8 @@ pub mod xep0215_external_services;
 pub mod xep0280_carbons;
 pub mod xep0292_vcard4;
 pub mod xep0313_archive;
+pub mod xep0355_delegation;
+pub mod xep0356_privilege;
 pub mod xep0357_push;
 pub mod xep0363_upload;
 pub mod xep0377_spam_reports;
@@ -134,6 +140,8 @@ pub struct Config {
     pub search: xep0055_search::Config,
     /// XEP-0060: the publish-subscribe service.
     pub pubsub: xep0060_pubsub::Config,
+    /// XEP-0114: external components. `[components]` defines them.
+    pub components: xep0114_components::Config,
     /// XEP-0115: entity capabilities, which PEP needs for notifications.
     pub caps: xep0115_caps::Config,
     /// XEP-0163: personal eventing.
@@ -142,6 +150,10 @@ pub struct Config {
     pub external_services: xep0215_external_services::Config,
     /// XEP-0292: vCard4.
     pub vcard4: xep0292_vcard4::Config,
+    /// XEP-0355: the `delegations` of external components.
+    pub delegation: Switch,
+    /// XEP-0356: the `privileges` of external components.
+    pub privilege: Switch,
     /// XEP-0357: push notifications.
     pub push: xep0357_push::Config,
     /// XEP-0363: HTTP file upload. `[files]` says where the files are stored.
@@ -252,6 +264,9 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
             config.invitations.enabled,
             Arc::new(xep0401_invitations::Invitations::new(&config.invitations, &config.registration)),
         ),
+        (config.components.enabled, Arc::new(xep0114_components::Components(config.components.external.clone()))),
+        (config.privilege.enabled, Arc::new(xep0356_privilege::Privilege(config.components.external.clone()))),
+        (config.delegation.enabled, Arc::new(xep0355_delegation::Delegation::new(config.components.external.clone()))),
         // Last, because it hashes the features that the others have added.
         (config.caps.enabled, caps),
     ]

@@ -18,13 +18,13 @@ use crate::shard::leader::{NotNow, Refused, ShardLeader, Work};
 impl Router {
     /// Routes a stanza to the owner of its `to`. One that cannot be routed is bounced.
     pub fn route(self: &Arc<Self>, arrived: Arrived) {
-        let Some(to) = self.engine().recipient(&arrived.stanza) else {
+        if arrived.stanza.to.is_none() {
             tracing::error!(kind = ?arrived.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
             return arrived.guard.done();
-        };
-        if !self.engine().routes().is_local(to.domain()) {
-            return self.fail(arrived, &Condition::RemoteServerNotFound.into());
         }
+        let Some(to) = self.engine().recipient(&arrived.stanza) else {
+            return self.fail(arrived, &Condition::RemoteServerNotFound.into());
+        };
         self.metrics.routed();
         let shard = shard_of(to.bare_str(), self.shards());
         self.send(shard, Parcel::One(arrived));
@@ -72,7 +72,8 @@ impl Router {
 
     fn submit_one(self: &Arc<Self>, leading: &Arc<ShardLeader>, arrived: Arrived) -> bool {
         let Some(to) = self.engine().recipient(&arrived.stanza) else {
-            arrived.guard.done();
+            // The route was removed while the stanza was on its way.
+            self.fail(arrived, &Condition::RemoteServerNotFound.into());
             return true;
         };
         match leading.submit(&to, Work::Inbound(arrived)) {
@@ -180,7 +181,7 @@ impl Router {
     pub fn bounce(self: &Arc<Self>, stanza: &Envelope, error: &StanzaError) {
         self.metrics.bounced();
         let Some(answer) = stanza.error(error) else { return };
-        if answer.to.as_ref().is_some_and(|to| self.engine().routes().is_local(to.domain())) {
+        if self.engine().recipient(&answer).is_some() {
             self.route(Arrived { stanza: Arc::new(answer), ingress: None, guard: AckGuard::none() });
         }
     }

@@ -43,7 +43,7 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | version | what came with it |
 /// |---|---|
 /// | 5 | release 0.1.0 |
-/// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests and call services |
+/// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests, call services and hold peers' streams |
 pub const VERSION: u32 = 6;
 /// The oldest version that can still be talked to: that of the release before. Who says an older one is refused.
 pub const OLDEST: u32 = 5;
@@ -202,6 +202,15 @@ pub enum ToRouter {
     },
     /// To be passed on to another connection manager. Only routers of version [`RELAY_VERSION`] or later can read this frame.
     Relay(Relay),
+    /// Concerns a stream to another server or a component. Answered by [`ToManager::PeerReply`] or [`ToManager::NotLeader`].
+    PeerCall {
+        /// To be repeated in the answer.
+        request: RequestId,
+        /// The [queue](crate::peers).
+        queue: BareJid,
+        /// What is asked.
+        call: Box<crate::peers::PeerCall>,
+    },
     /// Sent when nothing else was for a while; answered by [`ToManager::Pong`].
     Ping,
 }
@@ -417,6 +426,15 @@ pub enum ToManager {
     },
     /// From another connection manager, or the router's report that it cannot pass a [`ToRouter::Relay`] on.
     Relay(Relay),
+    /// To [`ToRouter::PeerCall`].
+    PeerReply {
+        /// The request's number.
+        request: RequestId,
+        /// The answer.
+        reply: Box<crate::peers::PeerReply>,
+    },
+    /// Asks the manager to open a stream for this [queue](crate::peers).
+    Dial(BareJid),
     /// To [`ToRouter::Ping`].
     Pong,
     /// Samples all traces that involve an account. Only managers of version 6 or later can read this frame.

@@ -30,6 +30,7 @@ pub mod heard;
 pub mod ids;
 pub mod link;
 pub mod metrics;
+pub mod peers;
 pub mod postmarks;
 pub mod raft;
 pub mod tls;

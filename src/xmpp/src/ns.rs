@@ -4,6 +4,8 @@
 pub const CLIENT: &str = "jabber:client";
 /// RFC 6120 §4.8.3: stanzas between servers.
 pub const SERVER: &str = "jabber:server";
+/// XEP-0114: the content namespace of an external component's stream.
+pub const COMPONENT: &str = "jabber:component:accept";
 /// RFC 6120 §4.8.1: the stream itself.
 pub const STREAM: &str = "http://etherx.jabber.org/streams";
 /// RFC 6120 §4.9: conditions of stream errors.

@@ -37,7 +37,7 @@ pub struct Cluster {
     plan: Plan,
     directory: TempDir,
     /// Held as long as it runs.
-    _turn: SemaphorePermit<'static>,
+    _turn: Option<SemaphorePermit<'static>>,
 }
 
 /// How many clusters run at the same time: five processes each, for which heartbeats must not come late.
@@ -117,7 +117,7 @@ impl Cluster {
         database: &str,
         mut place: impl FnMut(&str) -> Place,
     ) -> Self {
-        let turn = turn().await;
+        let turn = if options.shares_turn { None } else { Some(turn().await) };
         let mut directory = tempfile::Builder::new().prefix("vesta-e2e").tempdir().expect("a directory");
         if std::env::var_os("VESTA_TEST_KEEP").is_some() {
             directory.disable_cleanup(true);

@@ -16,6 +16,10 @@ pub struct Options {
     pub overrides: String,
     /// TOML for the keys that the test harness does not set.
     pub base: String,
+    /// TOML that is laid over the file of one node, by its name.
+    pub node_overrides: std::collections::BTreeMap<String, String>,
+    /// Whether the test already runs another cluster, whose turn this one shares.
+    pub shares_turn: bool,
     /// A `.tar.gz` that is unpacked into the data directory of the single process, or of the first router, before it starts.
     pub data: Option<PathBuf>,
 }
@@ -62,9 +66,11 @@ impl Options {
     /// # Panics
     /// The overrides are no TOML.
     pub(super) fn write(&self, settings: Table, file: &Path) {
+        let own = settings.get("name").and_then(|name| self.node_overrides.get(name.as_str()?)).cloned();
         let mut all = self.base.parse().expect("a base in TOML");
         lay_over(&mut all, settings);
         lay_over(&mut all, self.overrides.parse().expect("overrides in TOML"));
+        lay_over(&mut all, own.unwrap_or_default().parse().expect("overrides in TOML"));
         std::fs::write(file, all.to_string()).expect("a writable directory");
     }
 

@@ -8,6 +8,7 @@ mod contacts;
 mod databases;
 mod disks;
 mod faults;
+mod federation;
 mod hosting;
 mod kubernetes;
 mod ledger;

@@ -5,6 +5,7 @@ mod analytics;
 pub(crate) mod archive;
 mod cluster;
 mod domains;
+pub(crate) mod federation;
 mod forms;
 mod groups;
 mod moderation;
@@ -34,6 +35,7 @@ pub(crate) fn all() -> Registry {
         archive::register,
         analytics::register,
         cluster::register,
+        federation::register,
         domains::register,
         access::register,
     ] {

@@ -35,11 +35,12 @@ pub(super) fn number(value: f64) -> String {
 
 fn badge(text: &str) -> &'static str {
     match text {
-        "active" | "online" | "chat" | "ready" | "healthy" | "valid" | "done" => "badge good",
-        "away" | "xa" | "detached" | "leaving" | "changing" | "expiring" | "warn" | "started" | "file" => {
-            "badge caution"
+        "active" | "online" | "chat" | "ready" | "healthy" | "valid" | "done" | "connected" => "badge good",
+        "away" | "xa" | "detached" | "leaving" | "changing" | "expiring" | "warn" | "started" | "file"
+        | "connecting" => "badge caution",
+        "locked" | "dnd" | "unreachable" | "not ready" | "degraded" | "expired" | "error" | "outcast" | "failing" => {
+            "badge bad"
         }
-        "locked" | "dnd" | "unreachable" | "not ready" | "degraded" | "expired" | "error" | "outcast" => "badge bad",
         "database" | "inherited" | "administrator" | "owner" => "badge accent",
         _ if text.starts_with("failed") => "failed",
         _ => "badge",

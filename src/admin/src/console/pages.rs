@@ -239,6 +239,12 @@ pub(super) static PAGES: &[Page] = &[
         ..PAGE
     },
     Page {
+        path: "/federation", title: "Federation", section: "Server", icon: "M4 8h15l-4-4M20 16H5l4 4",
+        actions: &["federation.test"],
+        panels: &[Panel { is_live: true, row_actions: &["federation.test"], ..searchable("federation.list") }],
+        ..PAGE
+    },
+    Page {
         path: "/domains", title: "Domains", section: "Server", icon: "M3 12a9 9 0 1 0 18 0 9 9 0 1 0-18 0h18M12 3c-5 5-5 13 0 18 5-5 5-13 0-18",
         actions: &["domain.add"],
         panels: &[Panel { row_actions: &["domain.remove"], ..panel("domain.list") }, live("cluster.certificates")],

@@ -33,8 +33,8 @@ thread_local! {
 
 /// Reads once into the thread's buffer and has `take` use the bytes before anybody else does. No bytes: the peer has
 /// closed.
-pub(super) fn poll_read<R>(
-    transport: &mut Transport,
+pub(crate) fn poll_read<R>(
+    transport: &mut (impl AsyncRead + Unpin),
     cx: &mut Context<'_>,
     take: impl FnOnce(&[u8]) -> R,
 ) -> Poll<io::Result<R>> {

@@ -16,7 +16,7 @@
 
 mod close;
 mod established;
-mod input;
+pub(crate) mod input;
 pub(crate) mod limits;
 mod memory;
 mod negotiate;
@@ -60,6 +60,7 @@ pub(crate) struct Shared {
     pub(crate) certificates: Arc<Certificates>,
     host_offers: ArcSwap<BTreeMap<String, HostOffer>>,
     pub(crate) uplink: Arc<Uplink>,
+    pub(crate) peers: crate::peers::Peers,
     pub(crate) metrics: Metrics,
     pub(crate) admission: Arc<Admission>,
     pub(crate) turns: Turns,
@@ -88,6 +89,7 @@ impl Shared {
             trusted_proxies: config.trusted_proxies.clone(),
             certificates,
             uplink,
+            peers: crate::peers::Peers::new(config),
             admission: Admission::new(limits.clone(), metrics.clone(), watch),
             turns: Turns::new(limits.clone(), metrics.clone()),
             metrics,
@@ -110,6 +112,7 @@ impl Shared {
     /// Takes the hosts and their features from `config`, for new streams.
     pub(crate) fn set_hosts(&self, config: &Config) {
         self.host_offers.store(Arc::new(config.host_offers.clone()));
+        self.peers.configure(config);
         self.offer.store(Arc::new(offer(config)));
     }
 

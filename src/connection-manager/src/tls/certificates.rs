@@ -14,6 +14,7 @@ use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::Ticketer;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::CertifiedKey;
 use tokio_util::sync::CancellationToken;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
@@ -30,6 +31,8 @@ pub(crate) struct HostTls {
     pub(crate) config: Arc<ServerConfig>,
     /// The same for HTTPS.
     pub(crate) web: Arc<ServerConfig>,
+    /// The chain and key, for streams with other servers.
+    pub(crate) identity: Arc<CertifiedKey>,
     /// The channel binding `tls-server-end-point` (RFC 5929 §4.1), where it is defined for the certificate.
     pub(crate) end_point: Option<Vec<u8>>,
     /// When the certificate expires, in seconds since 1970.
@@ -109,6 +112,13 @@ impl Certificates {
     pub(crate) fn for_server_name(&self, name: Option<&str>) -> Arc<HostTls> {
         let hosts = self.hosts.read();
         name.and_then(|name| hosts.get(&name.to_ascii_lowercase())).unwrap_or(&self.default).loaded.load_full()
+    }
+
+    /// The certificate of a domain, or else that of its nearest parent, or else the default one.
+    pub(crate) fn for_domain(&self, domain: &str) -> Arc<HostTls> {
+        let (name, hosts) = (server_name(domain), self.hosts.read());
+        let mut names = std::iter::successors(Some(name.as_str()), |name| Some(name.split_once('.')?.1));
+        names.find_map(|name| hosts.get(name)).unwrap_or(&self.default).loaded.load_full()
     }
 
     /// Each virtual host with the time at which its certificate expires, in seconds since 1970.
@@ -196,6 +206,7 @@ fn parse(
         key: files.key.clone(),
         reason: error.to_string(),
     };
+    let identity = Arc::new(CertifiedKey::from_der(chain.clone(), key.clone_key(), provider).map_err(pair)?);
     let mut config = ServerConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .map_err(pair)?
@@ -210,7 +221,7 @@ fn parse(
     config.send_tls13_tickets = 1;
     let mut web = config.clone();
     web.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(HostTls { config: Arc::new(config), web: Arc::new(web), end_point, expires_at })
+    Ok(HostTls { config: Arc::new(config), web: Arc::new(web), identity, end_point, expires_at })
 }
 
 fn parse_chain(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {

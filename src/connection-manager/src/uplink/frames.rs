@@ -27,7 +27,9 @@ impl Uplink {
                 // Elected, it was announced sessions before it could lead. Now it can.
                 leaders.iter().filter(|it| it.node == Some(link.node)).for_each(|it| self.settle(it.shard));
             }
-            ToManager::Answered { request, .. } | ToManager::Registered { request, .. } => {
+            ToManager::Answered { request, .. }
+            | ToManager::Registered { request, .. }
+            | ToManager::PeerReply { request, .. } => {
                 if let Some(reply) = link.take_pending(request) {
                     // Whoever asked may have gone; then nobody misses the answer.
                     let _ = reply.send(Reply { frame, bound: None });
@@ -76,6 +78,11 @@ impl Uplink {
                 trace_account(account.as_str(), Duration::from_secs(seconds.into()));
             }
             ToManager::Relay(relay) => self.relays.receive(link, relay),
+            ToManager::Dial(queue) => {
+                if self.dials.get().is_none_or(|dials| dials.try_send(queue).is_err()) {
+                    tracing::debug!("dropped a request to connect to another server; the router repeats it");
+                }
+            }
             ToManager::Pong => {}
         }
     }

@@ -70,6 +70,8 @@ pub(crate) struct Uplink {
     changes: watch::Sender<u64>,
     sessions: Registry,
     relays: relay::Relays,
+    /// Takes the routers' requests to open streams to other servers.
+    dials: std::sync::OnceLock<tokio::sync::mpsc::Sender<vesta_xmpp::BareJid>>,
     /// Shards whose presumed leader said that it is none: their sessions are announced again when it says that it leads, or a little later.
     unsettled: Mutex<HashSet<ShardId>>,
     /// Shards whose clients are asked to go on elsewhere, since nobody within reach leads them.
@@ -105,6 +107,7 @@ impl Uplink {
             changes: watch::Sender::new(0),
             sessions: Registry::new(),
             relays: Default::default(),
+            dials: Default::default(),
             unsettled: Mutex::default(),
             given_up: RwLock::default(),
             routers: Mutex::default(),

@@ -2,11 +2,13 @@
 //! an answer comes or time is over.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use vesta_telemetry::Trace;
 use vesta_wire::StreamId;
 use vesta_wire::attach::{RequestId, ToManager, ToRouter};
+use vesta_wire::peers::{PEERS_VERSION, PeerCall, PeerReply};
 use vesta_xmpp::management::{Counters, Refusal};
 use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
@@ -124,6 +126,35 @@ impl Uplink {
             Some(error) => Err(StanzaError::from_element(error)),
             None => Ok(response.children().next().cloned()),
         }
+    }
+
+    /// Calls the leader of a peer's queue. `call` is told whether an earlier attempt may have arrived. `None`: no answer in time.
+    pub(crate) async fn call_queue(
+        &self,
+        queue: &BareJid,
+        timeout: Duration,
+        call: impl Fn(bool) -> PeerCall,
+    ) -> Option<PeerReply> {
+        if self.routes.read().links().iter().any(|link| link.version < PEERS_VERSION) {
+            return None;
+        }
+        let is_repeated = AtomicBool::new(false);
+        let frame = |request| ToRouter::PeerCall {
+            request,
+            queue: queue.clone(),
+            call: Box::new(call(is_repeated.swap(true, Ordering::Relaxed))),
+        };
+        match self.request_within(timeout, queue, frame).await?.frame {
+            ToManager::PeerReply { reply, .. } => Some(*reply),
+            _ => None,
+        }
+    }
+
+    /// The queues that routers want streams for. Only the first call's receiver gets them.
+    pub(crate) fn dial_requests(&self) -> tokio::sync::mpsc::Receiver<BareJid> {
+        let (sender, receiver) = tokio::sync::mpsc::channel(4096);
+        self.dials.get_or_init(|| sender);
+        receiver
     }
 
     async fn request(&self, account: &BareJid, frame: impl Fn(RequestId) -> ToRouter) -> Option<Reply> {

@@ -108,6 +108,16 @@ pub trait DeferredIq: Send + Sync {
     fn take(&self, request: &IqRequest<'_>) -> bool;
 }
 
+/// Sees the presence and IQs for an account, and all stanzas for a host, before the engine processes them.
+#[async_trait]
+pub trait Interceptor: Send + Sync {
+    /// Whether to call [`Interceptor::take`]. It runs for every such stanza, so it must be fast.
+    fn applies(&self, context: &Context<'_>, stanza: &vesta_xmpp::Envelope) -> bool;
+
+    /// `true`: the stanza is handled, and nothing else happens.
+    async fn take(&self, context: &mut Context<'_>, stanza: &vesta_xmpp::Envelope) -> bool;
+}
+
 /// Answers `forbidden`, whether or not the account exists.
 pub struct Forbidden;
 
@@ -203,6 +213,10 @@ pub struct Hooks {
     pub account: Disco,
     /// What disco says of nodes.
     pub nodes: Vec<Arc<dyn DiscoNodes>>,
+    /// In the order of the modules.
+    pub interceptors: Vec<Arc<dyn Interceptor>>,
+    /// Get a copy of each roster push.
+    pub roster_observers: Vec<vesta_xmpp::Jid>,
     /// Offered each IQ request to the server before the handlers.
     pub deferred: Vec<Arc<dyn DeferredIq>>,
     stream_features: Vec<Element>,

@@ -86,6 +86,10 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
         let version = if number + 1 < contacts.len() { format!("{version}-part{number}") } else { version.clone() };
         let query = Query { version: Some(version), items: vec![item] }.to_element();
         let push = Envelope::iq(IqType::Set, &context.ports.random_id(), Some(&query));
+        if !context.hooks.roster_observers.is_empty() {
+            let copy = push.clone().with_from(context.account.jid.clone());
+            context.send(crate::DeliveryClass::BestEffort, copy, &context.hooks.roster_observers);
+        }
         deliver(context, &interested, Arc::new(Envelope { flags, ..push }));
     }
 }

@@ -61,6 +61,16 @@ pub(crate) async fn outbound(context: &mut Context<'_>, session: &Arc<Session>, 
     }
 }
 
+impl Context<'_> {
+    /// Sends a message as if one of the account's clients had: it is filtered, archived and copied to the sessions.
+    pub async fn send_as_owner(&mut self, message: Envelope) {
+        let message = Arc::new(message);
+        if filter::passes(self, Direction::Outbound, &message).await {
+            message::outbound(self, message).await;
+        }
+    }
+}
+
 /// Routes a stanza from the account.
 pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match destination(context, stanza.to.as_ref()) {
@@ -86,10 +96,20 @@ async fn to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match stanza.kind {
         StanzaType::Message(_) => message::inbound(context, stanza).await,
         StanzaType::Iq(IqType::Result) if receive_signal(context, &stanza).await => {}
+        _ if is_intercepted(context, &stanza).await => {}
         _ if context.account.timers.awaits(&stanza) => Box::pin(timers::respond(context, stanza)).await,
         _ if store::must_wait(context, &stanza) => store::queue_behind(context, stanza),
         _ => at_account(context, stanza).await,
     }
+}
+
+async fn is_intercepted(context: &mut Context<'_>, stanza: &Envelope) -> bool {
+    for interceptor in &context.hooks.interceptors {
+        if interceptor.applies(context, stanza) && interceptor.take(context, stanza).await {
+            return true;
+        }
+    }
+    false
 }
 
 /// RFC 6121 §8.5: a stanza for the account.
@@ -169,6 +189,7 @@ pub(crate) async fn to_service(context: &mut Context<'_>, service: &dyn Service,
 async fn to_server(context: &mut Context<'_>, stanza: &Envelope) {
     let bare = stanza.to.as_ref().is_none_or(Jid::is_domain);
     match stanza.kind {
+        _ if is_intercepted(context, stanza).await => {}
         StanzaType::Presence(_) => {}
         StanzaType::Iq(_) if bare && stanza.kind.may_be_answered() => iq::answer(context, stanza, Scope::Server).await,
         StanzaType::Iq(_) | StanzaType::Message(_) => {

@@ -5,6 +5,7 @@
 //! answers that match their hash are shared.
 
 mod hashes;
+pub(crate) mod remote;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -59,6 +60,9 @@ pub(crate) type Interests = Arc<BTreeSet<String>>;
 #[async_trait]
 pub(crate) trait Listener: Send + Sync {
     async fn interested(&self, context: &mut Context<'_>, session: &Session, nodes: Vec<&String>);
+
+    /// Likewise, a resource of a contact on another server.
+    async fn contact_interested(&self, context: &mut Context<'_>, resource: &vesta_xmpp::Jid, nodes: &Interests);
 }
 
 /// The module.
@@ -242,6 +246,11 @@ impl Capabilities {
     }
 }
 
+fn interests_in(info: &Info) -> Interests {
+    let nodes = hashes::interests(info).filter(|node| node.len() <= NODE_BYTES_MAX && !node.contains(['\n', '\r']));
+    Interests::new(nodes.take(NODES_MAX).map(str::to_owned).collect())
+}
+
 /// A pending disco#info query to a session.
 struct Query {
     caps: Arc<Capabilities>,
@@ -266,9 +275,7 @@ impl Hook<IqResponse> for Query {
             }
             return Flow::Continue;
         };
-        let nodes =
-            hashes::interests(&info).filter(|node| node.len() <= NODE_BYTES_MAX && !node.contains(['\n', '\r']));
-        let interests = Interests::new(nodes.take(NODES_MAX).map(str::to_owned).collect());
+        let interests = interests_in(&info);
         match self.advertised.key().filter(|_| self.advertised.is_verified_by(&info)) {
             Some(key) => {
                 if let Err(error) = self.caps.store(context, [PREFIX, &hashed(&key)].concat(), &interests).await {

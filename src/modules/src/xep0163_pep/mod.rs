@@ -8,6 +8,8 @@
 //! | `event` | the publisher, to contacts with access | their sessions with `NODE+notify` get the notification |
 //! | `interest` | a session with new `+notify` features, to its contacts | they send it those nodes' last items |
 //!
+//! Contacts on other servers are the exception: the publisher caches their capabilities, and notifies them itself.
+//!
 //! `conversion` lets other modules import older data and mirror one node in another.
 
 mod conversion;
@@ -32,7 +34,7 @@ use vesta_xmpp::{BareJid, Element, Jid, MessageType, PresenceType, StanzaError, 
 use crate::entity::stored;
 use crate::refusal::{Refusal, respond};
 use crate::xep0060_pubsub::{FEATURES, Limits, Notification, Profile, Transaction, authorization, stranger};
-use crate::xep0115_caps::{Capabilities, Listener};
+use crate::xep0115_caps::{Capabilities, Interests, Listener, remote};
 
 pub(crate) use conversion::{Conversions, Import, Mirror, Publication};
 
@@ -136,6 +138,7 @@ impl Module for Pep {
         hooks.session_available(Order::Copies, self.clone());
         hooks.inbound_subscription(Order::Copies, self.clone());
         hooks.inbound_message(Order::Changes, self.clone());
+        hooks.interceptors.extend(self.caps.clone().map(|caps| Arc::new(remote::Tracker(caps, self.clone())) as _));
         hooks.nodes.push(self);
     }
 }
@@ -165,6 +168,15 @@ impl Pep {
             if let Some(at) = notification.contacts.iter().position(|contact| contact.as_str() == account.as_str()) {
                 notification.contacts.swap_remove(at);
                 self.deliver(context, account, &notification.node, content.clone()).await;
+            }
+            let is_remote = |contact: &&Jid| context.domain_kind(contact.domain()).is_some_and(|kind| !kind.is_local());
+            let remote = notification.contacts.iter().filter(is_remote);
+            let remote: Vec<_> =
+                remote.flat_map(|contact| remote::recipients(context, contact, &notification.node)).collect();
+            if !remote.is_empty() {
+                let message =
+                    Notification::message(context.account.jid.clone(), MessageType::Headline, content.clone());
+                context.fan_out(vesta_xmpp::Envelope { id: Some(context.random_id().into()), ..message }, &remote);
             }
             context.signal_online(EVENT, &notification.node, content, &notification.contacts);
         }
@@ -285,6 +297,13 @@ impl Hook<SessionAvailable> for Pep {
 
 #[async_trait]
 impl Listener for Pep {
+    async fn contact_interested(&self, context: &mut Context<'_>, resource: &Jid, nodes: &Interests) {
+        if !nodes.is_empty() && !context.store().is_away() {
+            let outcome = self.greet(context, resource, nodes.iter().map(String::as_str).collect()).await;
+            log_failure(context, outcome);
+        }
+    }
+
     async fn interested(&self, context: &mut Context<'_>, session: &Session, nodes: Vec<&String>) {
         if nodes.is_empty() || context.store().is_away() {
             return;

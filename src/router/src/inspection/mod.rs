@@ -17,6 +17,7 @@ use vesta_xmpp::{BareJid, Envelope, FullJid};
 pub use self::tap::{Tap, Tapped};
 pub use self::usage::{Counts, Usage};
 use crate::router::Router;
+pub use crate::shard::leader::peers::PeerStatus;
 use crate::shard::state::Record;
 
 /// Answers other nodes' administrative requests. The router does not read them.
@@ -92,6 +93,18 @@ impl Router {
                 Some(account) => state.records(account).for_each(view),
                 None => state.all().for_each(view),
             });
+        }
+    }
+
+    /// The queues for other servers and components, in the shards that this router leads.
+    pub fn peers(&self) -> Vec<(BareJid, PeerStatus)> {
+        self.led_shards().iter().flat_map(|leader| leader.peer_statuses()).collect()
+    }
+
+    /// Connects to a queue's peer now, if this router leads the queue and it has no stream.
+    pub fn dial_peer(&self, queue: &BareJid) {
+        if let Some(leader) = self.leading(shard_of(queue.as_str(), self.shards())) {
+            leader.dial_peer(queue);
         }
     }
 

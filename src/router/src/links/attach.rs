@@ -21,6 +21,7 @@ use crate::clock;
 use crate::router::Router;
 use crate::shard::delivery::{AckGuard, Announcement, Arrival, Progress};
 use crate::shard::failover::{Event, Resume};
+use crate::shard::leader::peers::Caller;
 use crate::shard::leader::{ShardLeader, Work};
 
 const BATCH: usize = 256;
@@ -204,6 +205,11 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
             handle.send(ToManager::Relay(Relay { kind: RelayKind::Response, payload, ..report }));
         }
         ToRouter::Relay(relay) => router.managers.relay(handle, relay),
+        ToRouter::PeerCall { request, queue, call } => {
+            if let Some(leading) = leader_of(router, handle, request, &queue) {
+                leading.peer_call(&queue, Caller { manager: handle.clone(), request }, *call);
+            }
+        }
         ToRouter::Ping => handle.send(ToManager::Pong),
         ToRouter::Hello { .. } => {
             tracing::warn!(manager = %handle.name, "ignoring a second hello frame from a connection manager")
@@ -282,7 +288,7 @@ fn inbound(
 }
 
 /// Gives a deduplication key to the stanzas that a client would act on twice (P2).
-fn postmarked(router: &Router, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
+pub(crate) fn postmarked(router: &Router, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
     let comes_once = match stanza.kind {
         StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_fleeting(),
         StanzaType::Iq(IqType::Get | IqType::Set) => stanza.to.as_ref().is_some_and(Jid::is_full),

@@ -6,6 +6,7 @@
 //! | `raft` | commits, the log and snapshots of all Raft groups |
 //! | [`sampler`] | the task that samples queue depths and the cluster's health |
 
+mod peers;
 pub mod queues;
 pub(crate) mod raft;
 pub mod sampler;
@@ -73,6 +74,7 @@ impl Default for FanOut {
 #[derive(Debug, Default)]
 pub struct RouterMetrics {
     fan_out: FanOut,
+    pub(crate) peers: peers::PeerMetrics,
     sampled: sampler::Gauges,
     /// Shard leaderships that began on this router.
     pub leaderships: Counter,
@@ -118,6 +120,7 @@ impl RouterMetrics {
         registry.register("vesta_module_events", help, self.module_events.clone());
         raft::register(registry);
         self.sampled.register(registry);
+        self.peers.register(registry);
         self.create_series();
         let registry = registry.sub_registry_with_prefix("vesta_router");
         let counters = [

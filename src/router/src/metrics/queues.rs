@@ -23,8 +23,14 @@ pub(crate) static RAFT_PROPOSAL: Queue =
 pub(crate) static RAFT_DISK: Queue =
     Queue::new("raft_disk", "Writes waiting for the Raft log's disk. When full, groups wait.");
 
+pub(crate) static PEER: Queue = Queue::new(
+    "peer",
+    "Messages waiting for another server or a component. When full, senders get `resource-constraint`.",
+);
+
 /// All of them.
-pub static ALL: [&Queue; 9] = [
+pub static ALL: [&Queue; 10] = [
+    &PEER,
     &ACCOUNT,
     &OUTBOX,
     &CSI_BUFFER,

@@ -124,6 +124,7 @@ fn sample_shards(router: &Router) {
     gauges.shards.set(router.shards().into());
     gauges.leaderless.set(leaderless);
     gauges.apply_lag.set(lag as i64);
+    router.metrics.peers.sample(router);
     for service in router.engine().routes().domains(DomainKind::Service) {
         let counts: Vec<_> =
             router.led_shards().iter().map(|it| it.state.read(|state| state.entities().counts(service))).collect();

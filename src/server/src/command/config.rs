@@ -37,6 +37,8 @@ impl ConfigAction {
                 secrets::storage(&settings)?;
                 secrets::redis(&settings)?;
                 secrets::openfire(&settings)?;
+                secrets::components(&settings)?;
+                crate::compose::trust(&settings)?;
                 secrets::otlp_headers(&settings)?;
                 for host in &settings.hosts {
                     secrets::complete_modules(&mut crate::config::load::modules_of(&settings.modules, host)?)?;

@@ -3,6 +3,7 @@
 mod ban;
 mod certificates;
 mod chat_page;
+mod check;
 mod cluster;
 mod config;
 mod ctl;
@@ -48,6 +49,9 @@ enum Action {
     /// Print or check the configuration.
     #[command(subcommand)]
     Config(config::ConfigAction),
+    /// Check the surroundings of a deployment.
+    #[command(subcommand)]
+    Check(check::CheckAction),
     /// Create the certificates for mutual TLS between nodes.
     #[command(subcommand)]
     Certificates(certificates::CertificatesAction),
@@ -157,6 +161,7 @@ impl Command {
             Action::SessionRouter(arguments) => serve::run(&arguments, Roles::SessionRouter),
             Action::Ctl(ctl) => ctl.run(),
             Action::Config(action) => action.run(),
+            Action::Check(action) => action.run(),
             Action::Certificates(action) => action.run(),
             Action::ChatPage(action) => action.run(),
             Action::Migrate(arguments) => migrate(&arguments),

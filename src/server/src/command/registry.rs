@@ -23,7 +23,8 @@ const MARKER: &str = "generated-command";
 const OLDER_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
 
-const SUBJECTS: [(&str, &str); 10] = [
+const SUBJECTS: [(&str, &str); 11] = [
+    ("federation", "Inspect and test the streams to other servers and components"),
     ("message", "Send messages and announcements to users"),
     ("archive", "Search the message archives"),
     ("stanzas", "Watch one account's stanzas, without their text"),
@@ -157,7 +158,11 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
     } else {
         print(command, &result)
     }
-    Ok(())
+    let has_failed = |step: &Value| command.name == "federation.test" && step["outcome"] == "failed";
+    match result["items"].as_array().is_some_and(|steps| steps.iter().any(has_failed)) {
+        true => Err(Failure::Unreachable("the connection has failed".into())),
+        false => Ok(()),
+    }
 }
 
 fn print(command: &Command, result: &Value) {

@@ -36,13 +36,16 @@ impl EngineBuilder {
                 secrets::complete_modules(&mut config)?;
             }
             config.archive.is_searchable = settings.storage.search_index;
+            config.components.external = super::peers::components_of(settings, &host.domain);
             let mut modules = vesta_modules::all(&config, self.started_at);
-            modules.push(self.service_administration.clone());
+            // Before the capabilities, which hash the features of all other modules.
+            modules.insert(modules.len().saturating_sub(1), self.service_administration.clone());
             hosts.push((Host { domain: host.domain.clone() }, modules));
         }
         let engine = vesta_engine::engine::Settings {
             roster_items_max: settings.limits.roster_items,
             scram_iterations: settings.authentication.scram_iterations,
+            peers: super::peers::engine_settings(settings, self.roles)?,
         };
         Ok(Arc::new(Engine::new(engine, hosts)))
     }

@@ -15,7 +15,7 @@ use crate::config::Settings;
 use crate::config::secrets::Credentials;
 
 /// Everything but where the routers are.
-pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Config {
+pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Config, ComposeError> {
     let hosts: Vec<String> = settings.hosts.iter().map(|host| host.domain.clone()).collect();
     let clients = &settings.clients;
     let mut config = Config::new(hosts, data.join("certificates"));
@@ -24,6 +24,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Config {
     config.starttls = clients.starttls.clone();
     config.direct_tls = clients.direct_tls.clone();
     config.acme = super::web::acme(settings);
+    config.peers = super::peers::manager_config(settings, engine)?;
     config.require_tls = clients.require_tls;
     // Whether a host offers it is decided where the request is answered; the feature is the listener's.
     config.registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
@@ -43,7 +44,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Config {
     };
     config.leader_patience = clients.leader_timeout.0;
     config.resumption = Resumption { within: clients.resume_timeout.0, location: clients.resume_location.clone() };
-    config
+    Ok(config)
 }
 
 /// Where the routers of a cluster are found.

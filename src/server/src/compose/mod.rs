@@ -9,6 +9,7 @@ mod manager;
 mod metrics;
 mod node;
 mod open_files;
+mod peers;
 mod readiness;
 mod recovery;
 mod redis;
@@ -25,6 +26,7 @@ pub use identity::{node_name, node_tls_files};
 pub use manager::host_certificates;
 pub use metrics::{MetricSources, queues};
 pub use node::{Node, SOCKET};
+pub use peers::trust;
 pub use router::{forget_cluster, migrate};
 pub use web::chat;
 

@@ -225,7 +225,7 @@ impl Node {
         dialer: Arc<dyn AttachDialer>,
         metrics: Metrics,
     ) -> Result<&Handle, ComposeError> {
-        let mut config = manager::config(&self.settings, &self.data, engine);
+        let mut config = manager::config(&self.settings, &self.data, engine)?;
         let roles = if routers.is_some() { Roles::ConnectionManager } else { Roles::All };
         config.web = super::web::config(&self.settings, &self.data, roles)?;
         config.routers = routers.unwrap_or(config.routers);

@@ -87,7 +87,7 @@ impl Reporter {
     fn apply(&self, entries: &[Entry], effective: &mut Settings) -> Result<(), Box<dyn std::error::Error>> {
         let settings = runtime::overlay(&self.file, entries)?;
         if settings != *effective {
-            let mut config = manager::config(&settings, &self.data, &*self.engines.build(&settings)?);
+            let mut config = manager::config(&settings, &self.data, &*self.engines.build(&settings)?)?;
             config.web = super::web::config(&settings, &self.data, self.engines.roles)?;
             self.control.set_hosts(&config)?;
             self.live.set_log_level(&settings.telemetry.log);

@@ -98,7 +98,14 @@ pub fn certificate(settings: &Settings) -> Option<HostCertificate> {
 /// The certificates to order.
 pub fn acme(settings: &Settings) -> Option<AcmeConfig> {
     let Settings { acme, web, .. } = settings;
-    let hosts = settings.hosts.iter().filter(|host| host.certificate.is_none()).map(|host| host.domain.clone());
+    let hosts = settings.hosts.iter().filter(|host| host.certificate.is_none()).flat_map(|host| {
+        // Other servers check the certificates of services and components too.
+        let modules = crate::config::load::modules_of(&settings.modules, host).unwrap_or_default();
+        let components =
+            super::peers::components_of(settings, &host.domain).into_iter().map(|it| it.address.to_string());
+        let others = crate::config::peers::service_domains(&modules, &host.domain).into_iter().chain(components);
+        std::iter::once(host.domain.clone()).chain(others.filter(|_| settings.federation.is_enabled()))
+    });
     // Without an HTTPS listener, a proxy has that name's certificate.
     let needs_own = web.certificate.is_none() && web.https.as_ref().is_some_and(|https| !https.is_empty());
     acme.enabled.then(|| AcmeConfig {

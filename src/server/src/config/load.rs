@@ -222,6 +222,7 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
         }
     }
     super::web::validate(&mut settings)?;
+    super::peers::validate(&mut settings)?;
     let is_account = |text: &String| vesta_xmpp::BareJid::parse(text).is_ok_and(|jid| jid.local().is_some());
     if let Some(wrong) = settings.administration.admins.iter().find(|text| !is_account(text)) {
         return invalid("administration.admins", format!("{wrong:?} is not an account such as ann@example.com"));

@@ -9,6 +9,7 @@ pub mod headers;
 pub mod live;
 pub mod load;
 mod normalize;
+pub mod peers;
 pub mod quantity;
 pub mod renamed;
 pub mod runtime;

@@ -12,7 +12,16 @@ use super::load::{modules_of, paths, validate};
 use super::normalize::normalize;
 
 /// The keys outside `modules` that can change. They apply to all domains.
-const GLOBAL_KEYS: [&str; 3] = ["limits.roster_items", "authentication.scram_iterations", "telemetry.log"];
+const GLOBAL_KEYS: [&str; 8] = [
+    "federation.allow",
+    "federation.deny",
+    "federation.dialback",
+    "federation.dialback_domains",
+    "federation.certificate_domains",
+    "limits.roster_items",
+    "authentication.scram_iterations",
+    "telemetry.log",
+];
 /// Parts of module keys that only the file may set: secrets, and what stored data depends on.
 const FILE_ONLY: [&str; 4] = ["secret", "_file", "subdomain", "shared_state"];
 
@@ -124,7 +133,7 @@ pub fn describe(
 ) -> Result<Vec<Setting>, String> {
     let mut values = serde_json::json!({
         "modules": effective.modules, "limits": effective.limits, "authentication": effective.authentication,
-        "telemetry": { "log": effective.telemetry.log },
+        "federation": effective.federation, "telemetry": { "log": effective.telemetry.log },
     });
     if let Some(host) = effective.hosts.iter().find(|host| Some(host.domain.as_str()) == domain) {
         values["modules"] = serde_json::json!(modules_of(&effective.modules, host).map_err(|error| error.to_string())?);

@@ -62,6 +62,26 @@ pub fn openfire(settings: &Settings) -> Result<Option<vesta_xmpp::Secret>, Confi
         .map(|secret| secret.trim().into()))
 }
 
+/// Each component's domain with its secret.
+///
+/// # Errors
+/// A component has no secret or two, or its file cannot be read.
+pub fn components(settings: &Settings) -> Result<std::collections::BTreeMap<String, vesta_xmpp::Secret>, ConfigError> {
+    let secret = |component: &super::peers::External| match (
+        read("components.external.secret_file", component.secret_file.as_deref())?,
+        component.secret.clone(),
+    ) {
+        (Some(secret), None) | (None, Some(secret)) if !secret.is_empty() => {
+            Ok((component.domain.clone(), secret.as_str().into()))
+        }
+        _ => Err(ConfigError::Invalid {
+            key: "components.external.secret",
+            reason: format!("{} needs either `secret` or `secret_file`", component.domain),
+        }),
+    };
+    settings.components.external.iter().map(secret).collect()
+}
+
 /// The headers of OTLP requests.
 ///
 /// # Errors

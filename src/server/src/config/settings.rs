@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::address::{self, IpRange};
 use super::headers::Headers;
+use super::peers::{Components, Federation};
 use super::quantity::{Period, Size};
 use super::runtime::Explicit;
 use super::web::{Acme, Files, Web};
@@ -36,6 +37,10 @@ pub struct Settings {
     pub files: Files,
     /// Certificates from Let's Encrypt or another ACME server.
     pub acme: Acme,
+    /// Streams with other servers.
+    pub federation: Federation,
+    /// External components (XEP-0114), such as gateways and bots.
+    pub components: Components,
     /// Limits on clients. An address is an IPv4 address or an IPv6 /64 network.
     pub limits: Limits,
     /// Passwords.
@@ -69,6 +74,8 @@ impl Default for Settings {
             web: Web::default(),
             files: Files::default(),
             acme: Acme::default(),
+            federation: Federation::default(),
+            components: Components::default(),
             limits: Limits::default(),
             authentication: Authentication::default(),
             cluster: Cluster::default(),

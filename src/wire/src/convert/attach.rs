@@ -123,6 +123,9 @@ impl From<ToRouter> for proto::ToRouter {
                 since_before,
             }),
             ToRouter::Taken { receipt, refused } => Frame::Taken(to_router::Taken { receipt, refused }),
+            ToRouter::PeerCall { request, queue, call } => {
+                Frame::PeerCall(Box::new(super::peers::call_to_proto(request, &queue, *call)))
+            }
             ToRouter::Relay(relay) => Frame::Relay(relay.into()),
             ToRouter::Ping => Frame::Ping(to_router::Ping {}),
         };
@@ -211,6 +214,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 since_before: state.since_before,
             },
             Frame::Taken(taken) => ToRouter::Taken { receipt: taken.receipt, refused: taken.refused },
+            Frame::PeerCall(call) => super::peers::call_from_proto(*call)?,
             Frame::Relay(relay) => ToRouter::Relay(relay.try_into()?),
             Frame::Ping(_) => ToRouter::Ping,
         })
@@ -390,6 +394,8 @@ impl From<ToManager> for proto::ToManager {
             ToManager::TraceAccount { account, seconds } => {
                 Frame::TraceAccount(to_manager::TraceAccount { account: account.to_string(), seconds })
             }
+            ToManager::PeerReply { request, reply } => Frame::PeerReply(super::peers::reply_to_proto(request, *reply)),
+            ToManager::Dial(queue) => Frame::Dial(queue.to_string()),
             ToManager::Relay(relay) => Frame::Relay(relay.into()),
             ToManager::Pong => Frame::Pong(to_manager::Pong {}),
         };
@@ -461,6 +467,8 @@ impl TryFrom<proto::ToManager> for ToManager {
                 account: bare_jid(&order.account, "trace_account.account")?,
                 seconds: order.seconds,
             },
+            Frame::PeerReply(reply) => super::peers::reply_from_proto(reply)?,
+            Frame::Dial(queue) => ToManager::Dial(bare_jid(&queue, "dial")?),
             Frame::Relay(relay) => ToManager::Relay(relay.try_into()?),
             Frame::Pong(_) => ToManager::Pong,
         })

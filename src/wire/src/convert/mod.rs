@@ -9,6 +9,7 @@ mod common;
 #[cfg(test)]
 mod formats;
 mod forward;
+mod peers;
 mod raft;
 mod relay;
 pub(crate) mod stanza;

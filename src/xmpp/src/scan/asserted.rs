@@ -38,6 +38,19 @@ impl Envelope {
     /// # Errors
     /// Only for content that no scan has accepted. The envelope is unchanged and should go no further.
     pub fn take_out_asserted(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
+        self.take_out(is_ours, &[])
+    }
+
+    /// As [`Envelope::take_out_asserted`], for a stanza from another server or a component. Occupant ids and archive results stay,
+    /// because its own rooms and archives assert them.
+    ///
+    /// # Errors
+    /// As [`Envelope::take_out_asserted`].
+    pub fn take_out_impersonations(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
+        self.take_out(is_ours, &[ns::OCCUPANT_ID, ns::ARCHIVE])
+    }
+
+    fn take_out(&mut self, is_ours: impl Fn(&Jid) -> bool, kept: &[&str]) -> Result<usize, ScanError> {
         if !self.flags.has(Flags::ASSERTED) {
             return Ok(0);
         }
@@ -47,7 +60,7 @@ impl Envelope {
         };
         let mut alone = Vec::with_capacity(self.weight());
         self.write_alone(&mut alone);
-        let (content, taken) = without_asserted(&alone, is_ours)?;
+        let (content, taken) = without_asserted(&alone, is_ours, kept)?;
         if taken > 0 {
             let mut stripped = Self { content: content.into(), ..self.clone() };
             alone.clear();
@@ -61,7 +74,11 @@ impl Envelope {
 }
 
 /// The content of the stanza that `alone` is, without the children that assert something, and how many those are.
-fn without_asserted(alone: &[u8], is_ours: impl Fn(&[u8]) -> bool) -> Result<(Vec<u8>, usize), ScanError> {
+fn without_asserted(
+    alone: &[u8],
+    is_ours: impl Fn(&[u8]) -> bool,
+    kept: &[&str],
+) -> Result<(Vec<u8>, usize), ScanError> {
     const LIMITS: Limits = Limits::PASSED_ON;
     let stream = Stream::default();
     let mut walk = Walk::default();
@@ -75,7 +92,8 @@ fn without_asserted(alone: &[u8], is_ours: impl Fn(&[u8]) -> bool) -> Result<(Ve
             Step::Root => kept_from = walk.at(),
             Step::Child => {
                 let namespace = as_text(walk.namespace(alone, &stream))?;
-                asserting_at = asserts(namespace, walk.tag(), alone, &is_ours).then(|| walk.token_at());
+                asserting_at = (!kept.contains(&namespace) && asserts(namespace, walk.tag(), alone, &is_ours))
+                    .then(|| walk.token_at());
             }
             Step::ChildEnd => {
                 if let Some(start) = asserting_at.take() {

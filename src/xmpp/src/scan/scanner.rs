@@ -229,6 +229,8 @@ impl UnderWay {
             .filter(|&content| stream.content == content || stream.content == Content::None);
         let summary = match content {
             None => None,
+            // XEP-0114's one element in the content namespace that is not a stanza.
+            Some(Content::Component) if self.walk.tag().name.local(bytes) == b"handshake" => None,
             Some(content) => {
                 let kind =
                     Kind::from_name(self.walk.tag().name.local(bytes)).ok_or(ScanError::UnsupportedStanzaType)?;

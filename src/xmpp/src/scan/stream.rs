@@ -14,11 +14,14 @@ pub(super) enum Content {
     None,
     Client,
     Server,
+    Component,
 }
 
 impl Content {
     pub(super) fn from_namespace(namespace: &[u8]) -> Option<Self> {
-        [Content::Client, Content::Server].into_iter().find(|content| content.namespace().as_bytes() == namespace)
+        [Content::Client, Content::Server, Content::Component]
+            .into_iter()
+            .find(|content| content.namespace().as_bytes() == namespace)
     }
 
     pub(super) fn namespace(self) -> &'static str {
@@ -26,6 +29,7 @@ impl Content {
             Content::None => "",
             Content::Client => ns::CLIENT,
             Content::Server => ns::SERVER,
+            Content::Component => ns::COMPONENT,
         }
     }
 }

@@ -71,6 +71,11 @@ enum Origin {
         number: u64,
         shard: ShardId,
     },
+    /// A batch from another server or a component. `done` is dropped if it must be submitted again.
+    Peer {
+        leader: Weak<dyn FrameOwner>,
+        done: Option<tokio::sync::oneshot::Sender<()>>,
+    },
     /// This router, for a shard that it leads.
     Lane(Own),
     /// Several frames that wait for the same work.
@@ -85,6 +90,10 @@ impl AckGuard {
     /// The guard of another router's frame `number`.
     pub fn of_router(answers: &Arc<Answers>, number: u64, shard: ShardId, trace: Trace) -> Self {
         Self::of(Origin::Router { answers: answers.clone(), number, shard }, trace)
+    }
+
+    pub fn of_peer(leader: &Arc<impl FrameOwner + 'static>, done: tokio::sync::oneshot::Sender<()>) -> Self {
+        Self::of(Origin::Peer { leader: Arc::downgrade(leader) as _, done: Some(done) }, Trace::NONE)
     }
 
     pub fn of_lane(own: Own, trace: Trace) -> Self {
@@ -171,14 +180,16 @@ impl AckGuard {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Router { .. } | Origin::Lane(_)) => true,
             Some(Origin::Several(all)) => all.iter().any(AckGuard::comes_again),
-            Some(Origin::Session { .. }) | None => false,
+            Some(Origin::Session { .. } | Origin::Peer { .. }) | None => false,
         }
     }
 
     /// Whether it is a client's frame whose leadership has ended. Its manager retransmits it.
     pub fn is_left_to_others(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
-            Some(Origin::Session { leader, .. }) => leader.upgrade().is_none_or(|it| it.is_over()),
+            Some(Origin::Session { leader, .. } | Origin::Peer { leader, .. }) => {
+                leader.upgrade().is_none_or(|it| it.is_over())
+            }
             Some(Origin::Several(all)) => all.iter().all(AckGuard::is_left_to_others),
             Some(Origin::Router { .. } | Origin::Lane(_)) | None => false,
         }
@@ -187,7 +198,7 @@ impl AckGuard {
     /// Whether the frame's leader has been active for `time` without a break, or has ended.
     pub fn origin_acts_for(&self, time: Duration, now: Instant) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
-            Some(Origin::Session { leader, .. }) => {
+            Some(Origin::Session { leader, .. } | Origin::Peer { leader, .. }) => {
                 leader.upgrade().is_none_or(|leader| leader.has_been_active_for(time, now))
             }
             Some(Origin::Several(all)) => all.iter().all(|guard| guard.origin_acts_for(time, now)),
@@ -200,7 +211,7 @@ impl AckGuard {
         match self.0.as_deref()?.origin {
             Origin::Session { ref leader, ingress } => leader.upgrade().filter(|it| !it.is_over()).map(|_| ingress),
             Origin::Several(ref all) => all.iter().find_map(AckGuard::session_frame),
-            Origin::Router { .. } | Origin::Lane(_) => None,
+            Origin::Router { .. } | Origin::Lane(_) | Origin::Peer { .. } => None,
         }
     }
 
@@ -244,7 +255,7 @@ impl Frame {
         let (name, shard) = match &self.origin {
             Origin::Session { ingress, .. } => ("sender's shard", ingress.session.shard),
             Origin::Router { shard, .. } | Origin::Lane(Own { shard, .. }) => ("recipient's shard", *shard),
-            Origin::Several(_) => return,
+            Origin::Several(_) | Origin::Peer { .. } => return,
         };
         let outcome = Value::Text(if done { "done" } else { "retried" });
         let attributes = [("vesta.shard", Value::Number(shard.0.into())), ("vesta.outcome", outcome)];
@@ -262,6 +273,8 @@ impl Drop for Frame {
             Origin::Several(_) => {}
             Origin::Router { answers, number, .. } if done => answers.done(*number),
             Origin::Router { answers, number, shard } => answers.refuse(*number, *shard),
+            // The manager may have stopped waiting.
+            Origin::Peer { done: sender, .. } => drop(sender.take().filter(|_| done).map(|sender| sender.send(()))),
             Origin::Lane(own) if done => own.done(),
             Origin::Lane(own) => own.refuse(),
             Origin::Session { leader, ingress } => {
@@ -278,6 +291,7 @@ impl std::fmt::Debug for Frame {
         match &self.origin {
             Origin::Session { ingress, .. } => write!(formatter, "Frame({ingress:?})"),
             Origin::Router { number, .. } => write!(formatter, "Frame({number})"),
+            Origin::Peer { .. } => formatter.write_str("Frame(peer)"),
             Origin::Lane(own) => write!(formatter, "Frame({own:?})"),
             Origin::Several(all) => write!(formatter, "{all:?}"),
         }

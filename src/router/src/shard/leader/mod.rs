@@ -9,6 +9,7 @@
 //! | `process`, `ports` | what each event does, and the engine's view of the cluster |
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
 //! | `fan_out`, `departures` | broadcasts; ended sessions |
+//! | `peers` | queues for other servers and components, and their stanzas |
 //! | `forwarding` | what goes to the next leader |
 
 mod departures;
@@ -16,6 +17,7 @@ mod events;
 mod fan_out;
 mod forwarding;
 mod offline;
+pub mod peers;
 mod ports;
 mod process;
 mod queues;
@@ -66,6 +68,7 @@ pub struct ShardLeader {
     departures: departures::Departures,
     offline: offline::Deferred,
     writes: writes::Writes,
+    peers: peers::Peers,
 }
 
 struct Lifecycle {
@@ -96,6 +99,7 @@ impl ShardLeader {
             departures: Default::default(),
             offline: Default::default(),
             writes: Default::default(),
+            peers: Default::default(),
             router,
             shard,
             state,
@@ -103,6 +107,7 @@ impl ShardLeader {
         });
         leader.failover.redeliver_all();
         leader.flush_all_offline();
+        leader.recover_peer_queues();
         leader
     }
 

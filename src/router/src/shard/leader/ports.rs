@@ -25,6 +25,15 @@ use crate::clock;
 use crate::shard::delivery::{AckGuard, Arrived, MessageId};
 use crate::shard::state::{Command, FLAG_SLOT, Outcome, Record, in_pieces};
 
+impl ShardLeader {
+    /// The deduplication key of an ingress id. It omits the epoch, because a resumed session continues its numbers.
+    pub(super) fn mark(&self, IngressId { session, sequence, part, .. }: IngressId) -> Mark {
+        // Sessions are numbered anew in each life of the cluster. A peer's ids are not.
+        let life = if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { self.state.life };
+        Mark::ingress(life, session.shard.0, session.number, sequence.0, part)
+    }
+}
+
 /// How often a deferred flush checks for capacity.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How long a flush waits for a manager's receipt before the account's other events continue.
@@ -268,9 +277,7 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn ingress(&self) -> Option<Mark> {
-        let IngressId { session, sequence, part, .. } = self.ingress?;
-        // Without the epoch, because a resumed session continues its numbers.
-        Some(Mark::ingress(self.leader.state.life, session.shard.0, session.number, sequence.0, part))
+        self.ingress.map(|ingress| self.leader.mark(ingress))
     }
 
     fn await_entry(&self, account: &BareJid, entry: LogId) {

@@ -165,6 +165,9 @@ async fn outbound(
 }
 
 async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arrived) {
+    if !leader.router.engine().routes().is_local(account.jid.domain()) {
+        return leader.send_to_peer(&account.jid, arrived);
+    }
     let Arrived { stanza, ingress, guard } = arrived;
     if stanza.flags.has(Flags::OVERTAKEN) {
         leader.failover.bounce_reordered(&account.jid, &stanza);

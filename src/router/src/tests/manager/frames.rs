@@ -73,7 +73,13 @@ impl Manager {
             ) => {
                 self.replies.insert(request, reply);
             }
-            Some(ToManager::Pong | ToManager::Relay(_) | ToManager::TraceAccount { .. }) => {}
+            Some(
+                ToManager::Pong
+                | ToManager::Relay(_)
+                | ToManager::PeerReply { .. }
+                | ToManager::Dial(_)
+                | ToManager::TraceAccount { .. },
+            ) => {}
         }
     }
 

@@ -1,0 +1,48 @@
+//! `federation`: the `chat` scenario, with each pair's receiver on another server.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::chat::Chat;
+use crate::account;
+use crate::crew::{Run, Scenario, Worker};
+use crate::error::Error;
+use crate::process::Processes;
+use crate::report::Report;
+use crate::tally::Tally;
+use crate::target::Target;
+
+/// See the module's documentation.
+#[derive(Debug, Args)]
+pub struct Federation {
+    #[command(flatten)]
+    chat: Chat,
+    /// Where the receivers' server listens for clients.
+    #[arg(long, value_name = "ADDRESS")]
+    remote_server: SocketAddr,
+    /// Its domain.
+    #[arg(long, value_name = "DOMAIN")]
+    remote_domain: String,
+    /// Its file of accounts.
+    #[arg(long, value_name = "FILE")]
+    remote_accounts: PathBuf,
+}
+
+impl Scenario for Federation {
+    const NAME: &'static str = "federation";
+
+    fn processes(&self) -> &Processes {
+        self.chat.processes()
+    }
+
+    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let target = Target::new(self.chat.common.target.at(self.remote_server, &self.remote_domain))?;
+        self.chat.exchange(worker, Some(&(target, account::read_all(&self.remote_accounts)?))).await
+    }
+
+    fn report(&self, run: &Run) -> Result<Report, Error> {
+        Ok(self.chat.report_as(Self::NAME, run))
+    }
+}

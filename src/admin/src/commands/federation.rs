@@ -1,0 +1,135 @@
+//! Other servers and components.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::DomainKind;
+use vesta_xmpp::BareJid;
+
+use crate::Admin;
+use crate::access::Role::{Operator, Viewer};
+use crate::error::{ErrorKind, Result};
+use crate::peers::Request;
+use crate::registry::{Call, Registry};
+use crate::types::{Domain, Page, Paging, Time, matches};
+
+/// How often, and how many times, a test looks for the outcome of its attempt.
+const POLLS: (Duration, u32) = (Duration::from_millis(200), 125);
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add("federation.list", "GET /federation/peers", Viewer, "Servers and components", list);
+    let text = "Test connection. Connects to another server unless a stream exists, and reports each step.";
+    registry.add("federation.test", "POST /federation/tests", Operator, text, test);
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Peer {
+    /// The other server's or the component's domain.
+    peer: String,
+    /// The local domain that the queue belongs to. A component has none.
+    local: Option<String>,
+    /// `connected`, `connecting`, `failing` or `idle`.
+    status: String,
+    /// How the peer was authenticated on the stream to it: `certificate`, `dialback` or `secret`.
+    outgoing: Option<String>,
+    /// How it was authenticated when it last sent a stanza.
+    incoming: Option<String>,
+    /// Stored messages that it has not acknowledged.
+    queued: u64,
+    waiting_since: Option<Time>,
+    /// The connection manager of each stream.
+    managers: Vec<String>,
+    /// The last step of the last attempt to connect.
+    description: String,
+}
+
+/// The queues that this router leads, each with the steps of its last attempt. It first connects the queue `dial`.
+pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<(Peer, String)> {
+    dial.and_then(|queue| BareJid::parse(queue).ok()).iter().for_each(|queue| admin.router.dial_peer(queue));
+    let peers = admin.router.peers().into_iter().map(|(queue, it)| {
+        let peer = Peer {
+            peer: queue.domain().into(),
+            local: queue.local().map(Into::into),
+            status: it.state.into(),
+            outgoing: it.outgoing.as_deref().map(Into::into),
+            incoming: it.incoming.as_deref().map(Into::into),
+            queued: it.messages,
+            waiting_since: it.oldest.map(|since| Time(since.0)),
+            managers: it.managers.iter().map(ToString::to_string).collect(),
+            description: it.steps.lines().last().unwrap_or_default().into(),
+        };
+        (peer, it.steps.to_string())
+    });
+    peers.collect()
+}
+
+async fn all_peers(call: &Call, dial: Option<String>) -> Result<Vec<(Peer, String)>> {
+    Ok(call.gather::<Vec<_>>(Request::Peers { dial }).await?.into_iter().flatten().collect())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Filter {
+    /// Text to look for in the peer's domain.
+    search: Option<String>,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+async fn list(call: Call, Filter { search, paging }: Filter) -> Result<Page<Peer>> {
+    let mut peers: Vec<_> = all_peers(&call, None).await?.into_iter().map(|(peer, _)| peer).collect();
+    for component in call.router.engine().routes().domains(DomainKind::Component) {
+        if !peers.iter().any(|it| it.peer == component) {
+            let (local, outgoing, incoming, queued, waiting_since, managers, description) = Default::default();
+            let (peer, status) = (component.into(), "failing".into());
+            peers.push(Peer { peer, local, status, outgoing, incoming, queued, waiting_since, managers, description });
+        }
+    }
+    peers.retain(|it| matches(search.as_deref(), &it.peer));
+    Ok(paging.select(peers, |it| format!("{} {}", it.peer, it.local.as_deref().unwrap_or_default())))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Test {
+    /// The other server's domain.
+    peer: Domain,
+    /// The local domain to connect from. Default: the first virtual host.
+    local: Option<Domain>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Step {
+    step: usize,
+    /// `done`, or `failed`.
+    outcome: &'static str,
+    description: String,
+}
+
+async fn test(call: Call, Test { peer, local }: Test) -> Result<Page<Step>> {
+    let (engine, peer) = (call.router.engine().clone(), peer.to_string());
+    let local = local.map_or_else(|| call.config.default_domain.clone(), |it| it.to_string());
+    let problem = match (engine.routes().kind(&local), engine.routes().kind(&peer)) {
+        _ if engine.settings().peers.federation.is_none() => Some("federation is off; set federation.starttls".into()),
+        (None | Some(DomainKind::Remote), _) => Some(format!("{local} is not a domain of this server")),
+        (_, None) => Some(format!("federation.allow or federation.deny excludes {peer}")),
+        (_, Some(DomainKind::Remote)) => None,
+        _ => Some(format!("{peer} is a domain of this server")),
+    };
+    if let Some(problem) = problem {
+        return Err(ErrorKind::Invalid.because(problem));
+    }
+    all_peers(&call, Some(format!("{local}@{peer}"))).await?;
+    for _ in 0..POLLS.1 {
+        tokio::time::sleep(POLLS.0).await;
+        let is_settled = |it: &Peer| it.peer == peer && it.local.as_ref() == Some(&local) && it.status != "connecting";
+        if let Some((_, steps)) = all_peers(&call, None).await?.into_iter().find(|(it, _)| is_settled(it)) {
+            let step = |(step, line): (usize, &str)| match line.strip_prefix("failed: ") {
+                Some(cause) => Step { step, outcome: "failed", description: cause.into() },
+                None => Step { step, outcome: "done", description: line.into() },
+            };
+            return Ok((1..).zip(steps.lines()).map(step).collect());
+        }
+    }
+    Err(ErrorKind::Unavailable
+        .because(format!("still connecting to {peer}; `vesta ctl federation list` will show the outcome")))
+}

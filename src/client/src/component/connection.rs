@@ -1,0 +1,139 @@
+//! One connection of a component: the handshake, and the dispatch of stanzas to handlers.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::{BoxFuture, OptionFuture};
+use futures_util::stream::FuturesUnordered;
+use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::scan::Item;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, IqType, StanzaError, StanzaType, StreamError, escape_into, ns};
+
+use super::{Component, Message, Presence, Request, Response};
+use crate::pending::Pending;
+use crate::{Config, Error, Stream, stanza};
+
+const REQUESTS_MAX: usize = 256;
+/// The connection is not read while this many messages and presence stanzas wait for their handler.
+const WAITING_MAX: usize = 4_096;
+const KEEPALIVE: Duration = Duration::from_secs(60);
+
+fn checked(item: Item) -> Result<Item, Error> {
+    match item {
+        Item::Close => Err(Error::Closed),
+        Item::Element(error) if error.is(ns::STREAM, "error") => Err(StreamError::from_element(&error).into()),
+        item => Ok(item),
+    }
+}
+
+pub(super) async fn connect(config: &Config) -> Result<Stream, Error> {
+    let mut stream = Stream::dial(config).await?;
+    let handshake = async {
+        let mut header =
+            format!("<stream:stream xmlns='{}' xmlns:stream='{}' to='", ns::COMPONENT, ns::STREAM).into_bytes();
+        escape_into(&mut header, config.account.as_str());
+        stream.send_raw(&[&header[..], b"'>"].concat()).await?;
+        let Item::Open(header) = checked(stream.next().await?)? else {
+            return Err(Error::Malformed("no stream header".into()));
+        };
+        let digest = Hash::Sha1.of(&[header.id.unwrap_or_default().as_bytes(), config.password.expose()].concat());
+        let digest: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
+        stream.send_raw(format!("<handshake>{digest}</handshake>").as_bytes()).await?;
+        match checked(stream.next().await?)? {
+            Item::Element(element) if element.name() == "handshake" => Ok(()),
+            _ => Err(Error::Malformed("no handshake".into())),
+        }
+    };
+    tokio::time::timeout(config.timeouts.negotiate, handshake)
+        .await
+        .map_err(|_| Error::TimedOut("the handshake"))??;
+    Ok(stream)
+}
+
+pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<Infallible, Error> {
+    let ((mut reader, mut writer), mut pending) = (stream.split(), Pending::default());
+    let own = component.config.account.with_resource("component")?;
+    let (mut waiting, mut requests) = (std::collections::VecDeque::new(), FuturesUnordered::new());
+    let mut running = component.handlers.connect.as_ref().map(|handler| handler(component.link(), ()));
+    let mut keepalive = tokio::time::interval(KEEPALIVE);
+    loop {
+        while running.is_none()
+            && let Some(stanza) = waiting.pop_front()
+        {
+            running = handle(component, stanza);
+        }
+        tokio::select! {
+            item = reader.next(), if waiting.len() < WAITING_MAX && writer.has_room() => {
+                let Item::Stanza(stanza) = checked(item?)? else { continue };
+                match stanza.kind {
+                    StanzaType::Iq(IqType::Result | IqType::Error) => pending.resolve(stanza, &own),
+                    StanzaType::Iq(_) if requests.len() < REQUESTS_MAX => {
+                        let response = answer(component, &stanza);
+                        requests.push(async move { response.await.map_or_else(|error| stanza.error(&error), |it| Some(stanza.result(it.as_ref()))) });
+                    }
+                    StanzaType::Iq(_) => stanza.error(&Condition::ResourceConstraint.into()).iter().for_each(|it| writer.push_stanza(it)),
+                    _ => waiting.push_back(stanza),
+                }
+            }
+            Some(outcome) = OptionFuture::from(running.as_mut()) => {
+                running = None;
+                if let Err(error) = outcome {
+                    tracing::warn!(component = %component.link.domain, %error, "a handler has failed");
+                }
+            }
+            Some(response) = requests.next() => response.iter().for_each(|it| writer.push_stanza(it)),
+            Some((stanza, reply)) = component.commands.recv(), if writer.has_room() => {
+                if reply.is_none_or(|reply| pending.add(&stanza, 0, reply)) {
+                    writer.push_stanza(&stanza);
+                }
+            }
+            written = writer.write(), if !writer.is_done() => written?,
+            _ = keepalive.tick() => writer.push(b" "),
+        }
+    }
+}
+
+fn handle(component: &Component, stanza: Envelope) -> Option<BoxFuture<'static, Result<(), Error>>> {
+    let (from, to, handlers) = (stanza.from.clone()?, stanza.to.clone()?, &component.handlers);
+    match stanza.kind {
+        StanzaType::Message(kind) => {
+            let body = stanza::body(&stanza).filter(|_| !stanza.kind.is_error());
+            Some(handlers.message.as_ref()?(component.link(), Message { from, to, kind, body, stanza }))
+        }
+        StanzaType::Presence(kind) => {
+            Some(handlers.presence.as_ref()?(component.link(), Presence { from, to, kind, stanza }))
+        }
+        StanzaType::Iq(_) => None,
+    }
+}
+
+fn answer(component: &Component, iq: &Envelope) -> BoxFuture<'static, Response> {
+    let (Some(from), Some(to), Ok(Some(payload))) = (iq.from.clone(), iq.to.clone(), iq.payload_element()) else {
+        return Box::pin(std::future::ready(Err(Condition::BadRequest.into())));
+    };
+    let request = Request { from, to, is_set: iq.kind == StanzaType::Iq(IqType::Set), payload };
+    match component.handlers.requests.iter().find(|(namespace, _)| namespace == request.payload.namespace()) {
+        Some((_, handler)) => handler(component.link(), request),
+        None => Box::pin(std::future::ready(answer_by_default(component, &request))),
+    }
+}
+
+fn answer_by_default(component: &Component, request: &Request) -> Response {
+    let text = |name, text: &String| Element::new(ns::VERSION, name).with_text(text);
+    let (name, version) = &component.software;
+    match request.payload.namespace() {
+        _ if request.is_set || !request.to.is_domain() => Err(StanzaError::new(Condition::ServiceUnavailable)),
+        ns::DISCO_INFO | ns::DISCO_ITEMS if request.payload.attribute("node").is_some() => {
+            Err(Condition::ItemNotFound.into())
+        }
+        ns::DISCO_INFO => Ok(Some(component.info.to_element())),
+        ns::DISCO_ITEMS => Ok(Some(Element::new(ns::DISCO_ITEMS, "query"))),
+        ns::PING => Ok(None),
+        ns::VERSION => {
+            Ok(Some(Element::new(ns::VERSION, "query").with_children([text("name", name), text("version", version)])))
+        }
+        _ => Err(Condition::ServiceUnavailable.into()),
+    }
+}

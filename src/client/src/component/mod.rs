@@ -1,0 +1,282 @@
+//! External components (XEP-0114): server-side programs that own a domain.
+//!
+//! ```no_run
+//! use vesta_client::component::Component;
+//!
+//! async fn echo() -> Result<(), vesta_client::Error> {
+//!     Component::new("echo.example.com", "secret", "localhost", 5275)?
+//!         .on_message(async |link, message| match &message.body {
+//!             Some(body) => link.send(message.reply(body)).await,
+//!             None => Ok(()),
+//!         })
+//!         .run().await
+//! }
+//! ```
+//!
+//! Service discovery, ping and version requests to the domain are answered unless a handler takes their namespace. Messages and
+//! presence are handled one at a time, in order. Up to 256 requests are handled concurrently, and further ones are refused. A lost
+//! connection is re-established. The protocol has no acknowledgements, so stanzas in flight at that moment may be lost.
+
+mod connection;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::sync::{mpsc, oneshot};
+use vesta_xmpp::payload::disco::{Identity, Info};
+use vesta_xmpp::{Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaError, ns};
+
+use crate::connection::COMMANDS_MAX;
+use crate::pending::Reply;
+use crate::{Backoff, Config, Error, Security, Server, Trust, random, stanza};
+
+/// A message to an address in the component's domain.
+#[derive(Clone, Debug)]
+pub struct Message {
+    /// The sender.
+    pub from: Jid,
+    /// The recipient.
+    pub to: Jid,
+    /// The type.
+    pub kind: MessageType,
+    /// The text. `None` for an error, so that replying to every body cannot loop.
+    pub body: Option<String>,
+    /// The whole stanza.
+    pub stanza: Envelope,
+}
+
+impl Message {
+    /// A message of the same type, from the recipient to the sender.
+    pub fn reply(&self, body: &str) -> Envelope {
+        stanza::message(self.kind, self.from.clone(), body).with_from(self.to.clone())
+    }
+}
+
+/// Presence to an address in the component's domain.
+#[derive(Clone, Debug)]
+pub struct Presence {
+    /// The sender.
+    pub from: Jid,
+    /// The recipient.
+    pub to: Jid,
+    /// The type.
+    pub kind: PresenceType,
+    /// The whole stanza.
+    pub stanza: Envelope,
+}
+
+/// An IQ request to an address in the component's domain.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// The sender.
+    pub from: Jid,
+    /// The recipient.
+    pub to: Jid,
+    /// Whether its type is `set`.
+    pub is_set: bool,
+    /// Its child.
+    pub payload: Element,
+}
+
+/// The payload of the result, or the error.
+pub type Response = Result<Option<Element>, StanzaError>;
+
+type Handler<I, O = Result<(), Error>> = Arc<dyn Fn(Link, I) -> BoxFuture<'static, O> + Send + Sync>;
+
+fn boxed<I, F: Future + Send + 'static>(
+    handler: impl Fn(Link, I) -> F + Send + Sync + 'static,
+) -> Handler<I, F::Output> {
+    Arc::new(move |link, input| Box::pin(handler(link, input)))
+}
+
+/// Sends a component's stanzas. While there is no connection, 64 stanzas are queued, and further calls wait.
+#[derive(Clone, Debug)]
+pub struct Link {
+    domain: Jid,
+    commands: mpsc::Sender<(Envelope, Option<Reply>)>,
+    timeout: Duration,
+}
+
+impl Link {
+    /// Queues a stanza. Without `from`, it is from the component's domain.
+    ///
+    /// # Errors
+    /// The component has ended.
+    pub async fn send(&self, stanza: Envelope) -> Result<(), Error> {
+        self.queue(stanza, None).await
+    }
+
+    async fn queue(&self, mut stanza: Envelope, reply: Option<Reply>) -> Result<(), Error> {
+        stanza.from.get_or_insert_with(|| self.domain.clone());
+        self.commands.send((stanza, reply)).await.map_err(|_| Error::Closed)
+    }
+
+    /// Sends an IQ from the component's domain, and returns the payload of its result.
+    ///
+    /// # Errors
+    /// The response is an error, it does not come in time, or the connection is lost before it.
+    pub async fn request(&self, kind: IqType, to: Jid, payload: &Element) -> Result<Option<Element>, Error> {
+        let (reply, answer) = oneshot::channel();
+        let exchange = async {
+            self.queue(Envelope::iq(kind, &random::id(), Some(payload)).with_to(to), Some(reply)).await?;
+            answer.await.map_err(|_| Error::NotConnected)?
+        };
+        let iq = tokio::time::timeout(self.timeout, exchange).await.map_err(|_| Error::TimedOut("the request"))??.iq;
+        match stanza::error(&iq).filter(|_| iq.kind.is_error()) {
+            Some(error) => Err(error.into()),
+            None => Ok(iq.payload_element()?),
+        }
+    }
+}
+
+#[derive(Default)]
+struct Handlers {
+    connect: Option<Handler<()>>,
+    message: Option<Handler<Message>>,
+    presence: Option<Handler<Presence>>,
+    requests: Vec<(String, Handler<Request, Response>)>,
+}
+
+/// A component's configuration and handlers. A handler's error is logged, and the component goes on.
+pub struct Component {
+    config: Config,
+    info: Info,
+    software: (String, String),
+    handlers: Handlers,
+    link: Link,
+    commands: mpsc::Receiver<(Envelope, Option<Reply>)>,
+}
+
+impl Component {
+    /// A component that connects to `host` without TLS.
+    ///
+    /// # Errors
+    /// `domain` is not a domain.
+    pub fn new(domain: &str, secret: &str, host: &str, port: u16) -> Result<Self, Error> {
+        let config = Config::new(domain, secret)?.with_server(host, port, Security::StartTls);
+        if config.account.local().is_some() {
+            return Err(Error::Malformed(format!("{domain} is not a domain")));
+        }
+        let (sender, commands) = mpsc::channel(COMMANDS_MAX);
+        let link = Link { domain: config.account.clone().into(), commands: sender, timeout: config.timeouts.request };
+        let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::VERSION].map(str::to_owned).to_vec();
+        let info = Info { identities: vec![Identity::new("component", "generic")], features, ..Info::default() };
+        let software = ("vesta-client".into(), env!("CARGO_PKG_VERSION").into());
+        Ok(Self { config, info, software, handlers: Handlers::default(), link, commands })
+    }
+
+    /// Connects with direct TLS. The server's certificate must be valid for the component's domain.
+    #[must_use]
+    pub fn with_tls(mut self, trust: Trust) -> Self {
+        if let Server::At(endpoints) = &mut self.config.server {
+            endpoints.iter_mut().for_each(|endpoint| endpoint.security = Security::DirectTls);
+        }
+        self.config.trust = trust;
+        self
+    }
+
+    /// Sets the reconnection policy. `None`: the component ends with its first connection.
+    #[must_use]
+    pub fn with_reconnect(mut self, backoff: Option<Backoff>) -> Self {
+        self.config.reconnect = backoff;
+        self
+    }
+
+    /// Sets the identity in service discovery.
+    #[must_use]
+    pub fn with_identity(mut self, identity: Identity) -> Self {
+        self.info.identities = vec![identity];
+        self
+    }
+
+    /// Adds a feature to service discovery.
+    #[must_use]
+    pub fn with_feature(mut self, feature: &str) -> Self {
+        if !self.info.has(feature) {
+            self.info.features.push(feature.to_owned());
+        }
+        self
+    }
+
+    /// Sets the answer to version requests.
+    #[must_use]
+    pub fn with_software(mut self, name: &str, version: &str) -> Self {
+        self.software = (name.to_owned(), version.to_owned());
+        self
+    }
+
+    /// Is called after each successful handshake, before any stanza is handled.
+    #[must_use]
+    pub fn on_connect<F>(mut self, handler: impl Fn(Link) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<(), Error>> + Send + 'static,
+    {
+        self.handlers.connect = Some(boxed(move |link, ()| handler(link)));
+        self
+    }
+
+    /// Handles messages.
+    #[must_use]
+    pub fn on_message<F>(mut self, handler: impl Fn(Link, Message) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<(), Error>> + Send + 'static,
+    {
+        self.handlers.message = Some(boxed(handler));
+        self
+    }
+
+    /// Handles presence.
+    #[must_use]
+    pub fn on_presence<F>(mut self, handler: impl Fn(Link, Presence) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<(), Error>> + Send + 'static,
+    {
+        self.handlers.presence = Some(boxed(handler));
+        self
+    }
+
+    /// Answers the requests in a namespace, which becomes a feature in service discovery.
+    #[must_use]
+    pub fn on_request<F>(
+        mut self,
+        namespace: &str,
+        handler: impl Fn(Link, Request) -> F + Send + Sync + 'static,
+    ) -> Self
+    where
+        F: Future<Output = Response> + Send + 'static,
+    {
+        self.handlers.requests.push((namespace.to_owned(), boxed(handler)));
+        self.with_feature(namespace)
+    }
+
+    /// A link for sending from outside the handlers.
+    pub fn link(&self) -> Link {
+        self.link.clone()
+    }
+
+    /// Serves until the future is dropped.
+    ///
+    /// # Errors
+    /// The server refuses the domain or the secret, or the reconnection policy gives up.
+    pub async fn run(mut self) -> Result<(), Error> {
+        let mut attempt = 0;
+        loop {
+            let error = match connection::connect(&self.config).await {
+                Ok(stream) => {
+                    attempt = 0;
+                    let Err(error) = connection::serve(&mut self, stream).await;
+                    error
+                }
+                Err(error) => error,
+            };
+            let backoff = self.config.reconnect.as_ref().filter(|_| error.may_pass());
+            let Some(pause) = backoff.and_then(|backoff| backoff.pause(attempt, random::number())) else {
+                return Err(error);
+            };
+            tracing::info!(component = %self.link.domain, %error, "not connected; retrying");
+            tokio::time::sleep(pause).await;
+            attempt += 1;
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Server dialback (XEP-0220). An answer counts only on the connection that this side has opened to ask for it (T54).
+
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{Element, Secret, escape_into};
+
+use super::tls::Chain;
+use super::xml::{Broken, Xml};
+use super::{Env, domain, outgoing, queue_of};
+
+pub(super) const NAMESPACE: &str = "jabber:server:dialback";
+
+/// Many servers recognise these elements only with the prefix `db`.
+fn write(xml: &mut Xml, name: &str, (from, to): (&str, &str), id: Option<&str>, verdict: Option<bool>, key: &str) {
+    xml.write(&format!("<db:{name}"));
+    let verdict = verdict.map(|is_valid| if is_valid { "valid" } else { "invalid" });
+    xml.write_attributes(&[("from", Some(from)), ("to", Some(to)), ("id", id), ("type", verdict)]);
+    xml.write(">");
+    escape_into(&mut xml.output, key);
+    xml.write(&format!("</db:{name}>"));
+}
+
+/// Sends a request, and returns whether the peer's answer says "valid".
+async fn ask(
+    xml: &mut Xml,
+    name: &str,
+    (local, remote): (&str, &str),
+    id: Option<&str>,
+    key: &str,
+) -> Result<bool, Broken> {
+    write(xml, name, (local, remote), id, None, key);
+    loop {
+        let answer = xml.element().await?;
+        let is_between = domain(answer.attribute("from")).as_deref() == Some(remote)
+            && domain(answer.attribute("to")).as_deref() == Some(local);
+        if answer.is(NAMESPACE, name) && is_between && id.is_none_or(|id| answer.attribute("id") == Some(id)) {
+            return Ok(answer.attribute("type") == Some("valid"));
+        }
+    }
+}
+
+/// Proves this side's domain on an outgoing stream.
+pub(super) async fn prove(xml: &mut Xml, local: &str, remote: &str, key: &str) -> Result<(), Broken> {
+    match ask(xml, "result", (local, remote), None, key).await? {
+        true => Ok(()),
+        false => Err(Broken::Lost(format!(
+            "the peer has refused dialback; check the certificate and the DNS records of {local}"
+        ))),
+    }
+}
+
+/// A request from the peer: `result` to be authenticated, or `verify` to check a key of this side.
+pub(super) struct Request {
+    pub(super) local: String,
+    pub(super) remote: String,
+    /// The stream id that a `verify` asks about.
+    verified_id: Option<String>,
+    key: String,
+    /// Whether the peer's certificate proves the domain anyway (XEP-0344).
+    pub(super) is_certified: bool,
+}
+
+impl Request {
+    pub(super) fn read(env: &Env, element: &Element, chain: &Chain) -> Result<Self, Broken> {
+        let domains = &env.config.domains;
+        let local =
+            domain(element.attribute("to")).filter(|it| domains.is_ours(it)).ok_or(StreamCondition::HostUnknown)?;
+        let remote =
+            domain(element.attribute("from")).filter(|it| domains.is_remote(it)).ok_or(StreamCondition::InvalidFrom)?;
+        let verified_id = match (element.name(), element.attribute("type")) {
+            ("result", None) => None,
+            ("verify", None) => Some(element.attribute("id").unwrap_or_default().to_owned()),
+            _ => {
+                return Err(Broken::refused(
+                    StreamCondition::UnsupportedStanzaType,
+                    "a dialback answer came without a request",
+                ));
+            }
+        };
+        let verdict = env.config.trust.verify(chain, &remote);
+        if let Some(cause) =
+            verdict.as_ref().err().filter(|_| verified_id.is_none() && !domains.allows_dialback(&remote))
+        {
+            tracing::info!(
+                domain = remote,
+                cause,
+                "refused a server without a valid certificate; federation.dialback can allow it"
+            );
+            return Err(Broken::refused(
+                StreamCondition::NotAuthorized,
+                format!("your certificate is not valid for {remote}: {cause}"),
+            ));
+        }
+        Ok(Self { local, remote, verified_id, key: element.text().trim().to_owned(), is_certified: verdict.is_ok() })
+    }
+
+    pub(super) fn authenticates(&self) -> bool {
+        self.verified_id.is_none()
+    }
+
+    /// `stream_id` is that of the stream that the request came on.
+    pub(super) async fn check(self, env: Env, stream_id: String) -> (Self, bool) {
+        let check = async {
+            match &self.verified_id {
+                Some(id) => {
+                    let expected = env.key(&queue_of(&self.local, &self.remote)?, id).await?;
+                    Ok(!expected.is_empty() && Secret::from(expected.as_str()).matches(self.key.as_bytes()))
+                }
+                None if self.is_certified => Ok(true),
+                None => {
+                    let mut xml = outgoing::open(&env, &self.local, &self.remote, &mut Vec::new()).await?.xml;
+                    let is_valid =
+                        ask(&mut xml, "verify", (&self.local, &self.remote), Some(&stream_id), &self.key).await?;
+                    xml.close(&Broken::Closed).await;
+                    Ok(is_valid)
+                }
+            }
+        };
+        let failed = |error: &Broken| tracing::info!(domain = self.remote, %error, "cannot verify a dialback key");
+        let is_valid = env.negotiate(check).await.inspect_err(failed).unwrap_or(false);
+        (self, is_valid)
+    }
+
+    pub(super) fn answer(&self, xml: &mut Xml, is_valid: bool) {
+        let name = if self.authenticates() { "result" } else { "verify" };
+        write(xml, name, (&self.local, &self.remote), self.verified_id.as_deref(), Some(is_valid), "");
+    }
+}

@@ -1,0 +1,182 @@
+//! Streams with other servers (RFC 6120) and with external components (XEP-0114).
+//!
+//! | file | subject |
+//! |---|---|
+//! | `config` | listeners and policy |
+//! | `xml` | a connection that carries an XML stream |
+//! | `tls`, [`dns`] | certificates; finding and reaching a domain's server |
+//! | `incoming`, `outgoing`, `component` | the three negotiations |
+//! | `session`, `dialback` | an established stream |
+//! | `sender`, `receiver` | its two directions |
+
+mod component;
+mod config;
+mod dialback;
+pub mod dns;
+mod incoming;
+mod outgoing;
+mod receiver;
+mod sender;
+mod session;
+mod tls;
+mod xml;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwapOption;
+use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use vesta_wire::peers::PeerCall;
+use vesta_xmpp::{BareJid, Jid};
+
+pub use self::config::{Domains, Listening, PeersConfig, Route};
+pub use self::tls::Trust;
+use self::xml::{Broken, Xml};
+use crate::Config;
+use crate::connection::Shared;
+use crate::metrics::TransportLabel;
+
+/// From the first byte to authentication, and for a request to a router.
+const NEGOTIATION_TIMEOUT: Duration = Duration::from_secs(60);
+/// Outgoing connections that are being set up at a time.
+const DIALS_MAX: usize = 512;
+
+#[derive(Debug)]
+pub(crate) struct Peers {
+    config: ArcSwapOption<PeersConfig>,
+    resolver: tokio::sync::OnceCell<dns::Resolver>,
+    dials: Semaphore,
+    stop: CancellationToken,
+    tasks: TaskTracker,
+}
+
+impl Peers {
+    pub(crate) fn new(config: &Config) -> Self {
+        let (config, (resolver, stop, tasks)) = (ArcSwapOption::from_pointee(config.peers.clone()), Default::default());
+        Self { config, resolver, dials: Semaphore::new(DIALS_MAX), stop, tasks }
+    }
+
+    /// Takes a new policy. Listeners stay as they are.
+    pub(crate) fn configure(&self, config: &Config) {
+        if let Some(peers) = &config.peers {
+            self.config.store(Some(Arc::new(peers.clone())));
+        }
+    }
+
+    /// Closes all streams in order. Their queues go to other connection managers.
+    pub(crate) async fn stop(&self) {
+        if self.config.load().is_some() {
+            // So that the presence of the sessions that have just ended still gets out.
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        self.stop.cancel();
+        self.tasks.close();
+        if timeout(Duration::from_secs(5), self.tasks.wait()).await.is_err() {
+            tracing::warn!(
+                "some streams with other servers did not close in time; their unacknowledged stanzas may be repeated"
+            );
+        }
+    }
+}
+
+/// What every step of a stream needs.
+#[derive(Clone)]
+struct Env {
+    shared: Arc<Shared>,
+    config: Arc<PeersConfig>,
+}
+
+impl Env {
+    fn of(shared: &Arc<Shared>) -> Option<Self> {
+        Some(Self { shared: shared.clone(), config: shared.peers.config.load_full()? })
+    }
+
+    /// The dialback key or the component's handshake for a stream id.
+    async fn key(&self, queue: &BareJid, stream_id: &str) -> Result<String, Broken> {
+        let reply =
+            self.shared.uplink.call_queue(queue, NEGOTIATION_TIMEOUT / 2, |_| PeerCall::Key(stream_id.into())).await;
+        reply.map(|reply| reply.key).ok_or_else(Broken::no_router)
+    }
+
+    /// Runs a negotiation, unless it takes too long or the manager stops.
+    async fn negotiate<T>(&self, steps: impl Future<Output = Result<T, Broken>>) -> Result<T, Broken> {
+        match self.shared.peers.stop.run_until_cancelled(timeout(NEGOTIATION_TIMEOUT, Box::pin(steps))).await {
+            Some(outcome) => outcome.unwrap_or_else(|_| Err(Broken::Lost("the negotiation timed out".into()))),
+            None => Err(Broken::Lost("this connection manager is stopping".into())),
+        }
+    }
+}
+
+/// A prepared domain, if the text is one.
+fn domain(text: Option<&str>) -> Option<String> {
+    Jid::parse(text?).ok().filter(Jid::is_domain).map(|jid| jid.domain().to_owned())
+}
+
+fn queue_of(local: &str, remote: &str) -> Result<BareJid, Broken> {
+    let address = Jid::from_parts(Some(local), remote, None).ok().and_then(|jid| jid.as_bare());
+    address.ok_or_else(|| vesta_xmpp::stream_error::StreamCondition::HostUnknown.into())
+}
+
+pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, kind: Listening) {
+    let is_component = matches!(kind, Listening::Component | Listening::ComponentTls);
+    let label = if is_component { TransportLabel::Component } else { TransportLabel::Federation };
+    let Some((env, admitted)) = Env::of(shared).zip(shared.admission.admit(address, label, Instant::now())) else {
+        return;
+    };
+    shared.peers.tasks.spawn(async move {
+        let mut xml = Xml::new(socket);
+        let negotiation = async {
+            match is_component {
+                true => component::accept(&env, &mut xml, &admitted, kind == Listening::ComponentTls).await,
+                false => incoming::accept(&env, &mut xml, kind == Listening::DirectTls).await,
+            }
+        };
+        match env.negotiate(negotiation).await {
+            Ok(terms) => Box::pin(session::run(env, xml, terms)).await,
+            Err(error) => {
+                tracing::debug!(%address, %error, "refused a peer's stream");
+                xml.close(&error).await;
+            }
+        }
+    });
+}
+
+/// Opens the streams that routers ask for.
+pub(crate) async fn serve_dials(shared: Arc<Shared>) {
+    let mut requests = shared.uplink.dial_requests();
+    while let Some(queue) = requests.recv().await {
+        let shared = shared.clone();
+        shared.clone().peers.tasks.spawn(async move {
+            let mut steps = vec![];
+            let outcome = match Env::of(&shared) {
+                Some(env) => {
+                    env.negotiate(outgoing::connect(&env, &queue, &mut steps)).await.map(|stream| (env, stream))
+                }
+                None => Err(Broken::Lost("federation is not configured at this connection manager".into())),
+            };
+            match outcome {
+                Ok((env, (xml, terms))) => {
+                    drop(steps);
+                    Box::pin(session::run(env, xml, terms)).await
+                }
+                Err(error) => {
+                    steps.push(format!("failed: {error}"));
+                    let (steps, is_permanent): (Arc<str>, _) = (steps.join("\n").into(), error.is_permanent());
+                    // Without an answer, the router gives the attempt up by itself.
+                    shared
+                        .uplink
+                        .call_queue(&queue, Duration::from_secs(10), |_| PeerCall::Failed {
+                            steps: steps.clone(),
+                            is_permanent,
+                        })
+                        .await;
+                }
+            }
+        });
+    }
+}

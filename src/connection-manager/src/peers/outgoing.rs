@@ -1,0 +1,147 @@
+//! Opens a stream to another server. Each step is noted for `vesta ctl federation test`.
+
+use base64::Engine as _;
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, Element, ns};
+
+use super::session::{BIDI, BIDI_FEATURE, IDS, Terms};
+use super::xml::{Broken, Xml};
+use super::{Env, Route, dialback, dns, tls};
+
+/// An encrypted stream on which this side has not authenticated yet.
+pub(super) struct Opened {
+    pub(super) xml: Xml,
+    id: String,
+    features: Element,
+    has_valid_certificate: bool,
+}
+
+async fn begin(xml: &mut Xml, local: &str, remote: &str) -> Result<(String, Element), Broken> {
+    xml.restart();
+    xml.write_header(ns::SERVER, &[("from", Some(local)), ("to", Some(remote))]);
+    let header = xml.header(ns::SERVER).await?;
+    if header.version.is_none() {
+        // A server that refuses the domain may answer with a bare header, and then its error.
+        xml.element().await?;
+        return Err(Broken::refused(StreamCondition::UnsupportedVersion, "the peer predates XMPP 1.0"));
+    }
+    Ok((header.id.unwrap_or_default(), xml.element().await?))
+}
+
+async fn secure(
+    env: &Env,
+    mut xml: Xml,
+    (local, remote): (&str, &str),
+    is_direct: bool,
+    steps: &mut Vec<String>,
+) -> Result<Opened, Broken> {
+    if !is_direct {
+        if begin(&mut xml, local, remote).await?.1.child(ns::TLS, "starttls").is_none() {
+            return Err(Broken::Lost("the peer does not offer TLS".into()));
+        }
+        xml.send(&Element::new(ns::TLS, "starttls"));
+        if !xml.element().await?.is(ns::TLS, "proceed") {
+            return Err(Broken::Lost("the peer has refused STARTTLS".into()));
+        }
+    }
+    let chain = tls::connect(env, &mut xml, local, remote, is_direct).await?;
+    let verdict = env.config.trust.verify(&chain, remote);
+    match &verdict {
+        Ok(()) => steps.push(format!("TLS is up, and the certificate is valid for {remote}")),
+        Err(cause) if env.config.domains.allows_dialback(remote) => {
+            steps.push(format!("TLS is up; the policy accepts an invalid certificate: {cause}"))
+        }
+        Err(cause) => return Err(Broken::Lost(format!("the certificate is not valid for {remote}: {cause}"))),
+    }
+    let (id, features) = begin(&mut xml, local, remote).await?;
+    Ok(Opened { xml, id, features, has_valid_certificate: verdict.is_ok() })
+}
+
+pub(super) async fn open(env: &Env, local: &str, remote: &str, steps: &mut Vec<String>) -> Result<Opened, Broken> {
+    if !env.config.domains.is_remote(remote) {
+        return Err(Broken::NoServer(format!("the federation policy does not allow {remote}")));
+    }
+    let peers = &env.shared.peers;
+    let _permit = peers.dials.acquire().await;
+    let resolver = async || peers.resolver.get_or_try_init(async || dns::Resolver::new()).await.map_err(Broken::Lost);
+    let mut parents = std::iter::successors(Some(remote), |name| Some(name.split_once('.')?.1));
+    let (routes, allowed): (Vec<Route>, _) = match parents.find_map(|name| env.config.routes.get(name)) {
+        Some(route) => {
+            steps.push(format!("a static route replaces DNS for {remote}"));
+            (vec![route.clone()], None)
+        }
+        None => (resolver().await?.routes(remote, steps).await?, Some(&env.config.private_ranges[..])),
+    };
+    let mut errors: Vec<Broken> = Vec::new();
+    for route in routes {
+        steps.extend(errors.last().map(|error| format!("trying the next record, because {error}")));
+        let attempt = async {
+            let addresses = match route.host.parse() {
+                Ok(address) => vec![address],
+                Err(_) => resolver().await?.addresses(&route.host).await.map_err(Broken::Lost)?,
+            };
+            let (socket, address) = dns::connect(&route, addresses, allowed).await?;
+            steps.push(format!(
+                "connected to {address}, for {}",
+                if route.is_direct_tls { "direct TLS" } else { "STARTTLS" }
+            ));
+            let secured = tokio::time::timeout(
+                super::NEGOTIATION_TIMEOUT / 4,
+                secure(env, Xml::new(socket), (local, remote), route.is_direct_tls, steps),
+            );
+            secured.await.unwrap_or_else(|_| Err(Broken::Lost(format!("{address} does not answer"))))
+        };
+        match Box::pin(attempt).await {
+            Ok(opened) => return Ok(opened),
+            Err(error) => errors.push(error),
+        }
+    }
+    // The failure is permanent only if it is so at every route.
+    Err(errors.into_iter().max_by_key(|error| !error.is_permanent()).unwrap_or(Broken::Closed))
+}
+
+pub(super) async fn connect(env: &Env, queue: &BareJid, steps: &mut Vec<String>) -> Result<(Xml, Terms), Broken> {
+    let (local, remote) = (queue.local().unwrap_or_default(), queue.domain());
+    let Opened { mut xml, id, mut features, has_valid_certificate } = open(env, local, remote, steps).await?;
+    // With an invalid certificate, only DNS vouches for the peer. Its own stanzas must then come by dialback.
+    let is_bidi = has_valid_certificate && features.child(BIDI_FEATURE, "bidi").is_some();
+    if is_bidi {
+        xml.send(&Element::new(BIDI, "bidi"));
+    }
+    let mechanisms = features.child(ns::SASL, "mechanisms").into_iter().flat_map(Element::children);
+    let mut is_authenticated = mechanisms.map(Element::text).any(|name| name == "EXTERNAL");
+    if is_authenticated {
+        let identity = base64::engine::general_purpose::STANDARD.encode(local);
+        xml.send(&Element::new(ns::SASL, "auth").with("mechanism", "EXTERNAL").with_text(identity));
+        is_authenticated = xml.element().await?.is(ns::SASL, "success");
+    }
+    if is_authenticated {
+        steps.push(format!("the peer has accepted the certificate of {local}"));
+        features = begin(&mut xml, local, remote).await?.1;
+    } else {
+        steps.push(format!("the peer has not accepted the certificate of {local}; trying dialback"));
+        dialback::prove(&mut xml, local, remote, &env.key(queue, &id).await?).await?;
+        steps.push("dialback has succeeded".into());
+    }
+    let limit = features.child(ns::STREAM_LIMITS, "limits").and_then(|it| it.child(ns::STREAM_LIMITS, "max-bytes"));
+    let mut terms = Terms::new(queue.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
+    (terms.sends, terms.peer_stanza_bytes) = (true, limit.and_then(|it| it.text().trim().parse().ok()));
+    terms.senders.extend(is_bidi.then(|| remote.to_owned()));
+    if features.child(IDS, "ids").is_some() {
+        xml.send(&Element::new(IDS, "ids"));
+        terms.has_ids = true;
+    }
+    if features.child(ns::STREAM_MANAGEMENT, "sm").is_some() {
+        xml.send(&Element::new(ns::STREAM_MANAGEMENT, "enable"));
+        terms.awaits_management = true;
+    }
+    let options =
+        [(is_bidi, "bidirectional"), (terms.awaits_management, "stream management"), (terms.has_ids, "deduplication")];
+    let options: Vec<_> = options.into_iter().filter(|(is_on, _)| *is_on).map(|(_, name)| name).collect();
+    steps.push(format!(
+        "the stream is ready; options: {}",
+        if options.is_empty() { "none".into() } else { options.join(", ") }
+    ));
+    terms.steps = steps.join("\n").into();
+    Ok((xml, terms))
+}

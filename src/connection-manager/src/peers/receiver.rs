@@ -1,0 +1,104 @@
+//! The inbound direction of a stream: checks addresses (T55), and submits stanzas one batch at a time, so that they stay in order
+//! when a batch is repeated.
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use vesta_wire::forward::IngressId;
+use vesta_wire::peers::{PeerCall, ingress};
+use vesta_xmpp::hash::digest128;
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{Envelope, Flags, Jid, StanzaType};
+
+use super::session::Terms;
+use super::xml::Broken;
+use super::{Env, NEGOTIATION_TIMEOUT};
+
+/// The stream is not read while this many stanzas or bytes wait (P7).
+const WAITING_MAX: (usize, usize) = (512, 1 << 20);
+
+pub(super) struct Receiver {
+    stream: u64,
+    sequence: u64,
+    /// The id that the peer has announced for its next message.
+    pub(super) next_id: Option<String>,
+    waiting: Vec<(IngressId, Arc<Envelope>)>,
+    bytes: usize,
+    /// The peer's stanzas that were read, and those that are stored or delivered.
+    pub(super) read: u64,
+    pub(super) accepted: u64,
+    /// `read` when stream management began.
+    uncounted: u64,
+}
+
+impl Receiver {
+    pub(super) fn new(stream: u64) -> Self {
+        Self { stream, sequence: 0, next_id: None, waiting: Vec::new(), bytes: 0, read: 0, accepted: 0, uncounted: 0 }
+    }
+
+    pub(super) fn begin_counting(&mut self) {
+        self.uncounted = self.read;
+    }
+
+    /// XEP-0198's `h`.
+    pub(super) fn handled(&self) -> u32 {
+        self.accepted.saturating_sub(self.uncounted) as u32
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        self.waiting.len() < WAITING_MAX.0 && self.bytes < WAITING_MAX.1
+    }
+
+    pub(super) fn receive(&mut self, env: &Env, terms: &Terms, mut stanza: Envelope) -> Result<(), Broken> {
+        let domains = &env.config.domains;
+        if terms.senders.is_empty() {
+            return Err(Broken::refused(StreamCondition::NotAuthorized, "this stream is not authenticated"));
+        }
+        if terms.is_component() {
+            stanza.from.get_or_insert_with(|| terms.queue.clone().into());
+        }
+        let (Some(from), Some(to)) = (stanza.from.clone(), &stanza.to) else {
+            return Err(StreamCondition::ImproperAddressing.into());
+        };
+        if !terms.senders.iter().any(|domain| domain == from.domain()) {
+            tracing::warn!(peer = terms.queue.domain(), %from, "closing a stream that has sent a stanza from another domain");
+            return Err(StreamCondition::InvalidFrom.into());
+        }
+        if !terms.is_component() && !domains.is_ours(to.domain()) {
+            return Err(StreamCondition::HostUnknown.into());
+        }
+        let is_ours = |entity: &Jid| entity.domain() != from.domain() && domains.is_ours(entity.domain());
+        stanza.take_out_impersonations(is_ours).map_err(|error| Broken::Refused(error.into()))?;
+        self.read += 1;
+        // The domain is part of the key, so that no peer can suppress another's messages.
+        let id = self.next_id.take().filter(|_| matches!(stanza.kind, StanzaType::Message(_)));
+        self.push(id.map(|id| digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64), stanza);
+        Ok(())
+    }
+
+    pub(super) fn push(&mut self, key: Option<u64>, stanza: Envelope) {
+        self.sequence += 1;
+        self.bytes += stanza.weight();
+        self.waiting.push((key.map_or(ingress(self.stream, self.sequence), |key| ingress(key, 1)), Arc::new(stanza)));
+    }
+
+    /// Submits what waits. The future yields the count to accept, or `None` if no router has taken the batch.
+    pub(super) fn submit(&mut self, env: &Env, terms: &Terms) -> Option<BoxFuture<'static, Option<u64>>> {
+        if self.waiting.is_empty() {
+            self.accepted = self.read;
+            return None;
+        }
+        let (stanzas, read, uplink) = (std::mem::take(&mut self.waiting), self.read, env.shared.uplink.clone());
+        let (queue, authentication) = (terms.queue.clone(), terms.authentication.clone());
+        self.bytes = 0;
+        let call = move |is_repeated: bool| {
+            let mut stanzas = stanzas.clone();
+            stanzas
+                .iter_mut()
+                .filter(|_| is_repeated)
+                .for_each(|(_, stanza)| Arc::make_mut(stanza).flags.set(Flags::REPEATED));
+            PeerCall::Submit { stanzas, authentication: authentication.clone() }
+        };
+        Some(Box::pin(async move { uplink.call_queue(&queue, NEGOTIATION_TIMEOUT, call).await.map(|_| read) }))
+    }
+}

@@ -1,0 +1,132 @@
+//! The outbound direction of a stream: which batches of the queue are written, and which of them the peer has.
+
+use std::collections::VecDeque;
+use std::io::Write;
+use std::sync::Arc;
+
+use vesta_wire::peers::{PeerReply, Poll};
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{Envelope, management};
+
+use super::session::{IDS, Terms};
+
+/// No further batch is fetched while this many stanzas are unacknowledged.
+const UNACKNOWLEDGED_MAX: u64 = 1_024;
+
+pub(super) struct Sender {
+    pub(super) poll: Poll,
+    /// Stanzas that were written since stream management began, and those that the peer has acknowledged.
+    sent: u64,
+    acknowledged: u64,
+    /// Each unacknowledged batch, with `sent` after it.
+    batches: VecDeque<(u64, u64)>,
+    /// The last stored message that was written. A new leader sends it again if the acknowledgement has not reached the database.
+    position: u64,
+}
+
+impl Sender {
+    pub(super) fn new(poll: Poll) -> Self {
+        Self { poll, sent: 0, acknowledged: 0, batches: VecDeque::new(), position: 0 }
+    }
+
+    pub(super) fn unacknowledged(&self) -> u64 {
+        self.sent - self.acknowledged
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        self.unacknowledged() < UNACKNOWLEDGED_MAX
+    }
+
+    /// Writes a batch. Returns the stanzas that exceed the peer's limit.
+    pub(super) fn write(
+        &mut self,
+        reply: PeerReply,
+        terms: &Terms,
+        is_managed: bool,
+        out: &mut Vec<u8>,
+    ) -> Vec<Arc<Envelope>> {
+        if reply.lease != self.poll.lease {
+            (self.poll.lease, self.poll.acknowledged) = (reply.lease, 0);
+            self.batches.clear();
+        }
+        self.poll.received = reply.batch;
+        let (mut too_large, is_empty) = (Vec::new(), reply.stanzas.is_empty());
+        for queued in reply.stanzas {
+            // One instance of a component may get older messages when another one is lost.
+            if !terms.is_component() && (1..=self.position).contains(&queued.position) {
+                continue;
+            }
+            self.position = self.position.max(queued.position);
+            let start = out.len();
+            if let Some(id) = queued.id.filter(|_| terms.has_ids) {
+                write!(out, "<id xmlns='{IDS}' value='{id:x}'/>").expect("a vector takes any bytes");
+            }
+            queued.stanza.write(out, None);
+            if terms.peer_stanza_bytes.is_some_and(|limit| out.len() - start > limit) {
+                out.truncate(start);
+                too_large.push(queued.stanza);
+            } else {
+                self.sent += 1;
+            }
+        }
+        if !is_empty {
+            self.batches.push_back((reply.batch, self.sent));
+            if is_managed {
+                management::write_request(out);
+            }
+        }
+        self.advance(self.acknowledged);
+        too_large
+    }
+
+    /// Without stream management, a stanza counts as delivered once the socket has it.
+    pub(super) fn flushed(&mut self) {
+        self.advance(self.sent);
+    }
+
+    /// The peer's `<a/>`.
+    pub(super) fn acknowledge(&mut self, handled: u32) -> Result<(), StreamCondition> {
+        let count = self.acknowledged + u64::from(handled.wrapping_sub(self.acknowledged as u32));
+        if count > self.sent {
+            return Err(StreamCondition::UndefinedCondition);
+        }
+        self.advance(count);
+        Ok(())
+    }
+
+    fn advance(&mut self, count: u64) {
+        self.acknowledged = count;
+        while let Some((batch, _)) = self.batches.pop_front_if(|(_, sent)| *sent <= count) {
+            self.poll.acknowledged = batch;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_wire::peers::Queued;
+    use vesta_xmpp::{BareJid, MessageType, StanzaType};
+
+    use super::*;
+
+    #[test]
+    fn a_new_leaders_retransmission_is_not_written_again_and_waits_for_the_first_copy() {
+        let (mut sender, mut out) = (Sender::new(Poll::default()), Vec::new());
+        let terms = Terms::new(BareJid::parse("a.example@b.example").unwrap(), "certificate");
+        let queued = |position| Queued {
+            id: None,
+            position,
+            stanza: Envelope::new(StanzaType::Message(MessageType::Chat)).into(),
+        };
+        for (lease, positions) in [(7, &[1, 2][..]), (9, &[1, 2, 3])] {
+            let stanzas = positions.iter().copied().map(queued).collect();
+            sender.write(PeerReply { lease, batch: 1, stanzas, key: String::new() }, &terms, true, &mut out);
+        }
+        assert_eq!(String::from_utf8(out).unwrap().matches("<message").count(), 3);
+        sender.acknowledge(2).unwrap();
+        assert_eq!(sender.poll.acknowledged, 0);
+        sender.acknowledge(3).unwrap();
+        assert_eq!((sender.poll.lease, sender.poll.acknowledged), (9, 1));
+        assert!(sender.acknowledge(4).is_err());
+    }
+}

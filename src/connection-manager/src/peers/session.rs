@@ -1,0 +1,412 @@
+//! An established stream with a server or a component. Acknowledgements follow XEP-0198, without resumption: after a loss, the queue
+//! sends the unacknowledged stanzas on a new stream.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::{BoxFuture, OptionFuture};
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, sleep_until};
+use vesta_wire::peers::{PeerCall, PeerReply, Poll};
+use vesta_xmpp::management::{self, Command};
+use vesta_xmpp::scan::Item;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, Element, Envelope, StanzaError, ns};
+
+use super::dialback::{self, Request};
+use super::receiver::Receiver;
+use super::sender::Sender;
+use super::tls::Chain;
+use super::xml::{Broken, Xml};
+use super::{Env, NEGOTIATION_TIMEOUT, queue_of};
+use crate::connection::limits::Bucket;
+use crate::metrics::LimitLabel;
+
+/// XEP-0288.
+pub(super) const BIDI: &str = "urn:xmpp:bidi";
+pub(super) const BIDI_FEATURE: &str = "urn:xmpp:features:bidi";
+/// Vesta's extension: `<id/>` precedes a message, so that the receiver recognises it on another stream.
+pub(super) const IDS: &str = "urn:vesta:federation";
+
+const TICK: Duration = Duration::from_secs(20);
+const KEEPALIVE: Duration = Duration::from_secs(120);
+/// How long the peer may take to read or to acknowledge.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the peer has to send its end tag after this side's.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Authenticated domains, and dialback requests in progress, per stream.
+const SENDERS_MAX: usize = 64;
+const DIALBACKS_MAX: usize = 8;
+/// The stream is not read while the peer leaves this much unread.
+const OUTPUT_MAX: usize = 8 << 20;
+
+/// The outcome of a negotiation.
+pub(super) struct Terms {
+    pub(super) queue: BareJid,
+    pub(super) authentication: Arc<str>,
+    pub(super) steps: Arc<str>,
+    pub(super) is_incoming: bool,
+    /// The domains that the peer may send from.
+    pub(super) senders: Vec<String>,
+    /// Whether the stream serves the queue.
+    pub(super) sends: bool,
+    /// Whether it will, once it is clear whether the peer enables stream management.
+    pub(super) may_send: bool,
+    /// This side has sent `<enable/>`.
+    pub(super) awaits_management: bool,
+    pub(super) has_ids: bool,
+    pub(super) peer_stanza_bytes: Option<usize>,
+    /// The stream's id and the peer's certificates, for dialback requests.
+    pub(super) dialback: Option<(String, Chain)>,
+    /// An element that the negotiation has read and left to the session.
+    pub(super) first: Option<Element>,
+    /// Written after a component's `<handshake/>`.
+    pub(super) greeting: Option<Vec<Envelope>>,
+}
+
+impl Terms {
+    pub(super) fn new(queue: BareJid, authentication: &str) -> Self {
+        let (steps, senders, peer_stanza_bytes, dialback, first, greeting) = Default::default();
+        let [is_incoming, sends, may_send, awaits_management, has_ids] = [false; 5];
+        let authentication = authentication.into();
+        Self {
+            queue,
+            authentication,
+            steps,
+            is_incoming,
+            senders,
+            sends,
+            may_send,
+            awaits_management,
+            has_ids,
+            peer_stanza_bytes,
+            dialback,
+            first,
+            greeting,
+        }
+    }
+
+    pub(super) fn is_component(&self) -> bool {
+        self.queue.local().is_none()
+    }
+}
+
+struct Session {
+    env: Env,
+    xml: Xml,
+    terms: Terms,
+    sender: Sender,
+    receiver: Receiver,
+    is_managed: bool,
+    /// The count of stanzas at the peer's last `<r/>`, until it is answered in full.
+    requested: Option<u64>,
+    submitting: Option<BoxFuture<'static, Option<u64>>>,
+    polling: Option<BoxFuture<'static, Option<PeerReply>>>,
+    dialbacks: FuturesUnordered<BoxFuture<'static, (Request, bool)>>,
+    rates: [Bucket; 2],
+    paused_until: Instant,
+    /// The last stanza in either direction, the last progress of the output, and the last keepalive.
+    used_at: Instant,
+    progressed_at: Instant,
+    pinged_at: Instant,
+    /// Set once this side has sent its end tag.
+    closes_at: Option<Instant>,
+}
+
+pub(super) async fn run(env: Env, xml: Xml, mut terms: Terms) {
+    let (stream, now) = (crate::random::number(), Instant::now());
+    if terms.is_incoming {
+        terms.steps = "the peer has opened a bidirectional stream, with a valid certificate".into();
+    }
+    let poll =
+        Poll { stream, authentication: terms.authentication.clone(), steps: terms.steps.clone(), ..Poll::default() };
+    let mut session = Session {
+        rates: [Bucket::new(env.config.stanza_rate, now), Bucket::new(env.config.byte_rate, now)],
+        env,
+        xml,
+        terms,
+        sender: Sender::new(poll),
+        receiver: Receiver::new(stream),
+        is_managed: false,
+        requested: None,
+        submitting: None,
+        polling: None,
+        dialbacks: FuturesUnordered::new(),
+        paused_until: now,
+        used_at: now,
+        progressed_at: now,
+        pinged_at: now,
+        closes_at: None,
+    };
+    let Err(cause) = session.serve().await;
+    Box::pin(session.finish(cause)).await;
+}
+
+impl Session {
+    async fn serve(&mut self) -> Result<std::convert::Infallible, Broken> {
+        if !self.terms.senders.is_empty() {
+            self.xml.set_stanza_limit(self.env.config.stanza_bytes);
+        }
+        self.terms.first.take().map_or(Ok(()), |element| self.element(&element))?;
+        let (stop, mut tick) = (self.env.shared.peers.stop.clone(), Instant::now() + TICK);
+        loop {
+            let mut may_read = false;
+            // A component's stanzas wait until it has been told of its handshake.
+            while !may_read
+                && self.receiver.has_room()
+                && self.xml.output.len() < OUTPUT_MAX
+                && self.terms.greeting.is_none()
+            {
+                match self.xml.scan()? {
+                    Some(item) => self.item(item)?,
+                    None => may_read = true,
+                }
+            }
+            self.start_calls();
+            let is_paused = self.paused_until > Instant::now();
+            let wake_at = [Some(tick), self.closes_at, is_paused.then_some(self.paused_until)]
+                .into_iter()
+                .flatten()
+                .min()
+                .unwrap_or(tick);
+            tokio::select! {
+                bytes = self.xml.transfer(may_read && !is_paused) => self.charge(0, bytes?),
+                Some(accepted) = OptionFuture::from(self.submitting.as_mut()) => {
+                    // After a failure, `finish` must not acknowledge later stanzas.
+                    self.submitting = accepted.is_none().then(|| Box::pin(async { None }) as _);
+                    self.receiver.accepted = accepted.ok_or_else(Broken::no_router)?;
+                    self.answer_request();
+                }
+                Some(reply) = OptionFuture::from(self.polling.as_mut()) => {
+                    self.polling = None;
+                    self.polled(reply.ok_or_else(Broken::no_router)?)?;
+                }
+                Some((request, is_valid)) = self.dialbacks.next() => self.checked(request, is_valid)?,
+                () = stop.cancelled(), if self.closes_at.is_none() => self.begin_closing(),
+                () = sleep_until(wake_at) => {
+                    tick = Instant::now() + TICK;
+                    self.check_timeouts()?;
+                }
+            }
+        }
+    }
+
+    fn start_calls(&mut self) {
+        if self.submitting.is_none() {
+            self.submitting = self.receiver.submit(&self.env, &self.terms);
+            if self.submitting.is_none() {
+                self.answer_request();
+            }
+        }
+        if self.xml.output.is_empty() && !self.is_managed {
+            self.sender.flushed();
+        }
+        if self.xml.output.is_empty() && self.sender.unacknowledged() == 0 && !self.terms.awaits_management {
+            self.progressed_at = Instant::now();
+        }
+        let is_ready = self.terms.sends && !self.terms.awaits_management && self.closes_at.is_none();
+        if is_ready && self.polling.is_none() && self.xml.output.is_empty() && self.sender.has_room() {
+            let (uplink, queue, poll) =
+                (self.env.shared.uplink.clone(), self.terms.queue.clone(), self.sender.poll.clone());
+            self.polling = Some(Box::pin(async move {
+                uplink.call_queue(&queue, NEGOTIATION_TIMEOUT, |_| PeerCall::Poll(poll.clone())).await
+            }));
+        }
+    }
+
+    fn polled(&mut self, reply: PeerReply) -> Result<(), Broken> {
+        if reply.lease == 0 {
+            self.terms.sends = false;
+            // A bidirectional stream stays, because the peer may be sending on it.
+            match self.terms.is_component() {
+                true => return Err(Broken::refused(StreamCondition::Conflict, "the component has too many instances")),
+                false if self.terms.senders.is_empty() => self.begin_closing(),
+                false => {}
+            }
+            return Ok(());
+        }
+        // Only now do stanzas reach this instance.
+        if let Some(greeting) = self.terms.greeting.take() {
+            self.xml.write("<handshake/>");
+            greeting.iter().for_each(|stanza| stanza.write(&mut self.xml.output, None));
+        }
+        if !reply.stanzas.is_empty() {
+            self.used_at = Instant::now();
+        }
+        for stanza in self.sender.write(reply, &self.terms, self.is_managed, &mut self.xml.output) {
+            let error =
+                StanzaError::new(Condition::PolicyViolation).with_text("That server refuses a stanza of this size.");
+            stanza.error(&error).into_iter().for_each(|error| self.receiver.push(None, error));
+        }
+        Ok(())
+    }
+
+    fn item(&mut self, item: Item) -> Result<(), Broken> {
+        self.charge(1, 0);
+        match item {
+            Item::Stanza(stanza) => self.receiver.receive(&self.env, &self.terms, stanza)?,
+            // Its sender's address may be the malformed part, so it cannot be answered.
+            Item::Rejected(rejected) if !self.terms.senders.is_empty() => {
+                tracing::debug!(peer = self.terms.queue.domain(), error = %rejected.error, "dropped a malformed stanza");
+                (self.receiver.read, self.receiver.next_id) = (self.receiver.read + 1, None);
+            }
+            Item::Element(element) => return self.element(&element),
+            _ => return Err(StreamCondition::NotAuthorized.into()),
+        }
+        self.used_at = Instant::now();
+        self.terms.sends |= std::mem::take(&mut self.terms.may_send);
+        Ok(())
+    }
+
+    fn element(&mut self, element: &Element) -> Result<(), Broken> {
+        let is_authenticated = !self.terms.senders.is_empty();
+        match (element.namespace(), element.name()) {
+            (IDS, "id") => self.receiver.next_id = element.attribute("value").map(str::to_owned),
+            (IDS, "ids") => self.terms.has_ids = true,
+            (ns::STREAM_MANAGEMENT, name @ ("enabled" | "failed")) if self.terms.awaits_management => {
+                (self.terms.awaits_management, self.is_managed) = (false, name == "enabled");
+                self.receiver.begin_counting();
+            }
+            (dialback::NAMESPACE, _)
+                if self.dialbacks.len() < DIALBACKS_MAX && self.terms.senders.len() < SENDERS_MAX =>
+            {
+                let (id, chain) = self.terms.dialback.clone().unwrap_or_default();
+                let request = Request::read(&self.env, element, &chain)?;
+                if request.authenticates() && !self.terms.is_incoming {
+                    return Err(StreamCondition::UnsupportedStanzaType.into());
+                }
+                self.dialbacks.push(Box::pin(request.check(self.env.clone(), id)));
+            }
+            _ if self.closes_at.is_some() && element.name() != "a" => {}
+            _ => match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
+                Command::Enable { .. } if is_authenticated && !self.is_managed && !self.terms.sends => {
+                    management::write_enabled(&mut self.xml.output, None);
+                    self.receiver.begin_counting();
+                    (self.is_managed, self.terms.sends) = (true, std::mem::take(&mut self.terms.may_send));
+                }
+                Command::Request if self.is_managed => self.requested = Some(self.receiver.read),
+                Command::Answer { handled } if self.is_managed => {
+                    self.sender.acknowledge(handled)?;
+                    self.progressed_at = Instant::now();
+                }
+                _ => management::write_failed(&mut self.xml.output, Condition::UnexpectedRequest, None),
+            },
+        }
+        Ok(())
+    }
+
+    /// Reports what is accepted so far, and again later until the request is covered.
+    fn answer_request(&mut self) {
+        if self.requested.is_some() && self.closes_at.is_none() {
+            management::write_answer(&mut self.xml.output, self.receiver.handled());
+            self.requested.take_if(|count| *count <= self.receiver.accepted);
+        }
+    }
+
+    fn checked(&mut self, request: Request, is_valid: bool) -> Result<(), Broken> {
+        if self.closes_at.is_some() {
+            return Ok(());
+        }
+        request.answer(&mut self.xml, is_valid);
+        if !request.authenticates() {
+            return Ok(());
+        }
+        if !is_valid {
+            return if self.terms.senders.is_empty() { Err(Broken::Closed) } else { Ok(()) };
+        }
+        if self.terms.senders.is_empty() {
+            let queue = queue_of(&request.local, &request.remote)?;
+            // The certificate that allows sending was checked for the header's domains.
+            self.terms.may_send &= queue == self.terms.queue;
+            (self.terms.queue, self.terms.authentication) =
+                (queue, if request.is_certified { "certificate" } else { "dialback" }.into());
+            self.xml.set_stanza_limit(self.env.config.stanza_bytes);
+        }
+        self.terms.senders.push(request.remote);
+        Ok(())
+    }
+
+    /// Components are trusted, and have no rate limit.
+    fn charge(&mut self, stanzas: usize, bytes: usize) {
+        let (now, [stanza_bucket, byte_bucket]) = (Instant::now(), &mut self.rates);
+        let wait = stanza_bucket.take(self.env.config.stanza_rate, stanzas as f64, now);
+        let wait = wait.max(byte_bucket.take(self.env.config.byte_rate, bytes as f64, now));
+        if !wait.is_zero() && !self.terms.is_component() {
+            self.env.shared.metrics.limit(LimitLabel::Rate);
+            self.paused_until = now + wait;
+        }
+    }
+
+    fn check_timeouts(&mut self) -> Result<(), Broken> {
+        let now = Instant::now();
+        self.env = Env::of(&self.env.shared).ok_or(StreamCondition::HostGone)?;
+        let is_anonymous = self.terms.is_incoming && self.terms.senders.is_empty();
+        let idle_timeout = if is_anonymous { 2 * NEGOTIATION_TIMEOUT } else { self.env.config.idle_timeout };
+        let is_denied = !is_anonymous && !self.env.config.domains.is_remote(self.terms.queue.domain());
+        match self.closes_at {
+            Some(deadline) if now >= deadline => return Err(Broken::Closed),
+            Some(_) => {}
+            None if now > self.progressed_at + PROGRESS_TIMEOUT => {
+                return Err(StreamCondition::ConnectionTimeout.into());
+            }
+            None if !self.terms.is_component() && (is_denied || now > self.used_at + idle_timeout) => {
+                self.begin_closing()
+            }
+            None if self.is_managed && self.sender.unacknowledged() > 0 => {
+                management::write_request(&mut self.xml.output)
+            }
+            None if now > self.used_at.max(self.pinged_at) + KEEPALIVE => {
+                self.pinged_at = now;
+                self.xml.write(" ");
+            }
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Stanzas that the peer has sent meanwhile are still processed (RFC 6120 §4.4).
+    fn begin_closing(&mut self) {
+        if self.is_managed {
+            management::write_answer(&mut self.xml.output, self.receiver.handled());
+        }
+        self.xml.write_end(&Broken::Closed);
+        (self.closes_at, self.polling) = (Some(Instant::now() + CLOSE_TIMEOUT), None);
+    }
+
+    async fn finish(mut self, cause: Broken) {
+        match self.terms.is_component() {
+            true => tracing::info!(component = %self.terms.queue, %cause, "a component has disconnected"),
+            false => tracing::debug!(queue = %self.terms.queue, %cause, "a stream with another server has ended"),
+        }
+        self.polling = None;
+        if self.terms.sends {
+            let is_rejected =
+                matches!(&cause, Broken::Peer(error) if error.condition == StreamCondition::PolicyViolation);
+            let call = match self.sender.poll.lease {
+                0 if !self.terms.is_incoming && !self.terms.is_component() => PeerCall::Failed {
+                    steps: format!("{}\nfailed: {cause}", self.terms.steps).into(),
+                    is_permanent: false,
+                },
+                _ => PeerCall::Poll(Poll { is_closed: true, is_rejected, ..self.sender.poll.clone() }),
+            };
+            // Without an answer, the router gives the stream up by itself.
+            self.env.shared.uplink.call_queue(&self.terms.queue, CLOSE_TIMEOUT, |_| call.clone()).await;
+        }
+        // A peer without stream management will not send these again.
+        while let Some(batch) = self.submitting.take().or_else(|| self.receiver.submit(&self.env, &self.terms)) {
+            let Some(accepted) = batch.await else {
+                return tracing::warn!(queue = %self.terms.queue, "no router has taken a peer's last stanzas; they may be lost");
+            };
+            self.receiver.accepted = accepted;
+        }
+        if self.closes_at.is_some() {
+            return self.xml.shut_down().await;
+        }
+        if self.is_managed {
+            management::write_answer(&mut self.xml.output, self.receiver.handled());
+        }
+        self.xml.close(&cause).await;
+    }
+}

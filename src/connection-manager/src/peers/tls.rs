@@ -1,0 +1,189 @@
+//! TLS with other servers. The handshake accepts any certificate whose key the peer holds. The chain is checked afterwards, when the
+//! peer's domain and so its policy are known (T53).
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{Resumption, WebPkiServerVerifier};
+use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{Acceptor, NoServerSessionStorage};
+use rustls::sign::SingleCertAndKey;
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, ServerConfig,
+    SignatureScheme,
+};
+use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
+
+use super::Env;
+use super::dns::ascii;
+use super::xml::{Broken, Xml};
+use crate::TlsError;
+
+const ALPN: &[u8] = b"xmpp-server";
+
+pub(super) type Chain = Vec<CertificateDer<'static>>;
+
+/// The trusted CAs.
+#[derive(Clone, Debug)]
+pub struct Trust {
+    verifier: Option<Arc<WebPkiServerVerifier>>,
+    provider: Arc<CryptoProvider>,
+}
+
+impl Trust {
+    /// The system's CAs, and those in these PEM files.
+    ///
+    /// # Errors
+    /// A file is unreadable, or has no usable certificate.
+    pub fn load(files: &[PathBuf]) -> Result<Self, TlsError> {
+        let (mut roots, provider) = (RootCertStore::empty(), Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        for path in files {
+            let pem = std::fs::read(path).map_err(|source| TlsError::File { path: path.clone(), source })?;
+            let pem = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&pem);
+            if roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten()).0 == 0 {
+                return Err(TlsError::Content { path: path.clone(), reason: "holds no PEM certificate".into() });
+            }
+        }
+        // Without any CA there is no verifier, and no certificate is valid.
+        Ok(Self {
+            verifier: WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build().ok(),
+            provider,
+        })
+    }
+
+    /// Checks a chain as a server's, also if the peer was the TLS client: public CAs issue no client certificates.
+    pub(super) fn verify(&self, chain: &Chain, domain: &str) -> Result<(), String> {
+        let (own, intermediates) = chain.split_first().ok_or("there is none")?;
+        let verifier = self.verifier.as_ref().ok_or("this system trusts no CA; set federation.ca")?;
+        let name = ServerName::try_from(ascii(domain)).map_err(|error| error.to_string())?;
+        match verifier.verify_server_cert(own, intermediates, &name, &[], UnixTime::now()) {
+            Ok(_) => Ok(()),
+            Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
+                Err("it is self-signed, or its CA is not trusted".into())
+            }
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Deferred(Arc<CryptoProvider>);
+
+macro_rules! check_signatures {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signature: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            verify_tls12_signature(message, certificate, signature, &self.0.signature_verification_algorithms)
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signature: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            verify_tls13_signature(message, certificate, signature, &self.0.signature_verification_algorithms)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            self.0.signature_verification_algorithms.supported_schemes()
+        }
+    };
+}
+
+impl ServerCertVerifier for Deferred {
+    fn verify_server_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    check_signatures!();
+}
+
+impl ClientCertVerifier for Deferred {
+    fn client_auth_mandatory(&self) -> bool {
+        false
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        Ok(ClientCertVerified::assertion())
+    }
+
+    check_signatures!();
+}
+
+fn failed(error: impl std::fmt::Display) -> Broken {
+    Broken::Lost(format!("the TLS handshake has failed: {error}"))
+}
+
+/// The handshake as server. Without `local`, the peer's SNI chooses the certificate.
+pub(super) async fn accept(env: &Env, xml: &mut Xml, local: Option<&str>) -> Result<Chain, Broken> {
+    let started = LazyConfigAcceptor::new(Acceptor::default(), xml.take_io().await?).await.map_err(failed)?;
+    let (hello, provider) = (started.client_hello(), &env.config.trust.provider);
+    let identity =
+        env.shared.certificates.for_domain(local.or(hello.server_name()).unwrap_or_default()).identity.clone();
+    let mut config = ServerConfig::builder_with_provider(provider.clone())
+        .with_safe_default_protocol_versions()
+        .map_err(failed)?
+        .with_client_cert_verifier(Arc::new(Deferred(provider.clone())))
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
+    (config.session_storage, config.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
+    config
+        .alpn_protocols
+        .extend(hello.alpn().into_iter().flatten().find(|protocol| *protocol == ALPN).map(<[u8]>::to_vec));
+    let stream = started.into_stream(Arc::new(config)).await.map_err(failed)?;
+    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+    *xml = Xml::new(stream);
+    Ok(chain)
+}
+
+/// The handshake as client, with the certificate of `local`.
+pub(super) async fn connect(
+    env: &Env,
+    xml: &mut Xml,
+    local: &str,
+    remote: &str,
+    is_direct: bool,
+) -> Result<Chain, Broken> {
+    let provider = &env.config.trust.provider;
+    let mut config = ClientConfig::builder_with_provider(provider.clone())
+        .with_safe_default_protocol_versions()
+        .map_err(failed)?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(Deferred(provider.clone())))
+        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(
+            env.shared.certificates.for_domain(local).identity.clone(),
+        )));
+    config.resumption = Resumption::disabled();
+    config.alpn_protocols.extend(is_direct.then(|| ALPN.to_vec()));
+    let name =
+        ServerName::try_from(ascii(remote)).map_err(|_| Broken::NoServer(format!("{remote} is not a DNS name")))?;
+    let stream = TlsConnector::from(Arc::new(config)).connect(name, xml.take_io().await?).await.map_err(failed)?;
+    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+    *xml = Xml::new(stream);
+    Ok(chain)
+}

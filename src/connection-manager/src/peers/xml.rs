@@ -1,0 +1,250 @@
+//! A connection that carries an XML stream. It owns no buffer while it is idle.
+
+use std::fmt;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use vesta_xmpp::scan::{Item, Limits, Scanner, StreamHeader};
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{Element, StreamError, escape_into, ns};
+
+use crate::connection::input::poll_read;
+
+pub(super) const END_TAG: &[u8] = b"</stream:stream>";
+
+pub(super) trait Io: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Io for T {}
+
+/// Why a stream has ended, or has not begun.
+#[derive(Debug)]
+pub(super) enum Broken {
+    /// The peer has sent its end tag.
+    Closed,
+    /// The peer has sent this error.
+    Peer(StreamError),
+    /// This side sends this error.
+    Refused(StreamError),
+    /// There is no connection any more.
+    Lost(String),
+    /// The domain has no server that may be contacted.
+    NoServer(String),
+}
+
+impl Broken {
+    pub(super) fn refused(condition: StreamCondition, text: impl Into<String>) -> Self {
+        Broken::Refused(StreamError::new(condition).with_text(text))
+    }
+
+    pub(super) fn no_router() -> Self {
+        Self::refused(StreamCondition::InternalServerError, "no session router answers")
+    }
+
+    pub(super) fn is_permanent(&self) -> bool {
+        match self {
+            Broken::Peer(error) => matches!(error.condition, StreamCondition::HostUnknown | StreamCondition::HostGone),
+            other => matches!(other, Broken::NoServer(_)),
+        }
+    }
+}
+
+impl From<StreamCondition> for Broken {
+    fn from(condition: StreamCondition) -> Self {
+        Broken::Refused(condition.into())
+    }
+}
+
+impl From<std::io::Error> for Broken {
+    fn from(error: std::io::Error) -> Self {
+        Broken::Lost(error.to_string())
+    }
+}
+
+impl fmt::Display for Broken {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = |error: &StreamError| {
+            error.text.iter().flat_map(|text| text.chars()).filter(|it| !it.is_control()).take(300).collect::<String>()
+        };
+        match self {
+            Broken::Closed => formatter.write_str("the peer has closed the stream"),
+            Broken::Peer(error) => write!(formatter, "the peer has sent <{}/> {}", error.condition.name(), text(error)),
+            Broken::Refused(error) => write!(formatter, "{} ({})", text(error), error.condition.name()),
+            Broken::Lost(cause) | Broken::NoServer(cause) => formatter.write_str(cause),
+        }
+    }
+}
+
+pub(super) struct Xml {
+    io: Box<dyn Io>,
+    scanner: Scanner,
+    /// Bytes that were read, and how many of them are scanned.
+    input: (Vec<u8>, usize),
+    /// Bytes to write, and how many of them are written.
+    pub(super) output: Vec<u8>,
+    written: usize,
+    has_header: bool,
+}
+
+impl Xml {
+    pub(super) fn new(io: impl Io + 'static) -> Self {
+        let scanner = Scanner::new(Limits::BEFORE_AUTHENTICATION);
+        Self { io: Box::new(io), scanner, input: Default::default(), output: Vec::new(), written: 0, has_header: false }
+    }
+
+    /// Begins a new stream on the same connection.
+    pub(super) fn restart(&mut self) {
+        (self.scanner, self.has_header) = (Scanner::new(Limits::BEFORE_AUTHENTICATION), false);
+    }
+
+    /// Takes the connection out for a TLS handshake. Data that came before the handshake must not count as protected (T6).
+    pub(super) async fn take_io(&mut self) -> Result<Box<dyn Io>, Broken> {
+        self.flush().await?;
+        if !self.input.0[self.input.1..].trim_ascii().is_empty() {
+            return Err(Broken::Lost("the peer has sent data before the TLS handshake".into()));
+        }
+        Ok(std::mem::replace(self, Self::new(tokio::io::empty())).io)
+    }
+
+    pub(super) fn set_stanza_limit(&mut self, stanza_bytes: usize) {
+        self.scanner.set_limits(Limits { stanza_bytes, ..Limits::AUTHENTICATED });
+    }
+
+    pub(super) fn write_header(&mut self, namespace: &str, attributes: &[(&str, Option<&str>)]) {
+        self.write(&format!("<?xml version='1.0'?><stream:stream xmlns:stream='{}' xmlns='{namespace}'", ns::STREAM));
+        if namespace == ns::SERVER {
+            self.write(" xmlns:db='jabber:server:dialback' version='1.0'");
+        }
+        self.write_attributes(attributes);
+        self.write(">");
+        self.has_header = true;
+    }
+
+    pub(super) fn write_attributes(&mut self, attributes: &[(&str, Option<&str>)]) {
+        for (name, value) in attributes.iter().filter_map(|(name, value)| Some((name, (*value)?))) {
+            self.write(&format!(" {name}='"));
+            escape_into(&mut self.output, value);
+            self.write("'");
+        }
+    }
+
+    pub(super) fn write(&mut self, text: &str) {
+        self.output.extend_from_slice(text.as_bytes());
+    }
+
+    pub(super) fn send(&mut self, element: &Element) {
+        element.write(&mut self.output, ns::SERVER);
+    }
+
+    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Broken>> {
+        while self.written < self.output.len() {
+            match ready!(Pin::new(&mut self.io).poll_write(cx, &self.output[self.written..]))? {
+                0 => return Poll::Ready(Err(std::io::Error::from(std::io::ErrorKind::WriteZero).into())),
+                count => self.written += count,
+            }
+        }
+        ready!(Pin::new(&mut self.io).poll_flush(cx))?;
+        (self.output, self.written) = (Vec::new(), 0);
+        Poll::Ready(Ok(()))
+    }
+
+    async fn flush(&mut self) -> Result<(), Broken> {
+        std::future::poll_fn(|cx| self.poll_flush(cx)).await
+    }
+
+    /// Writes and reads at once, until the output is flushed or, with `may_read`, there is input to [scan](Xml::scan). Returns how
+    /// many bytes it has read. It can be cancelled.
+    pub(super) async fn transfer(&mut self, may_read: bool) -> Result<usize, Broken> {
+        std::future::poll_fn(|cx| {
+            if !self.output.is_empty() && self.poll_flush(cx)?.is_ready() {
+                return Poll::Ready(Ok(0));
+            }
+            if !may_read {
+                return Poll::Pending;
+            }
+            let bytes = ready!(poll_read(&mut self.io, cx, <[u8]>::to_vec))?;
+            self.input = (bytes, 0);
+            Poll::Ready(
+                Some(self.input.0.len())
+                    .filter(|count| *count > 0)
+                    .ok_or_else(|| Broken::Lost("the peer has closed the connection".into())),
+            )
+        })
+        .await
+    }
+
+    /// The next item in the input. It must have returned `None` before more is read.
+    pub(super) fn scan(&mut self) -> Result<Option<Item>, Broken> {
+        let mut rest = &self.input.0[self.input.1..];
+        let item = self.scanner.next(&mut rest).map_err(|error| Broken::Refused(error.into()))?;
+        self.input.1 = self.input.0.len() - rest.len();
+        match item {
+            Some(Item::Close) => Err(Broken::Closed),
+            Some(Item::Element(error)) if error.is(ns::STREAM, "error") => {
+                Err(Broken::Peer(StreamError::from_element(&error)))
+            }
+            None => {
+                self.input = Default::default();
+                Ok(None)
+            }
+            item => Ok(item),
+        }
+    }
+
+    pub(super) async fn next(&mut self) -> Result<Item, Broken> {
+        loop {
+            if let Some(item) = self.scan()? {
+                return Ok(item);
+            }
+            self.transfer(true).await?;
+        }
+    }
+
+    pub(super) async fn header(&mut self, namespace: &str) -> Result<StreamHeader, Broken> {
+        match self.next().await? {
+            Item::Open(header) if header.content_namespace == namespace => Ok(header),
+            _ => Err(StreamCondition::InvalidNamespace.into()),
+        }
+    }
+
+    /// The next element of a negotiation.
+    pub(super) async fn element(&mut self) -> Result<Element, Broken> {
+        match self.next().await? {
+            Item::Element(element) => Ok(element),
+            _ => Err(Broken::refused(StreamCondition::NotAuthorized, "a stanza came before authentication")),
+        }
+    }
+
+    /// Writes this side's error, if that is the cause, and the end tag.
+    pub(super) fn write_end(&mut self, cause: &Broken) {
+        if !self.has_header {
+            self.write_header(ns::SERVER, &[]);
+        }
+        if let Broken::Refused(error) = cause {
+            error.write(&mut self.output);
+        }
+        self.output.extend_from_slice(END_TAG);
+    }
+
+    pub(super) async fn close(&mut self, cause: &Broken) {
+        if !matches!(cause, Broken::Lost(_)) {
+            self.write_end(cause);
+            self.shut_down().await;
+        }
+    }
+
+    /// Reads on for a moment, because a socket that is closed with unread input is reset, and the peer would miss the error.
+    pub(super) async fn shut_down(&mut self) {
+        let farewell = async {
+            self.flush().await?;
+            self.io.shutdown().await?;
+            for _ in 0..32 {
+                self.transfer(true).await?;
+            }
+            Ok::<_, Broken>(())
+        };
+        // The connection is over in any case.
+        let _ = tokio::time::timeout(Duration::from_secs(2), farewell).await;
+    }
+}

@@ -1,0 +1,98 @@
+//! XEP-0114: Jabber Component Protocol (version 1.6). Connection managers hold the streams. This module lists a host's components in
+//! service discovery.
+
+use std::sync::Arc;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::hooks::{DiscoItem, Hooks};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_xmpp::{Element, Envelope, Jid, MessageType, StanzaType};
+
+use crate::xep0356_privilege::Privileges;
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 114,
+    title: "Jabber Component Protocol",
+    version: "1.6",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "with optional TLS, and several instances per component",
+};
+
+/// Key `components`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Lists the host's external components in service discovery.
+    pub enabled: bool,
+    /// The host's components, from `[[components.external]]`.
+    #[serde(skip)]
+    pub external: Vec<Component>,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: true, external: Vec::new() }
+    }
+}
+
+/// An external component, and what its host grants it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Component {
+    /// Its domain.
+    pub address: Jid,
+    /// XEP-0356.
+    pub privileges: Privileges,
+    /// XEP-0355: the namespaces whose requests it answers.
+    pub delegations: Vec<String>,
+}
+
+/// The messages from `host` that tell a component of its grants. `None` if it is not one of this host's components.
+pub fn greeting(config: &crate::Config, host: &str, domain: &str) -> Option<Vec<Envelope>> {
+    let component = config.components.external.iter().find(|it| it.address.as_str() == domain)?;
+    let host = Jid::parse(host).ok()?;
+    let message = |grant: Element| {
+        let mut message = Envelope::new(StanzaType::Message(MessageType::Normal));
+        message.append(&grant);
+        message.with_from(host.clone()).with_to(component.address.clone())
+    };
+    let grants = [
+        component.privileges.advertisement().filter(|_| config.privilege.enabled),
+        crate::xep0355_delegation::advertisement(component).filter(|_| config.delegation.enabled),
+    ];
+    Some(grants.into_iter().flatten().map(message).collect())
+}
+
+/// The module.
+pub struct Components(pub Vec<Component>);
+
+impl Module for Components {
+    fn name(&self) -> &'static str {
+        "components"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        for component in &self.0 {
+            hooks.server.item(DiscoItem { jid: component.address.clone(), node: None, name: None });
+        }
+    }
+}
+
+/// A stanza inside `<forwarded/>` inside an element of its own.
+pub(crate) fn wrap(namespace: &str, name: &str, stanza: &Envelope) -> Option<Element> {
+    let forwarded = Element::new(vesta_xmpp::ns::FORWARD, "forwarded").with_child(stanza.to_element().ok()?);
+    Some(Element::new(namespace, name).with_child(forwarded))
+}
+
+/// The first child of `parent` as a stanza. Components write it in the namespace of clients or in their own.
+pub(crate) fn inner_stanza(parent: &Element) -> Option<Envelope> {
+    use vesta_xmpp::ns::{CLIENT, COMPONENT};
+    let stanza = parent.children().find(|child| [CLIENT, COMPONENT].contains(&child.namespace()))?;
+    Envelope::read_alone(&stanza.to_bytes("")).ok()
+}

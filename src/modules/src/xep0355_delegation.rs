@@ -1,0 +1,153 @@
+//! XEP-0355: Namespace Delegation (version 0.5), in admin mode.
+//!
+//! Requests in a delegated namespace to the host or to one of its accounts go to the component. The wrapper's id names the request and
+//! is signed, so any router can pass the answer on, and a component can answer only what it was asked.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+use async_trait::async_trait;
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use vesta_engine::DeliveryClass;
+use vesta_engine::hooks::{Context, Hooks, Interceptor};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_xmpp::sasl::{Hash, encode_base64, scram};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, IqType, Jid, Secret, StanzaError, StanzaType, ns};
+
+use crate::xep0114_components::{Component, inner_stanza, wrap};
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 355,
+    title: "Namespace Delegation",
+    version: "0.5",
+    status: Status::Partial,
+    since: "0.1.1",
+    note: "admin mode; discovery lists the delegated namespaces instead of the component's own features",
+};
+
+const NAMESPACE: &str = "urn:xmpp:delegation:2";
+const ID_PREFIX: &str = "delegated:";
+
+/// The module.
+pub struct Delegation {
+    components: Vec<Component>,
+    key: OnceLock<Secret>,
+}
+
+pub(crate) fn advertisement(component: &Component) -> Option<Element> {
+    let delegated = component.delegations.iter().map(|it| Element::new(NAMESPACE, "delegated").with("namespace", it));
+    (!component.delegations.is_empty()).then(|| Element::new(NAMESPACE, "delegation").with_children(delegated))
+}
+
+/// Discovery takes static strings. The configuration file bounds their number.
+fn intern(namespace: &str) -> &'static str {
+    static KNOWN: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let interned = known.get(namespace).copied().unwrap_or_else(|| namespace.to_owned().leak());
+    known.insert(interned);
+    interned
+}
+
+impl Module for Delegation {
+    fn name(&self) -> &'static str {
+        "delegation"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        for namespace in self.components.iter().flat_map(|it| &it.delegations) {
+            hooks.server.feature(NAMESPACE).feature(intern(namespace));
+            hooks.account.feature(intern(namespace));
+        }
+        if self.components.iter().any(|it| !it.delegations.is_empty()) {
+            hooks.interceptors.push(self);
+        }
+    }
+}
+
+impl Delegation {
+    pub(crate) fn new(components: Vec<Component>) -> Self {
+        Self { components, key: OnceLock::new() }
+    }
+
+    /// The component that answers a request. Its own requests in that namespace are the server's to answer.
+    fn delegate(&self, request: &Envelope) -> Option<&Jid> {
+        let (namespace, from) = (&request.payload.as_ref()?.namespace, request.from.as_ref()?);
+        let component = self.components.iter().find(|it| it.delegations.iter().any(|it| **it == **namespace))?;
+        let is_for_session = request.to.as_ref().is_some_and(Jid::is_full);
+        (!is_for_session && from.domain() != component.address.domain()).then_some(&component.address)
+    }
+
+    async fn sign(&self, context: &Context<'_>, component: &Jid, fields: &str) -> Result<String, StanzaError> {
+        let key = match self.key.get() {
+            Some(key) => key,
+            None => {
+                let key = context.deployment_secret("delegation").await?;
+                self.key.get_or_init(|| key)
+            }
+        };
+        Ok(encode_base64(&scram::server_signature(Hash::Sha256, key, format!("{component} {fields}").as_bytes())))
+    }
+
+    async fn forward(&self, context: &Context<'_>, request: &Envelope, component: &Jid) -> Result<(), StanzaError> {
+        let [from, to] = [&request.from, &request.to].map(|jid| jid.as_ref().map_or("", Jid::as_str));
+        let fields = [from, to, request.id.as_deref().unwrap_or_default()];
+        let fields = fields.map(|field| utf8_percent_encode(field, NON_ALPHANUMERIC).to_string()).join(":");
+        let id = format!("{ID_PREFIX}{}:{fields}", self.sign(context, component, &fields).await?);
+        let wrapper = wrap(NAMESPACE, "delegation", request).ok_or(Condition::BadRequest)?;
+        let wrapper = Envelope::iq(IqType::Set, &id, Some(&wrapper)).with_from(context.account.jid.to_domain());
+        context.send(DeliveryClass::BestEffort, wrapper, std::slice::from_ref(component));
+        Ok(())
+    }
+
+    /// The response for the requester, if the wrapper's id is authentic.
+    async fn unwrap(&self, context: &Context<'_>, wrapper: &Envelope) -> Option<Envelope> {
+        let (signature, fields) = wrapper.id.as_deref()?.strip_prefix(ID_PREFIX)?.split_once(':')?;
+        let expected = self.sign(context, wrapper.from.as_ref()?, fields).await.ok()?;
+        let mut fields = fields.split(':').map(|field| percent_decode_str(field).decode_utf8_lossy());
+        let (from, to, id) = (Jid::parse(&fields.next()?).ok()?, Jid::parse(&fields.next()?).ok(), fields.next()?);
+        if !Secret::from(expected.as_str()).matches(signature.as_bytes()) {
+            return None;
+        }
+        let request = Envelope { to, ..Envelope::iq(IqType::Get, &id, None).with_from(from) };
+        let payload = wrapper.payload_element().ok().flatten().filter(|it| it.is(NAMESPACE, "delegation"));
+        let inner = payload.and_then(|it| inner_stanza(it.child(ns::FORWARD, "forwarded")?));
+        let is_answer = |inner: &Envelope| {
+            let is_response = matches!(inner.kind, StanzaType::Iq(IqType::Result | IqType::Error));
+            !wrapper.kind.is_error() && is_response && inner.id == request.id && inner.to == request.from
+        };
+        match inner.filter(is_answer) {
+            Some(answer) => Some(Envelope { from: request.to, ..answer }),
+            None => request.error(&Condition::ServiceUnavailable.into()),
+        }
+    }
+}
+
+#[async_trait]
+impl Interceptor for Delegation {
+    fn applies(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
+        match stanza.kind {
+            StanzaType::Iq(IqType::Get | IqType::Set) => self.delegate(stanza).is_some(),
+            StanzaType::Iq(_) => {
+                context.account.jid.local().is_none() && stanza.id.as_ref().is_some_and(|id| id.starts_with(ID_PREFIX))
+            }
+            _ => false,
+        }
+    }
+
+    async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
+        let response = match self.delegate(stanza).filter(|_| stanza.kind.may_be_answered()) {
+            Some(component) => {
+                self.forward(context, stanza, component).await.err().and_then(|error| stanza.error(&error))
+            }
+            None => self.unwrap(context, stanza).await,
+        };
+        response.into_iter().for_each(|response| context.respond(response));
+        true
+    }
+}

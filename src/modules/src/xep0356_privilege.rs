@@ -1,0 +1,265 @@
+//! XEP-0356: Privileged Entity (version 0.4.1). A component acts for the accounts of its host, as far as each privilege goes (T57).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::DeliveryClass;
+use vesta_engine::hooks::{
+    Context, Flow, Hook, Hooks, Interceptor, IqResponse, Order, SessionAvailable, SessionUnavailable, Signal,
+};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
+
+use crate::xep0114_components::{Component, inner_stanza, wrap};
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 356,
+    title: "Privileged Entity",
+    version: "0.4.1",
+    status: Status::Partial,
+    since: "0.1.1",
+    note: "roster, message and IQ privileges; presence of the host's own users, from the time the component connects",
+};
+
+const NAMESPACE: &str = "urn:xmpp:privilege:2";
+/// Carries a message from the host's shard to its sender's.
+const SEND: &str = "privileged";
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The IQ types that a privilege covers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Access {
+    /// Neither.
+    #[default]
+    None,
+    /// Reading.
+    Get,
+    /// Changing.
+    Set,
+    /// Both.
+    Both,
+}
+
+impl Access {
+    fn name(self) -> &'static str {
+        ["none", "get", "set", "both"][self as usize]
+    }
+
+    fn covers(self, kind: IqType) -> bool {
+        matches!((self, kind), (Access::Get | Access::Both, IqType::Get) | (Access::Set | Access::Both, IqType::Set))
+    }
+}
+
+/// What a component may do for its host's accounts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Privileges {
+    /// Access to rosters. Reading includes pushes.
+    pub roster: Access,
+    /// Sending messages from accounts and from the host.
+    pub message: bool,
+    /// Receiving the accounts' presence.
+    pub presence: bool,
+    /// Sending IQs from accounts, by namespace.
+    pub iq: BTreeMap<String, Access>,
+}
+
+impl Privileges {
+    pub(crate) fn advertisement(&self) -> Option<Element> {
+        let permission = |access| Element::new(NAMESPACE, "perm").with("access", access);
+        let namespace = |(name, access): (&String, &Access)| {
+            Element::new(NAMESPACE, "namespace").with("ns", name).with("type", access.name())
+        };
+        let permissions = [
+            (self.roster != Access::None).then(|| permission("roster").with("type", self.roster.name())),
+            self.message.then(|| permission("message").with("type", "outgoing")),
+            self.presence.then(|| permission("presence").with("type", "managed_entity")),
+            (!self.iq.is_empty()).then(|| permission("iq").with_children(self.iq.iter().map(namespace))),
+        ];
+        (*self != Self::default())
+            .then(|| Element::new(NAMESPACE, "privilege").with_children(permissions.into_iter().flatten()))
+    }
+}
+
+/// The module.
+pub struct Privilege(pub Vec<Component>);
+
+impl Module for Privilege {
+    fn name(&self) -> &'static str {
+        "privilege"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.roster_observers.extend(self.those_with(|it| it.roster.covers(IqType::Get)));
+        if !self.those_with(|it| it.presence).is_empty() {
+            hooks.session_available(Order::Copies, self.clone());
+            hooks.session_unavailable(Order::Copies, self.clone());
+        }
+        if !self.0.is_empty() {
+            hooks.signal(SEND, self.clone());
+            hooks.interceptors.push(self);
+        }
+    }
+}
+
+fn forbidden(text: &str) -> StanzaError {
+    StanzaError::new(Condition::Forbidden).with_text(text)
+}
+
+impl Privilege {
+    fn those_with(&self, has: impl Fn(&Privileges) -> bool) -> Vec<Jid> {
+        self.0.iter().filter(|it| has(&it.privileges)).map(|it| it.address.clone()).collect()
+    }
+
+    fn of_sender(&self, stanza: &Envelope) -> Option<&Privileges> {
+        let from = stanza.from.as_ref()?;
+        self.0.iter().find(|it| it.address.domain() == from.domain()).map(|it| &it.privileges)
+    }
+}
+
+/// A message to the host that carries another one.
+fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Element) -> Result<(), StanzaError> {
+    let inner = wrapper.child(ns::FORWARD, "forwarded").and_then(inner_stanza);
+    let mut message = inner.filter(|it| matches!(it.kind, StanzaType::Message(_))).ok_or(Condition::BadRequest)?;
+    let from = message
+        .from
+        .clone()
+        .filter(|from| privileges.message && from.domain() == context.host.domain && !from.is_full());
+    let from = from
+        .ok_or_else(|| forbidden("This needs the message privilege, and a bare address of this host as the sender."))?;
+    if from.is_domain() {
+        let to = message.to.take().ok_or(Condition::BadRequest)?;
+        context.send(DeliveryClass::Durable, message, &[to]);
+    } else {
+        let mut bytes = Vec::new();
+        message.write_alone(&mut bytes);
+        context.signal(SEND, "", bytes.into(), &[from]);
+    }
+    Ok(())
+}
+
+/// A roster request or a wrapped IQ to an account. The account itself sends it, and [`Reply`] returns the response.
+async fn send_request(
+    context: &mut Context<'_>,
+    privileges: &Privileges,
+    request: &Envelope,
+    payload: Element,
+) -> Result<(), StanzaError> {
+    let (StanzaType::Iq(kind), account) = (request.kind, Jid::from(context.account.jid.clone())) else { return Ok(()) };
+    let (access, to, payload, inner_id) = if payload.namespace() == ns::ROSTER {
+        (privileges.roster, account, payload, None)
+    } else {
+        let inner = inner_stanza(&payload)
+            .filter(|it| it.kind == request.kind && it.from.as_ref().is_none_or(|from| *from == account));
+        let inner = inner
+            .ok_or_else(|| forbidden("The inner IQ must have the outer one's type, and the account as its sender."))?;
+        let payload = inner.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
+        let access = privileges.iq.get(payload.namespace()).copied().unwrap_or_default();
+        (access, inner.to.unwrap_or(account), payload, Some(inner.id.unwrap_or_default()))
+    };
+    if !access.covers(kind) {
+        return Err(forbidden("The component does not have this privilege."));
+    }
+    if !context.account_exists().await? {
+        return Err(Condition::ItemNotFound.into());
+    }
+    context.request(kind, to, &payload, TIMEOUT, Arc::new(Reply { request: request.clone(), inner_id }))
+}
+
+struct Reply {
+    request: Envelope,
+    /// The id of a wrapped IQ.
+    inner_id: Option<Box<str>>,
+}
+
+#[async_trait]
+impl Hook<IqResponse> for Reply {
+    async fn on(&self, context: &mut Context<'_>, event: &mut IqResponse) -> Flow {
+        let response = match (event.stanza.as_deref(), &self.inner_id) {
+            (None, _) => self.request.error(&Condition::RemoteServerTimeout.into()),
+            (Some(response), None) => {
+                Some(Envelope { id: self.request.id.clone(), to: self.request.from.clone(), ..response.clone() })
+            }
+            (Some(response), Some(id)) => {
+                let wrapper = wrap(NAMESPACE, "privilege", &Envelope { id: Some(id.clone()), ..response.clone() });
+                Some(self.request.result(wrapper.as_ref()))
+            }
+        };
+        response.into_iter().for_each(|response| context.respond(response));
+        Flow::Continue
+    }
+}
+
+#[async_trait]
+impl Interceptor for Privilege {
+    fn applies(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
+        let is_for_host = context.account.jid.local().is_none();
+        let is_privileged = match (stanza.kind, &stanza.payload) {
+            (StanzaType::Message(_), _) => is_for_host && !stanza.kind.is_error(),
+            (StanzaType::Iq(IqType::Get | IqType::Set), Some(payload)) => {
+                !is_for_host && [NAMESPACE, ns::ROSTER].contains(&&*payload.namespace)
+            }
+            _ => false,
+        };
+        is_privileged && stanza.to.as_ref().is_some_and(|to| !to.is_full()) && self.of_sender(stanza).is_some()
+    }
+
+    async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
+        let (Some(privileges), Ok(element)) = (self.of_sender(stanza), stanza.to_element()) else { return false };
+        let outcome = match (stanza.kind, element.child(NAMESPACE, "privilege"), element.children().next()) {
+            (StanzaType::Message(_), Some(wrapper), _) => send_message(context, privileges, wrapper),
+            (StanzaType::Iq(_), _, Some(payload)) => send_request(context, privileges, stanza, payload.clone()).await,
+            _ => return false,
+        };
+        outcome.err().and_then(|error| stanza.error(&error)).into_iter().for_each(|error| context.respond(error));
+        true
+    }
+}
+
+#[async_trait]
+impl Hook<Signal> for Privilege {
+    async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
+        match (Envelope::read_alone(&signal.body), context.account_exists().await) {
+            (Ok(message), Ok(true)) if signal.from.as_str() == context.host.domain => {
+                context.send_as_owner(message).await
+            }
+            (_, exists) => {
+                tracing::warn!(account = %context.account.jid, ?exists, "dropped a privileged component's message; check the account")
+            }
+        }
+        Flow::Continue
+    }
+}
+
+#[async_trait]
+impl Hook<SessionAvailable> for Privilege {
+    async fn on(&self, context: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
+        if let Some(available) = &event.session.available {
+            context.send(
+                DeliveryClass::BestEffort,
+                Envelope::clone(&available.stanza),
+                &self.those_with(|it| it.presence),
+            );
+        }
+        Flow::Continue
+    }
+}
+
+#[async_trait]
+impl Hook<SessionUnavailable> for Privilege {
+    async fn on(&self, context: &mut Context<'_>, event: &mut SessionUnavailable) -> Flow {
+        context.send(DeliveryClass::BestEffort, Envelope::clone(&event.stanza), &self.those_with(|it| it.presence));
+        Flow::Continue
+    }
+}

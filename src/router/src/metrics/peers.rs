@@ -1,0 +1,63 @@
+//! Metrics of the queues for other servers and components.
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use vesta_telemetry::Level;
+
+use crate::clock;
+use crate::router::Router;
+
+const STATES: [&str; 4] = ["connected", "connecting", "failing", "idle"];
+
+#[derive(Debug, Default)]
+pub(crate) struct PeerMetrics {
+    stanzas: Family<[(&'static str, &'static str); 1], Counter>,
+    queues: Family<[(&'static str, &'static str); 1], Gauge>,
+    messages: Gauge,
+    oldest: Gauge,
+}
+
+impl PeerMetrics {
+    pub(super) fn register(&self, registry: &mut Registry) {
+        ["received", "sent", "bounced"].into_iter().for_each(|outcome| self.count(outcome, 0));
+        STATES.into_iter().for_each(|state| drop(self.queues.get_or_create_owned(&[("state", state)])));
+        registry.register(
+            "vesta_peer_stanzas",
+            "Stanzas from and to other servers and components, by outcome",
+            self.stanzas.clone(),
+        );
+        registry.register(
+            "vesta_peer_queues",
+            "Queues for other servers and components, by the state of their stream",
+            self.queues.clone(),
+        );
+        registry.register(
+            "vesta_peer_queued_messages",
+            "Stored messages that no peer has acknowledged yet",
+            self.messages.clone(),
+        );
+        registry.register(
+            "vesta_peer_oldest_message_seconds",
+            "Age of the oldest stanza that waits for a peer",
+            self.oldest.clone(),
+        );
+    }
+
+    pub(crate) fn count(&self, outcome: &'static str, stanzas: usize) {
+        self.stanzas.get_or_create(&[("outcome", outcome)]).inc_by(stanzas as u64);
+    }
+
+    pub(super) fn sample(&self, router: &Router) {
+        let (peers, limit) = (router.peers(), router.engine().settings().peers.queue_messages as usize);
+        let peers = || peers.iter().map(|(_, status)| status);
+        for state in STATES {
+            self.queues.get_or_create(&[("state", state)]).set(peers().filter(|it| it.state == state).count() as i64);
+        }
+        self.messages.set(peers().map(|it| it.messages).sum::<u64>() as i64);
+        let oldest = peers().filter_map(|it| it.oldest).min();
+        self.oldest.set(oldest.map_or(0, |since| clock::now().0.saturating_sub(since.0) / 1000) as i64);
+        super::queues::PEER.report(peers().map(|it| Level::of(it.messages as usize, limit)).collect());
+    }
+}

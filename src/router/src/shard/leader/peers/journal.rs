@@ -1,0 +1,215 @@
+//! A queue's messages in the database. They are offline messages of a placeholder account, so they share the message store's
+//! batching and fencing. An entry's content is the message's id as 32 hexadecimal digits, and then the stanza.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+use vesta_engine::StoreError;
+use vesta_engine::log::{LogEntry, LogId, LogQuery, Mark, View};
+use vesta_engine::store::{Change, Credentials};
+use vesta_wire::peers::Queued;
+use vesta_xmpp::hash::digest128;
+use vesta_xmpp::{BareJid, Envelope};
+
+use super::window::{Item, State, Window};
+use crate::clock;
+use crate::shard::delivery::Arrived;
+use crate::shard::leader::ShardLeader;
+
+/// The domain of the placeholder accounts, and the key of the value that holds a queue's address.
+const DOMAIN: &str = "peer-queue.invalid";
+const ADDRESS: &str = "address";
+/// How many of the newest ids a new leader reads, to recognise retransmissions.
+const RECENT_IDS: u32 = 8_192;
+const PAGE: u32 = 256;
+
+/// A completed write. Without a position, it has only waited for the first copy of a duplicate.
+pub(super) struct Written {
+    pub(super) arrived: Arrived,
+    pub(super) id: u128,
+    pub(super) position: Option<u64>,
+    pub(super) outcome: Result<(), StoreError>,
+}
+
+pub(super) struct Journal {
+    leader: Arc<ShardLeader>,
+    queue: BareJid,
+    owner: BareJid,
+    is_loaded: bool,
+    is_created: bool,
+    last: LogId,
+    /// The entries after this one are not in the window. `None`: all are.
+    unread_after: Option<LogId>,
+    /// The store's own queue bounds this channel.
+    completions: mpsc::UnboundedSender<Box<Written>>,
+    pub(super) writing: usize,
+    pub(super) messages: u64,
+}
+
+/// The addresses of all stored queues.
+pub(super) async fn queues(leader: &ShardLeader) -> Result<Vec<BareJid>, StoreError> {
+    leader.fence_off(&owner_of("")).await?;
+    let (mut queues, mut after) = (Vec::new(), None);
+    loop {
+        let page = leader.router.store.data_by_account(DOMAIN, ADDRESS, after.as_ref(), 1_000).await?;
+        let Some((last, _)) = page.last() else { return Ok(queues) };
+        after = Some(last.clone());
+        queues.extend(page.iter().filter_map(|(_, address)| BareJid::parse(&String::from_utf8_lossy(address)).ok()));
+    }
+}
+
+fn owner_of(queue: &str) -> BareJid {
+    BareJid::parse(&format!("{:032x}@{DOMAIN}", digest128(&[queue.as_bytes()]))).expect("digits are a valid localpart")
+}
+
+impl Journal {
+    pub(super) fn new(
+        leader: Arc<ShardLeader>,
+        queue: BareJid,
+        completions: mpsc::UnboundedSender<Box<Written>>,
+    ) -> Self {
+        let (owner, (is_loaded, is_created, last, unread_after, writing, messages)) =
+            (owner_of(queue.as_str()), Default::default());
+        Self { leader, queue, owner, is_loaded, is_created, last, unread_after, completions, writing, messages }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.is_loaded && self.messages == 0 && self.writing == 0
+    }
+
+    /// Whether a message with this id was stored recently.
+    pub(super) fn contains(&self, id: u128) -> bool {
+        let recent = &self.leader.failover.window.recent;
+        recent.newest(recent.name((&self.queue, id))) == Some(1)
+    }
+
+    pub(super) fn remember(&self, id: u128, is_stored: bool) {
+        let recent = &self.leader.failover.window.recent;
+        recent.note(recent.name((&self.queue, id)), is_stored.into());
+    }
+
+    async fn load(&mut self) -> Result<(), StoreError> {
+        if !self.is_loaded {
+            let state = self.leader.router.store.log_state(self.leader.state.fence, &self.owner, RECENT_IDS).await?;
+            state.recent.iter().filter_map(|(_, id, _)| *id).for_each(|id| self.remember(id.0, true));
+            (self.is_loaded, self.last, self.messages) = (true, state.last, state.waiting);
+            self.unread_after = (state.waiting > 0).then_some(LogId(0));
+        }
+        Ok(())
+    }
+
+    /// Must have succeeded before [`Journal::append`].
+    pub(super) async fn prepare(&mut self) -> Result<(), StoreError> {
+        self.load().await?;
+        if !self.is_created {
+            let (store, fence) = (&self.leader.router.store, self.leader.state.fence);
+            store.create_account(fence, &self.owner, &Credentials { verifiers: BTreeMap::new() }, clock::now()).await?;
+            store
+                .write(
+                    fence,
+                    &self.owner,
+                    vec![Change::DataPut { key: ADDRESS.into(), value: self.queue.to_string().into() }],
+                )
+                .await?;
+            self.is_created = true;
+        }
+        Ok(())
+    }
+
+    /// Stores a message unless it is a duplicate. Either way, it comes back as a completion.
+    pub(super) fn append(&mut self, arrived: Arrived, id: u128, window: &mut Window) {
+        let (mut changes, mut position) = (Vec::new(), None);
+        if !self.contains(id) {
+            let (before, now) = (self.last, clock::now());
+            (self.last, self.messages) = (LogId::next(before, now), self.messages + 1);
+            self.remember(id, true);
+            let mut content = format!("{id:032x}").into_bytes();
+            arrived.stanza.write_alone(&mut content);
+            let (peer, ingress, stanza) = (self.queue.clone().into(), Some(Mark(id)), content.into());
+            changes.push(Change::Log(LogEntry {
+                id: self.last,
+                peer,
+                ingress,
+                origin: None,
+                archived: false,
+                waiting: true,
+                stanza,
+            }));
+            position = Some(self.last.0);
+            if self.unread_after.is_none() && window.has_room(true) {
+                let queued = Queued { id: Some(id), position: self.last.0, stanza: arrived.stanza.clone() };
+                window.push(Item { queued, since: now, state: State::Writing });
+            } else {
+                self.unread_after.get_or_insert(before);
+            }
+        }
+        self.writing += 1;
+        let completions = self.completions.clone();
+        // If the task has ended, the dropped guard makes the sender retransmit.
+        let done = move |outcome| drop(completions.send(Box::new(Written { arrived, id, position, outcome })));
+        self.leader.router.store.submit(self.leader.state.fence, &self.owner, changes, Box::new(done));
+    }
+
+    /// Reads the next messages into the window, as far as they fit. Returns whether there were any.
+    pub(super) async fn fill(&mut self, window: &mut Window) -> Result<bool, StoreError> {
+        self.load().await?;
+        let Some(after) = self.unread_after.filter(|_| window.has_room(true)) else { return Ok(false) };
+        let query = LogQuery {
+            view: View::Waiting,
+            peer: None,
+            after: Some(after),
+            before: None,
+            ids: None,
+            limit: PAGE,
+            backwards: false,
+        };
+        let page = self.leader.router.store.log_page(&self.owner, &query).await?;
+        for entry in &page {
+            if !window.has_room(true) {
+                return Ok(true);
+            }
+            self.unread_after = Some(entry.id);
+            let parsed = entry.stanza.split_at_checked(32).and_then(|(id, stanza)| {
+                Some((u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?, Envelope::read_alone(stanza).ok()?))
+            });
+            let Some((id, stanza)) = parsed else {
+                tracing::error!(queue = %self.queue, "deleted an unreadable message from a peer's queue; check the database");
+                self.settle(vec![(entry.id, entry.id)], 1);
+                continue;
+            };
+            let queued = Queued { id: Some(id), position: entry.id.0, stanza: Arc::new(stanza) };
+            window.push(Item { queued, since: entry.id.at(), state: State::Ready });
+        }
+        if self.unread_after == Some(self.last) || (page.len() < PAGE as usize && self.writing == 0) {
+            self.unread_after = None;
+        }
+        Ok(!page.is_empty())
+    }
+
+    /// Deletes `count` messages. If that fails, the next leader sends them again.
+    pub(super) fn settle(&mut self, ranges: Vec<(LogId, LogId)>, count: usize) {
+        if ranges.is_empty() {
+            return;
+        }
+        self.messages = self.messages.saturating_sub(count as u64);
+        let (changes, queue) =
+            (ranges.into_iter().map(|(from, up_to)| Change::LogSettle { from, up_to }).collect(), self.queue.clone());
+        let done = move |outcome| match outcome {
+            Ok(()) | Err(StoreError::Fenced) => {}
+            Err(error) => {
+                tracing::warn!(%queue, %error, "cannot delete delivered messages from a peer's queue; they may be sent again")
+            }
+        };
+        self.leader.router.store.submit(self.leader.state.fence, &self.owner, changes, Box::new(done));
+    }
+
+    /// Removes the placeholder account of an empty queue.
+    pub(super) async fn remove(&mut self) -> Result<(), StoreError> {
+        self.is_created = false;
+        match self.leader.router.store.account_exists(&self.owner).await? {
+            true => self.leader.router.store.remove_account(self.leader.state.fence, &self.owner).await.map(drop),
+            false => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! The values that prove knowledge of a secret on a peer's stream.
+
+use aws_lc_rs::hmac;
+use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
+use vesta_xmpp::sasl::Hash;
+
+use crate::router::Router;
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The handshake of a component (XEP-0114), or else a dialback key. Empty for an unknown component.
+pub(super) async fn key(router: &Router, queue: &BareJid, stream_id: &str) -> Result<String, StoreError> {
+    let Some(local) = queue.local() else {
+        let secret = router.engine().settings().peers.components.get(queue.domain()).cloned();
+        return Ok(secret
+            .map(|secret| hex(&Hash::Sha1.of(&[stream_id.as_bytes(), secret.expose()].concat())))
+            .unwrap_or_default());
+    };
+    let mut fresh = [0; 32];
+    aws_lc_rs::rand::fill(&mut fresh).expect("the process has a source of randomness");
+    let secret = router.store.deployment_secret("dialback", fresh).await?;
+    Ok(dialback_key(secret.expose(), queue.domain(), local, stream_id))
+}
+
+/// XEP-0185 §2. A domain has no spaces, so the fields cannot be confused (T54).
+fn dialback_key(secret: &[u8], receiving: &str, originating: &str, stream_id: &str) -> String {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, hex(&Hash::Sha256.of(secret)).as_bytes());
+    hex(hmac::sign(&key, format!("{receiving} {originating} {stream_id}").as_bytes()).as_ref())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn dialback_key_matches_the_specifications_example() {
+        let key = super::dialback_key(b"s3cr3tf0rd14lb4ck", "xmpp.example.com", "example.org", "D60000229F");
+        assert_eq!(key, "37c69b1cf07a3f67c04a5ef5902fa5114f2c76fe4a2686482ba5b89323075643");
+    }
+}

@@ -1,0 +1,220 @@
+//! Other servers and components, as a shard's leader sees them. Each [queue](vesta_wire::peers) has a task of its own, so that no
+//! peer delays another.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `window` | the stanzas in memory, and which stream has which |
+//! | `journal` | the messages in the database (P1) |
+//! | `task` | a queue's task: connecting, batches, timeouts and bounces |
+//! | `keys` | dialback keys and component handshakes |
+
+mod journal;
+mod keys;
+mod task;
+mod window;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use parking_lot::Mutex;
+use tokio::sync::{mpsc, oneshot};
+use vesta_engine::{DomainKind, Timestamp};
+use vesta_wire::attach::{RequestId, ToManager};
+use vesta_wire::forward::IngressId;
+use vesta_wire::ids::shard_of;
+use vesta_wire::peers::{PEERS_VERSION, PeerCall, PeerReply};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Envelope};
+
+use self::task::Event;
+use super::{ShardLeader, Work, overloaded};
+use crate::links::attach::postmarked;
+use crate::links::managers::ManagerHandle;
+use crate::shard::delivery::{AckGuard, Arrived};
+
+/// Queues per shard, and events that wait for one queue's task (P7).
+const QUEUES_MAX: usize = 4_096;
+const EVENTS_MAX: usize = 16_384;
+
+/// A queue, as administrators see it.
+#[derive(Clone, Debug, Default)]
+pub struct PeerStatus {
+    /// `connected`, `connecting`, `failing` or `idle`.
+    pub state: &'static str,
+    /// The connection managers that hold its streams.
+    pub managers: Vec<Arc<str>>,
+    /// How the peer was authenticated on the stream that carries the queue.
+    pub outgoing: Option<Arc<str>>,
+    /// How it was authenticated when it last sent stanzas.
+    pub incoming: Option<Arc<str>>,
+    /// The stored messages.
+    pub messages: u64,
+    /// When the first waiting stanza was queued.
+    pub oldest: Option<Timestamp>,
+    /// The steps of the last attempt to connect, one per line.
+    pub steps: Arc<str>,
+}
+
+/// A connection manager that waits for a reply.
+pub struct Caller {
+    pub manager: Arc<ManagerHandle>,
+    pub request: RequestId,
+}
+
+impl Caller {
+    fn reply(self, reply: PeerReply) {
+        self.manager.send(ToManager::PeerReply { request: self.request, reply: Box::new(reply) });
+    }
+
+    /// Makes the manager ask again, at whichever router leads by then.
+    fn redirect(self, leader: &ShardLeader) {
+        leader.router.redirect(leader.shard, &self.manager, self.request);
+    }
+}
+
+struct Handle {
+    events: mpsc::Sender<Box<Event>>,
+    status: Arc<Mutex<PeerStatus>>,
+}
+
+#[derive(Default)]
+pub(super) struct Peers(Mutex<BTreeMap<BareJid, Handle>>);
+
+impl ShardLeader {
+    /// Passes an event to a queue's task, which it starts if necessary. The event is returned if there is no capacity.
+    fn notify(self: &Arc<Self>, queue: &BareJid, event: Event) -> Result<(), Box<Event>> {
+        let (mut queues, event) = (self.peers.0.lock(), Box::new(event));
+        if !queues.contains_key(queue) && queues.len() < QUEUES_MAX && !self.state.over.is_cancelled() {
+            let ((events, receiver), status) = (mpsc::channel(EVENTS_MAX), Arc::<Mutex<PeerStatus>>::default());
+            self.spawn(task::run(self.clone(), queue.clone(), receiver, status.clone()));
+            queues.insert(queue.clone(), Handle { events, status });
+        }
+        match queues.get(queue) {
+            Some(handle) => handle.events.try_send(event).map_err(mpsc::error::TrySendError::into_inner),
+            None => Err(event),
+        }
+    }
+
+    /// Disposes of an event that no task takes.
+    fn turn_away(&self, event: Event) {
+        match event {
+            Event::Stanza(arrived) if self.state.over.is_cancelled() => {
+                self.forward_to_next_leader(Work::Inbound(arrived))
+            }
+            Event::Stanza(arrived) => {
+                crate::metrics::queues::PEER.overflowed();
+                self.router.fail(arrived, &overloaded());
+            }
+            Event::Poll(caller, _) => caller.redirect(self),
+            Event::Failed { .. } | Event::Heard(_) | Event::Dial | Event::Wake => {}
+        }
+    }
+
+    fn tell(self: &Arc<Self>, queue: &BareJid, event: Event) {
+        if let Err(event) = self.notify(queue, event) {
+            self.turn_away(*event);
+        }
+    }
+
+    pub(super) fn send_to_peer(self: &Arc<Self>, queue: &BareJid, arrived: Arrived) {
+        // An older router would discard the queue if it became the leader.
+        if self.router.feature_level() < PEERS_VERSION {
+            return self.router.fail(arrived, &Condition::RemoteServerNotFound.into());
+        }
+        self.tell(queue, Event::Stanza(arrived));
+    }
+
+    pub fn peer_call(self: &Arc<Self>, queue: &BareJid, caller: Caller, call: PeerCall) {
+        match call {
+            PeerCall::Poll(poll) => self.tell(queue, Event::Poll(caller, poll)),
+            PeerCall::Failed { steps, is_permanent } => {
+                self.tell(queue, Event::Failed { steps, is_permanent });
+                caller.reply(PeerReply::default());
+            }
+            PeerCall::Submit { stanzas, authentication } => {
+                self.tell(queue, Event::Heard(authentication));
+                self.receive_from_peer(caller, stanzas);
+            }
+            PeerCall::Key(stream_id) => {
+                let (leader, queue) = (self.clone(), queue.clone());
+                self.spawn(async move {
+                    match keys::key(&leader.router, &queue, &stream_id).await {
+                        Ok(key) => caller.reply(PeerReply { key, ..PeerReply::default() }),
+                        // The store reports an outage itself.
+                        Err(_) => caller.redirect(&leader),
+                    }
+                });
+            }
+        }
+    }
+
+    /// Routes a batch, and replies when all of it is complete.
+    fn receive_from_peer(self: &Arc<Self>, caller: Caller, stanzas: Vec<(IngressId, Arc<Envelope>)>) {
+        let (done, completion) = oneshot::channel();
+        let (guard, engine) = (AckGuard::of_peer(self, done), self.router.engine().clone());
+        self.router.metrics.peers.count("received", stanzas.len());
+        for (ingress, stanza) in stanzas {
+            // The domain may have been denied since its stream began.
+            let sender = stanza.from.as_ref().and_then(|from| engine.routes().kind(from.domain()));
+            if matches!(sender, Some(DomainKind::Remote | DomainKind::Component)) {
+                self.router.route(Arrived {
+                    stanza: postmarked(&self.router, stanza, ingress),
+                    ingress: Some(ingress),
+                    guard: guard.clone(),
+                });
+            }
+        }
+        guard.done();
+        let leader = self.clone();
+        self.spawn(async move {
+            match leader.state.over.run_until_cancelled(completion).await {
+                Some(Ok(())) => caller.reply(PeerReply::default()),
+                _ => caller.redirect(&leader),
+            }
+        });
+    }
+
+    /// Starts the tasks of the queues that earlier leaders have left in the database.
+    pub(super) fn recover_peer_queues(self: &Arc<Self>) {
+        if !self.router.engine().routes().has_peers() {
+            return;
+        }
+        let leader = self.clone();
+        self.spawn(
+            self.state
+                .over
+                .clone()
+                .run_until_cancelled_owned(async move {
+                    let queues = loop {
+                        match journal::queues(&leader).await {
+                            Ok(queues) => break queues,
+                            // The store reports an outage itself.
+                            Err(_) => tokio::time::sleep(Duration::from_secs(2)).await,
+                        }
+                    };
+                    let own =
+                        queues.iter().filter(|queue| shard_of(queue.as_str(), leader.router.shards()) == leader.shard);
+                    own.for_each(|queue| leader.tell(queue, Event::Wake));
+                })
+                .map(drop),
+        );
+    }
+
+    pub fn dial_peer(self: &Arc<Self>, queue: &BareJid) {
+        // At once, so that the outcome of an earlier attempt is not taken for that of this one.
+        if let Some(mut status) =
+            self.peers.0.lock().get(queue).map(|it| it.status.lock()).filter(|it| it.state != "connected")
+        {
+            status.state = "connecting";
+        }
+        self.tell(queue, Event::Dial);
+    }
+
+    pub fn peer_statuses(&self) -> Vec<(BareJid, PeerStatus)> {
+        let statuses =
+            self.peers.0.lock().iter().map(|(queue, it)| (queue.clone(), it.status.lock().clone())).collect::<Vec<_>>();
+        statuses.into_iter().filter(|(_, status)| !status.state.is_empty()).collect()
+    }
+}

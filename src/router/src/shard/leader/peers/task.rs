@@ -1,0 +1,455 @@
+//! A queue's task. It gives batches to the streams that poll, has a connection manager connect when there is none, and bounces what
+//! cannot be delivered.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::sync::mpsc;
+use vesta_engine::{DomainKind, StoreError};
+use vesta_wire::attach::ToManager;
+use vesta_wire::peers::{PEERS_VERSION, PeerReply, Poll, Queued};
+use vesta_xmpp::hash::digest128;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
+
+use super::journal::{Journal, Written};
+use super::window::{Item, State, Window};
+use super::{Caller, PeerStatus};
+use crate::clock;
+use crate::links::managers::ManagerHandle;
+use crate::shard::delivery::Arrived;
+use crate::shard::failover::Leader as _;
+use crate::shard::leader::{ShardLeader, Work};
+
+/// How long a poll waits for stanzas. It is shorter while acknowledgements are outstanding, because the next poll brings them.
+const POLL_TIMEOUT: Duration = Duration::from_secs(20);
+const TICK: Duration = Duration::from_millis(250);
+/// A stream that has not polled for this long, or an attempt to connect that takes this long, is given up.
+const STREAM_TIMEOUT: Duration = Duration::from_secs(100);
+/// The longest pause between attempts to connect, and the same when there is new traffic.
+const RETRY_MAX: Duration = Duration::from_secs(120);
+const RETRY_SOON: Duration = Duration::from_secs(2);
+/// How long a component's instances have to return, after the last one was lost or the leader has changed.
+const COMPONENT_GRACE: Duration = Duration::from_secs(3);
+const INSTANCES_MAX: usize = 256;
+/// How long a stanza that is not stored may wait.
+const UNSTORED_TIMEOUT_MS: u64 = 120_000;
+/// Expired messages per tick, so that their errors do not overflow the senders' queues.
+const BOUNCES_MAX: usize = 256;
+/// How long an empty queue without a stream is kept.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
+
+pub(super) enum Event {
+    Stanza(Arrived),
+    Poll(Caller, Poll),
+    Failed {
+        steps: Arc<str>,
+        is_permanent: bool,
+    },
+    /// The peer has sent stanzas, with this authentication.
+    Heard(Arc<str>),
+    /// An administrator wants a connection.
+    Dial,
+    Wake,
+}
+
+struct Stream {
+    id: u64,
+    lease: u64,
+    /// The last batch that was given to it, and the last that it has acknowledged.
+    batch: u64,
+    acknowledged: u64,
+    manager: Arc<ManagerHandle>,
+    authentication: Arc<str>,
+    polled_at: Instant,
+    waiting: Option<Caller>,
+}
+
+struct Task {
+    leader: Arc<ShardLeader>,
+    queue: BareJid,
+    window: Window,
+    journal: Journal,
+    streams: Vec<Stream>,
+    dialing: Option<(Arc<ManagerHandle>, Instant)>,
+    wants_dial: bool,
+    /// Attempts in a row after which nothing was acknowledged.
+    failures: u32,
+    /// When the last attempt failed or the last stream ended.
+    lost_at: Instant,
+    retry_at: Instant,
+    /// Messages that were queued before this time are bounced, because the peer does not exist.
+    refused_until: u64,
+    active_at: Instant,
+    ticked_at: Instant,
+    incoming: Option<Arc<str>>,
+    steps: Arc<str>,
+}
+
+pub(super) async fn run(
+    leader: Arc<ShardLeader>,
+    queue: BareJid,
+    mut events: mpsc::Receiver<Box<Event>>,
+    status: Arc<Mutex<PeerStatus>>,
+) {
+    let ((sender, mut completions), now) = (mpsc::unbounded_channel(), clock::instant());
+    let mut task = Task {
+        journal: Journal::new(leader.clone(), queue.clone(), sender),
+        lost_at: leader.active_since(),
+        leader: leader.clone(),
+        queue,
+        window: Window::default(),
+        streams: Vec::new(),
+        dialing: None,
+        wants_dial: false,
+        failures: 0,
+        retry_at: now,
+        refused_until: 0,
+        active_at: now,
+        ticked_at: now,
+        incoming: None,
+        steps: Arc::default(),
+    };
+    while !leader.state.over.is_cancelled() {
+        let is_quiet = task.window.oldest().is_none() && task.journal.is_empty() && task.dialing.is_none();
+        let (mut arrived, mut written) = (Vec::new(), Vec::new());
+        tokio::select! {
+            biased;
+            () = leader.state.over.cancelled() => break,
+            _ = completions.recv_many(&mut written, 1024) => {}
+            _ = events.recv_many(&mut arrived, 1024) => {}
+            () = tokio::time::sleep(if is_quiet { POLL_TIMEOUT / 2 } else { TICK }) => {}
+        }
+        task.completed(written);
+        for event in arrived {
+            task.handle(*event).await;
+        }
+        Box::pin(task.advance()).await;
+        *status.lock() = task.status();
+        let is_idle = task.streams.is_empty() && task.journal.is_empty() && task.window.oldest().is_none();
+        if is_idle && clock::instant() > task.active_at + IDLE_TIMEOUT && task.journal.remove().await.is_ok() {
+            let mut queues = leader.peers.0.lock();
+            if events.is_empty() {
+                queues.remove(&task.queue);
+                return;
+            }
+        }
+    }
+    events.close();
+    task.streams.drain(..).filter_map(|stream| stream.waiting).for_each(|caller| caller.redirect(&leader));
+    while task.journal.writing > 0
+        && let Some(written) = completions.recv().await
+    {
+        task.completed(vec![written]);
+    }
+    while let Some(event) = events.recv().await {
+        leader.turn_away(*event);
+    }
+}
+
+fn random() -> u128 {
+    digest128(&[clock::random_id().as_bytes()])
+}
+
+impl Task {
+    fn is_component(&self) -> bool {
+        self.queue.local().is_none()
+    }
+
+    fn is_absent_component(&self) -> bool {
+        self.is_component() && self.streams.is_empty() && clock::instant() > self.lost_at + COMPONENT_GRACE
+    }
+
+    /// Rooms keep their own history, and a late copy would arrive out of context.
+    fn is_stored(&self, stanza: &Envelope) -> bool {
+        let is_from_service = || {
+            stanza
+                .from
+                .as_ref()
+                .is_some_and(|it| self.leader.router.engine().routes().kind(it.domain()) == Some(DomainKind::Service))
+        };
+        match stanza.kind {
+            StanzaType::Message(MessageType::Groupchat) if is_from_service() => false,
+            StanzaType::Message(kind) => kind != MessageType::Headline && !stanza.is_fleeting(),
+            StanzaType::Presence(_) | StanzaType::Iq(_) => false,
+        }
+    }
+
+    async fn handle(&mut self, event: Event) {
+        let now = clock::instant();
+        self.active_at = now;
+        if matches!(event, Event::Stanza(_) | Event::Heard(_)) {
+            self.retry_at = self.retry_at.min(self.lost_at + RETRY_SOON);
+        }
+        match event {
+            Event::Stanza(arrived) => self.enqueue(arrived).await,
+            Event::Poll(caller, poll) => self.poll(caller, poll),
+            Event::Failed { steps, is_permanent } if self.streams.is_empty() => self.failed(steps, is_permanent),
+            Event::Heard(authentication) => self.incoming = Some(authentication),
+            Event::Dial => (self.wants_dial, self.retry_at) = (self.streams.is_empty(), now),
+            Event::Failed { .. } | Event::Wake => {}
+        }
+    }
+
+    async fn enqueue(&mut self, arrived: Arrived) {
+        let (is_stored, mark) = (self.is_stored(&arrived.stanza), arrived.ingress.map(|it| self.leader.mark(it).0));
+        let limit = self.leader.router.engine().settings().peers.queue_messages;
+        if self.is_absent_component() {
+            return self.refuse(arrived, &absent());
+        }
+        if if is_stored { self.journal.messages >= limit } else { !self.window.has_room(false) } {
+            crate::metrics::queues::PEER.overflowed();
+            return self.refuse(
+                arrived,
+                &StanzaError::new(Condition::ResourceConstraint).with_text("Too much is waiting for that server."),
+            );
+        }
+        let Arrived { stanza, .. } = &arrived;
+        // The parts of one frame may differ between its transmissions, so the recipient is part of the id.
+        let id =
+            |mark: u128| digest128(&[&mark.to_be_bytes(), stanza.to.as_ref().map_or("", |to| to.as_str()).as_bytes()]);
+        if !is_stored {
+            let id = matches!(stanza.kind, StanzaType::Message(_)).then(|| mark.map_or_else(random, id));
+            self.window.push(Item {
+                queued: Queued { id, position: 0, stanza: arrived.stanza },
+                since: clock::now(),
+                state: State::Ready,
+            });
+            return arrived.guard.done();
+        }
+        let id = mark.map_or_else(random, id);
+        match Box::pin(self.journal.prepare()).await {
+            Ok(()) => self.journal.append(arrived, id, &mut self.window),
+            Err(error) => self.not_stored(arrived, error),
+        }
+    }
+
+    fn refuse(&self, arrived: Arrived, error: &StanzaError) {
+        self.leader.router.metrics.peers.count("bounced", 1);
+        self.leader.router.fail(arrived, error);
+    }
+
+    fn not_stored(&self, arrived: Arrived, error: StoreError) {
+        match error {
+            // Dropping the guard makes the lane retransmit it to the next leader.
+            StoreError::Fenced if arrived.guard.comes_again() => {}
+            StoreError::Fenced => self.leader.retry(&self.queue, Work::Inbound(arrived)),
+            error => self.refuse(arrived, &error.into()),
+        }
+    }
+
+    fn completed(&mut self, writes: impl IntoIterator<Item = Box<Written>>) {
+        let mut durable = None;
+        for Written { arrived, id, position, outcome } in writes.into_iter().map(|it| *it) {
+            self.journal.writing -= 1;
+            match (outcome, position) {
+                (Ok(()), None) if !self.journal.contains(id) => {
+                    self.refuse(arrived, &Condition::ResourceConstraint.into())
+                }
+                (Ok(()), _) => {
+                    durable = position.or(durable);
+                    arrived.guard.done();
+                }
+                (Err(error), _) => {
+                    if let Some(position) = position {
+                        self.journal.remember(id, false);
+                        self.journal.messages = self.journal.messages.saturating_sub(1);
+                        self.window.remove(|item| item.queued.position == position);
+                    }
+                    self.not_stored(arrived, error);
+                }
+            }
+        }
+        durable.into_iter().for_each(|position| self.window.written(position));
+    }
+
+    fn poll(&mut self, caller: Caller, poll: Poll) {
+        self.drop_lost_streams();
+        if let Some(at) = self.streams.iter().position(|stream| stream.id == poll.stream) {
+            let stream = &mut self.streams[at];
+            let (is_current, is_in_step) = (stream.lease == poll.lease, stream.batch == poll.received);
+            if is_current && poll.acknowledged > stream.acknowledged {
+                (stream.acknowledged, self.failures) = (poll.acknowledged, 0);
+                let is_done = |it: &Item| matches!(it.state, State::Sent { stream, batch } if stream == poll.stream && batch <= poll.acknowledged);
+                let sent = self.remove(is_done);
+                self.leader.router.metrics.peers.count("sent", sent.len());
+            }
+            if is_current && is_in_step && !poll.is_closed {
+                let stream = &mut self.streams[at];
+                (stream.polled_at, stream.manager, stream.waiting) =
+                    (clock::instant(), caller.manager.clone(), Some(caller));
+                return;
+            }
+            // The stream has ended, or a reply was lost and its stanzas go again under a new lease.
+            let heaviest = self.drop_stream(at);
+            // RFC 6120 §13.12: every server takes 10,000 bytes. A larger stanza would end each new stream too.
+            if let Some(culprit) = heaviest.filter(|it| poll.is_rejected && it.stanza.weight() > 10_000) {
+                let error = StanzaError::new(Condition::PolicyViolation)
+                    .with_text("That server refuses a stanza of this size.");
+                self.bounce(&error, |item| Arc::ptr_eq(&item.queued.stanza, &culprit.stanza));
+            }
+        }
+        if poll.is_closed || self.streams.len() >= if self.is_component() { INSTANCES_MAX } else { 1 } {
+            return caller.reply(PeerReply::default());
+        }
+        let (lease, manager, polled_at) = (random() as u64 | 1, caller.manager.clone(), clock::instant());
+        let Poll { stream: id, authentication, steps, .. } = poll;
+        self.streams.push(Stream {
+            id,
+            lease,
+            batch: 0,
+            acknowledged: 0,
+            manager,
+            authentication,
+            polled_at,
+            waiting: None,
+        });
+        (self.steps, self.dialing, self.wants_dial, self.refused_until) = (steps, None, false, 0);
+        caller.reply(PeerReply { lease, ..PeerReply::default() });
+    }
+
+    fn drop_stream(&mut self, at: usize) -> Option<Queued> {
+        let heaviest = self.window.release(self.streams.remove(at).id);
+        self.lost_at = clock::instant();
+        if heaviest.is_some() {
+            self.back_off();
+        }
+        heaviest
+    }
+
+    fn drop_lost_streams(&mut self) {
+        let is_lost = |it: &Stream| it.manager.is_gone() || clock::instant() > it.polled_at + STREAM_TIMEOUT;
+        while let Some(at) = self.streams.iter().position(is_lost) {
+            self.drop_stream(at);
+        }
+    }
+
+    fn back_off(&mut self) {
+        self.lost_at = clock::instant();
+        self.retry_at = self.lost_at + (TICK * (1 << self.failures.min(12))).min(RETRY_MAX);
+        self.failures += 1;
+    }
+
+    fn failed(&mut self, steps: Arc<str>, is_permanent: bool) {
+        let cause = steps.lines().last().unwrap_or_default();
+        if self.failures == 0 {
+            tracing::info!(queue = %self.queue, cause, "cannot connect to another server; `vesta ctl federation test` has the details");
+        }
+        (self.steps, self.dialing, self.wants_dial) = (steps, None, false);
+        self.back_off();
+        if is_permanent {
+            self.refused_until = clock::now().0 + 1;
+        } else {
+            self.bounce(&unreachable(), |item| item.queued.position == 0);
+        }
+    }
+
+    fn remove(&mut self, is_removed: impl FnMut(&Item) -> bool) -> Vec<Queued> {
+        let removed = self.window.remove(is_removed);
+        self.journal.settle(removed.ranges, removed.stanzas.iter().filter(|it| it.position > 0).count());
+        removed.stanzas
+    }
+
+    fn bounce(&mut self, error: &StanzaError, mut is_bounced: impl FnMut(&Item) -> bool) {
+        let stanzas = self.remove(|item| item.state == State::Ready && is_bounced(item));
+        self.leader.router.metrics.peers.count("bounced", stanzas.len());
+        stanzas.iter().for_each(|it| self.leader.router.bounce(&it.stanza, error));
+    }
+
+    async fn advance(&mut self) {
+        let now = clock::instant();
+        if !self.leader.router.store.is_away()
+            && let Err(error) = self.journal.fill(&mut self.window).await
+        {
+            tracing::debug!(queue = %self.queue, %error, "cannot read a peer's queue; retrying");
+        }
+        self.drop_lost_streams();
+        if now >= self.ticked_at + TICK {
+            self.ticked_at = now;
+            self.expire();
+        }
+        // Rendezvous hashing keeps a sender at one instance of a component while others come and go.
+        let ids: Vec<_> = self.streams.iter().map(|stream| stream.id).collect();
+        let chosen = |queued: &Queued| {
+            let sender = queued.stanza.from.as_ref().map_or("", |from| from.bare_str());
+            ids.iter().copied().max_by_key(|id| digest128(&[&id.to_be_bytes(), sender.as_bytes()]))
+        };
+        for stream in self.streams.iter_mut().filter(|stream| stream.waiting.is_some()) {
+            let stanzas =
+                self.window.take(stream.id, stream.batch + 1, |it| ids.len() == 1 || chosen(it) == Some(stream.id));
+            stream.batch += u64::from(!stanzas.is_empty());
+            let is_due =
+                now >= stream.polled_at + if stream.acknowledged < stream.batch { TICK / 2 } else { POLL_TIMEOUT };
+            if let Some(caller) = stream.waiting.take_if(|_| is_due || !stanzas.is_empty()) {
+                caller.reply(PeerReply { lease: stream.lease, batch: stream.batch, stanzas, key: String::new() });
+            }
+        }
+        self.dial(now);
+    }
+
+    fn expire(&mut self) {
+        let (now, timeout) =
+            (clock::now().0, self.leader.router.engine().settings().peers.queue_timeout.as_millis() as u64);
+        let (error, refused_until) = match self.refused_until {
+            _ if self.is_absent_component() => (absent(), u64::MAX),
+            until if self.window.oldest().is_some_and(|oldest| oldest.0 < until) => {
+                (Condition::RemoteServerNotFound.into(), until)
+            }
+            _ => (unreachable(), 0),
+        };
+        let (has_stream, mut left) = (!self.streams.is_empty(), BOUNCES_MAX);
+        self.bounce(&error, |item| {
+            let timeout = if item.queued.position > 0 { timeout } else { UNSTORED_TIMEOUT_MS };
+            let is_late = left > 0 && (item.since.0 < refused_until || (!has_stream && item.since.0 + timeout < now));
+            left -= usize::from(is_late);
+            is_late
+        });
+    }
+
+    fn dial(&mut self, now: Instant) {
+        if self.dialing.take_if(|(manager, since)| manager.is_gone() || now > *since + STREAM_TIMEOUT).is_some() {
+            self.back_off();
+        }
+        let is_needed = self.wants_dial || self.window.oldest().is_some_and(|oldest| oldest.0 >= self.refused_until);
+        if !is_needed
+            || self.is_component()
+            || !self.streams.is_empty()
+            || self.dialing.is_some()
+            || now < self.retry_at
+        {
+            return;
+        }
+        let mut managers = self.leader.router.managers.links();
+        managers.retain(|manager| manager.version >= PEERS_VERSION && !manager.is_gone());
+        if let Some(manager) = managers.get((random() % managers.len().max(1) as u128) as usize) {
+            manager.send(ToManager::Dial(self.queue.clone()));
+            self.dialing = Some((manager.clone(), now));
+        }
+    }
+
+    fn status(&self) -> PeerStatus {
+        PeerStatus {
+            state: match () {
+                () if !self.streams.is_empty() => "connected",
+                () if self.wants_dial || (self.dialing.is_some() && self.failures == 0) => "connecting",
+                () if self.failures > 0 || self.is_component() => "failing",
+                () => "idle",
+            },
+            managers: self.streams.iter().map(|stream| stream.manager.name.name.clone()).collect(),
+            outgoing: self.streams.first().map(|stream| stream.authentication.clone()),
+            incoming: self.incoming.clone(),
+            messages: self.journal.messages,
+            oldest: self.window.oldest(),
+            steps: self.steps.clone(),
+        }
+    }
+}
+
+fn absent() -> StanzaError {
+    StanzaError::new(Condition::ServiceUnavailable).with_text("The component is not connected.")
+}
+
+fn unreachable() -> StanzaError {
+    StanzaError::new(Condition::RemoteServerTimeout).with_text("That server cannot be reached.")
+}

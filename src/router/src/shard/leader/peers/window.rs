@@ -1,0 +1,155 @@
+//! The front of a queue: the stanzas in memory, in order, and the batch in which each was given to a stream.
+
+use std::collections::VecDeque;
+
+use vesta_engine::Timestamp;
+use vesta_engine::log::LogId;
+use vesta_wire::peers::Queued;
+
+/// Stored messages beyond these limits stay in the database until there is room.
+const STORED_MAX: (usize, usize) = (4_096, 2 << 20);
+/// Other stanzas beyond these limits are refused (P7).
+const ALL_MAX: (usize, usize) = (16_384, 8 << 20);
+const BATCH_MAX: (usize, usize) = (512, 512 << 10);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum State {
+    /// Not durable yet. It holds back the stanzas behind it.
+    Writing,
+    Ready,
+    Sent {
+        stream: u64,
+        batch: u64,
+    },
+}
+
+pub(super) struct Item {
+    pub(super) queued: Queued,
+    pub(super) since: Timestamp,
+    pub(super) state: State,
+}
+
+/// Stanzas that have left the window, and the ranges of positions that are now free of waiting messages.
+#[derive(Default)]
+pub(super) struct Removed {
+    pub(super) stanzas: Vec<Queued>,
+    pub(super) ranges: Vec<(LogId, LogId)>,
+}
+
+#[derive(Default)]
+pub(super) struct Window {
+    items: VecDeque<Item>,
+    bytes: usize,
+}
+
+impl Window {
+    pub(super) fn oldest(&self) -> Option<Timestamp> {
+        self.items.front().map(|item| item.since)
+    }
+
+    pub(super) fn has_room(&self, is_stored: bool) -> bool {
+        let (items, bytes) = if is_stored { STORED_MAX } else { ALL_MAX };
+        self.items.len() < items && self.bytes < bytes
+    }
+
+    pub(super) fn push(&mut self, item: Item) {
+        self.bytes += item.queued.stanza.weight();
+        self.items.push_back(item);
+    }
+
+    /// The messages up to this position are durable.
+    pub(super) fn written(&mut self, position: u64) {
+        let written = self.items.iter_mut().filter(|it| it.state == State::Writing && it.queued.position <= position);
+        written.for_each(|item| item.state = State::Ready);
+    }
+
+    /// Gives the next stanzas for which `is_its` holds to a stream.
+    pub(super) fn take(&mut self, stream: u64, batch: u64, is_its: impl Fn(&Queued) -> bool) -> Vec<Queued> {
+        let (mut taken, mut bytes) = (Vec::new(), 0);
+        let ready =
+            self.items.iter_mut().take_while(|it| it.state != State::Writing).filter(|it| it.state == State::Ready);
+        for item in ready.filter(|it| is_its(&it.queued)) {
+            item.state = State::Sent { stream, batch };
+            bytes += item.queued.stanza.weight();
+            taken.push(item.queued.clone());
+            if taken.len() == BATCH_MAX.0 || bytes >= BATCH_MAX.1 {
+                break;
+            }
+        }
+        taken
+    }
+
+    /// Takes back what a stream has not acknowledged. Returns the heaviest of those stanzas.
+    pub(super) fn release(&mut self, stream: u64) -> Option<Queued> {
+        let its = self
+            .items
+            .iter_mut()
+            .filter(|it| matches!(it.state, State::Sent { stream: holder, .. } if holder == stream));
+        let released = its.map(|item| {
+            item.state = State::Ready;
+            &item.queued
+        });
+        released.max_by_key(|queued| queued.stanza.weight()).cloned()
+    }
+
+    pub(super) fn remove(&mut self, mut is_removed: impl FnMut(&Item) -> bool) -> Removed {
+        let (mut removed, mut is_in_range) = (Removed::default(), false);
+        self.items.retain(|item| {
+            let (goes, position) = (is_removed(item), LogId(item.queued.position));
+            if position.0 > 0 {
+                match removed.ranges.last_mut() {
+                    Some((_, end)) if goes && is_in_range => *end = position,
+                    _ if goes => removed.ranges.push((position, position)),
+                    _ => {}
+                }
+                is_in_range = goes;
+            }
+            if goes {
+                self.bytes -= item.queued.stanza.weight();
+                removed.stanzas.push(item.queued.clone());
+            }
+            !goes
+        });
+        if self.items.is_empty() {
+            self.items = VecDeque::new();
+        }
+        removed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_xmpp::{Envelope, MessageType, StanzaType};
+
+    use super::*;
+
+    fn window(items: &[(u64, State)]) -> Window {
+        let mut window = Window::default();
+        for &(position, state) in items {
+            let stanza = Envelope::new(StanzaType::Message(MessageType::Chat)).into();
+            window.push(Item { queued: Queued { id: None, position, stanza }, since: Timestamp(0), state });
+        }
+        window
+    }
+
+    fn positions(stanzas: Vec<Queued>) -> Vec<u64> {
+        stanzas.iter().map(|it| it.position).collect()
+    }
+
+    #[test]
+    fn nothing_overtakes_a_message_that_is_being_written() {
+        let mut window = window(&[(1, State::Ready), (2, State::Writing), (0, State::Ready)]);
+        assert_eq!(positions(window.take(7, 1, |_| true)), [1]);
+        window.written(2);
+        assert_eq!(positions(window.take(7, 2, |_| true)), [2, 0]);
+        window.release(7);
+        assert_eq!(positions(window.take(8, 1, |_| true)), [1, 2, 0]);
+    }
+
+    #[test]
+    fn settled_ranges_leave_out_messages_that_still_wait() {
+        let mut window = window(&[1, 0, 2, 3, 4].map(|position| (position, State::Ready)));
+        let removed = window.remove(|item| ![0, 3].contains(&item.queued.position));
+        assert_eq!(removed.ranges, [(LogId(1), LogId(2)), (LogId(4), LogId(4))]);
+    }
+}

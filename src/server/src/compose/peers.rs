@@ -1,0 +1,121 @@
+//! The engine's and the connection manager's configuration for other servers and components.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use vesta_connection_manager::Rate;
+use vesta_connection_manager::peers::{Domains, Listening, PeersConfig, Trust};
+use vesta_engine::engine::PeerSettings;
+use vesta_engine::{DomainFilter, DomainKind, Engine, RouteTable, is_within};
+use vesta_modules::xep0114_components::{Component, greeting};
+use vesta_xmpp::{Envelope, Jid};
+
+use super::Roles;
+use crate::config::peers::{Federation, route};
+use crate::config::{ConfigError, Settings, load, secrets};
+
+pub fn engine_settings(settings: &Settings, roles: Roles) -> Result<PeerSettings, ConfigError> {
+    let federation = &settings.federation;
+    Ok(PeerSettings {
+        federation: federation
+            .is_enabled()
+            .then(|| DomainFilter { allow: federation.allow.clone(), deny: federation.deny.clone() }),
+        components: match roles {
+            Roles::ConnectionManager => {
+                settings.components.external.iter().map(|it| (it.domain.clone(), "".into())).collect()
+            }
+            _ => secrets::components(settings)?,
+        },
+        queue_timeout: federation.queue_timeout.0,
+        queue_messages: federation.queue_messages,
+    })
+}
+
+/// A virtual host's components.
+pub fn components_of(settings: &Settings, host: &str) -> Vec<Component> {
+    let own = settings.components.external.iter().filter(|it| it.host.as_deref() == Some(host));
+    own.filter_map(|it| {
+        Some(Component {
+            address: Jid::parse(&it.domain).ok()?,
+            privileges: it.privileges.clone(),
+            delegations: it.delegations.clone(),
+        })
+    })
+    .collect()
+}
+
+/// The CAs that other servers' certificates are checked against.
+///
+/// # Errors
+/// A file of `federation.ca` is unusable.
+pub fn trust(settings: &Settings) -> Result<Trust, ConfigError> {
+    Trust::load(&settings.federation.ca)
+        .map_err(|error| ConfigError::Invalid { key: "federation.ca", reason: error.to_string() })
+}
+
+/// `None` without a listener.
+pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<PeersConfig>, ConfigError> {
+    let Settings { federation, components, .. } = settings;
+    let listeners = [
+        (Listening::Starttls, &federation.starttls),
+        (Listening::DirectTls, &federation.direct_tls),
+        (Listening::Component, &components.listen),
+        (Listening::ComponentTls, &components.direct_tls),
+    ];
+    let listeners: Vec<_> =
+        listeners.into_iter().flat_map(|(kind, addresses)| addresses.iter().map(move |it| (kind, *it))).collect();
+    if listeners.is_empty() {
+        return Ok(None);
+    }
+    let mut greetings = BTreeMap::new();
+    for host in &settings.hosts {
+        let mut modules = load::modules_of(&settings.modules, host)?;
+        modules.components.external = components_of(settings, &host.domain);
+        let domains = modules.components.external.iter().map(|it| it.address.to_string());
+        greetings
+            .extend(domains.filter_map(|domain| Some((domain.clone(), greeting(&modules, &host.domain, &domain)?))));
+    }
+    let twice = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
+    Ok(Some(PeersConfig {
+        listeners,
+        domains: Arc::new(Policy { routes: engine.routes().clone(), federation: federation.clone(), greetings }),
+        trust: trust(settings)?,
+        routes: federation
+            .routes
+            .iter()
+            .map(|(domain, to)| Ok((domain.clone(), route(to)?)))
+            .collect::<Result<_, ConfigError>>()?,
+        private_ranges: federation.private_ranges.iter().map(|range| range.0).collect(),
+        stanza_bytes: federation.stanza.0 as usize,
+        stanza_rate: twice(federation.stanzas_per_second),
+        byte_rate: twice(federation.bytes_per_second.0 as f64),
+        idle_timeout: federation.idle_timeout.0,
+    }))
+}
+
+#[derive(Debug)]
+struct Policy {
+    routes: RouteTable,
+    federation: Federation,
+    greetings: BTreeMap<String, Vec<Envelope>>,
+}
+
+impl Domains for Policy {
+    fn is_ours(&self, domain: &str) -> bool {
+        self.routes.kind(domain).is_some_and(|kind| kind != DomainKind::Remote)
+    }
+
+    fn is_remote(&self, domain: &str) -> bool {
+        self.routes.kind(domain) == Some(DomainKind::Remote)
+    }
+
+    fn allows_dialback(&self, domain: &str) -> bool {
+        let is_in = |list: &[String]| list.iter().any(|entry| is_within(domain, entry));
+        (self.federation.dialback || is_in(&self.federation.dialback_domains))
+            && !is_in(&self.federation.certificate_domains)
+    }
+
+    fn greeting(&self, component: &str) -> Option<Vec<Envelope>> {
+        self.greetings.get(component).cloned()
+    }
+}

@@ -1,0 +1,253 @@
+//! The tables `[federation]` and `[components]`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_connection_manager::peers::Route;
+use vesta_engine::is_within;
+use vesta_modules::xep0356_privilege::Privileges;
+
+use super::address::{self, IpRange};
+use super::quantity::{Period, Size};
+use super::{ConfigError, Settings};
+
+/// Streams with other servers.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Federation {
+    /// Listen addresses for STARTTLS, usually `[":5269"]`. Federation is off unless this or `direct_tls` is set. Routers need to see
+    /// the key too.
+    #[serde(deserialize_with = "address::list")]
+    pub starttls: Vec<SocketAddr>,
+    /// Listen addresses for direct TLS (XEP-0368), usually `[":5270"]`.
+    #[serde(deserialize_with = "address::list")]
+    pub direct_tls: Vec<SocketAddr>,
+    /// If not empty, only these domains and their subdomains are reachable.
+    pub allow: Vec<String>,
+    /// Domains that are never reachable, with their subdomains.
+    pub deny: Vec<String>,
+    /// Accepts servers without a valid certificate if they pass dialback (XEP-0220). Whoever controls DNS can then impersonate them.
+    pub dialback: bool,
+    /// Domains that may use dialback although `dialback` is `false`, with their subdomains.
+    pub dialback_domains: Vec<String>,
+    /// Domains that need a valid certificate in any case, with their subdomains.
+    pub certificate_domains: Vec<String>,
+    /// PEM files with CAs to trust, in addition to the system's.
+    pub ca: Vec<PathBuf>,
+    /// Replaces DNS for domains and their subdomains: `{ "example.net" = "10.0.0.7:5269", "example.org" = "tls://gateway:5270" }`.
+    pub routes: BTreeMap<String, String>,
+    /// Loopback and private address ranges that DNS may lead to, such as `["10.0.0.0/8"]`. A route may always lead to them.
+    pub private_ranges: Vec<IpRange>,
+    /// Largest stanza from a server or a component. Advertised with XEP-0478.
+    pub stanza: Size,
+    /// Stanzas per second and stream, with a burst of twice as many. Beyond that, the stream is read more slowly.
+    pub stanzas_per_second: f64,
+    /// Bytes per second and stream, likewise.
+    pub bytes_per_second: Size,
+    /// How long a message waits for an unreachable server before its sender gets `remote-server-timeout`.
+    pub queue_timeout: Period,
+    /// Most messages that wait for one server or component. Further ones are refused with `resource-constraint`.
+    pub queue_messages: u64,
+    /// Time without a stanza after which a stream is closed.
+    pub idle_timeout: Period,
+}
+
+impl Default for Federation {
+    fn default() -> Self {
+        let (starttls, direct_tls, allow, deny, dialback_domains, certificate_domains, ca, routes, private_ranges) =
+            Default::default();
+        Self {
+            starttls,
+            direct_tls,
+            allow,
+            deny,
+            dialback: false,
+            dialback_domains,
+            certificate_domains,
+            ca,
+            routes,
+            private_ranges,
+            stanza: Size(512 * 1024),
+            stanzas_per_second: 5_000.0,
+            bytes_per_second: Size(4 * 1024 * 1024),
+            queue_timeout: Period::seconds(24 * 3600),
+            queue_messages: 100_000,
+            idle_timeout: Period::seconds(3600),
+        }
+    }
+}
+
+impl Federation {
+    /// Whether there is a listener.
+    pub fn is_enabled(&self) -> bool {
+        !self.starttls.is_empty() || !self.direct_tls.is_empty()
+    }
+}
+
+/// External components.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Components {
+    /// Listen addresses without TLS, such as `["127.0.0.1:5275"]`. Keep them private.
+    #[serde(deserialize_with = "address::list")]
+    pub listen: Vec<SocketAddr>,
+    /// Listen addresses for direct TLS.
+    #[serde(deserialize_with = "address::list")]
+    pub direct_tls: Vec<SocketAddr>,
+    /// One table per component. Only routers need its secret.
+    pub external: Vec<External>,
+}
+
+/// One component. Its secret is never printed.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct External {
+    /// Its domain.
+    pub domain: String,
+    /// The shared secret.
+    pub secret: Option<String>,
+    /// File that contains the secret, instead of `secret`.
+    pub secret_file: Option<PathBuf>,
+    /// The virtual host that lists it and grants its rights. Default: the one whose subdomain it is, or else the first.
+    pub host: Option<String>,
+    /// What it may do for that host's accounts (XEP-0356):
+    /// `{ roster = "both", message = true, presence = true, iq = { "urn:xmpp:http:upload:0" = "get" } }`.
+    pub privileges: Privileges,
+    /// Namespaces whose requests it answers instead of the host and its accounts (XEP-0355).
+    pub delegations: Vec<String>,
+}
+
+impl std::fmt::Debug for External {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("External").field("domain", &self.domain).finish_non_exhaustive()
+    }
+}
+
+/// Parses `host`, `host:port` or `tls://host:port`.
+///
+/// # Errors
+/// It is none of them.
+pub fn route(text: &str) -> Result<Route, ConfigError> {
+    let (text, is_direct_tls) = text.trim().strip_prefix("tls://").map_or((text.trim(), false), |rest| (rest, true));
+    let url = url::Url::parse(&format!("xmpp://{text}"))
+        .ok()
+        .filter(|url| url.path().is_empty() && url.username().is_empty());
+    let route = url.and_then(|url| {
+        let (host, port) = (
+            url.host_str()?.trim_matches(['[', ']']).to_owned(),
+            url.port().unwrap_or(5269 + u16::from(is_direct_tls)),
+        );
+        Some(Route { host, port, is_direct_tls })
+    });
+    let reason =
+        || format!("{text:?} is not a route such as \"xmpp.example.net:5269\" or \"tls://[2001:db8::1]:5270\"");
+    route.ok_or_else(|| ConfigError::Invalid { key: "federation.routes", reason: reason() })
+}
+
+fn prepare(key: &'static str, domain: &str) -> Result<String, ConfigError> {
+    let prepared = vesta_xmpp::jid::prepare_domain(domain.trim().trim_start_matches("*."));
+    prepared
+        .map(Into::into)
+        .map_err(|error| ConfigError::Invalid { key, reason: format!("{domain:?} is not a domain: {error}") })
+}
+
+/// Checks both tables, brings domains into their canonical form, and gives each component its host.
+pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
+    let (Settings { federation, components, hosts, modules, .. }, invalid) =
+        (settings, |key, reason| Err(ConfigError::Invalid { key, reason }));
+    for (key, list) in [
+        ("federation.allow", &mut federation.allow),
+        ("federation.deny", &mut federation.deny),
+        ("federation.dialback_domains", &mut federation.dialback_domains),
+        ("federation.certificate_domains", &mut federation.certificate_domains),
+    ] {
+        *list = list.iter().map(|domain| prepare(key, domain)).collect::<Result<_, _>>()?;
+    }
+    let routes = federation
+        .routes
+        .iter()
+        .map(|(domain, to)| route(to).and(Ok((prepare("federation.routes", domain)?, to.clone()))));
+    federation.routes = routes.collect::<Result<_, _>>()?;
+    let rules = [
+        ("federation.stanza", !(10_000..=4 << 20).contains(&federation.stanza.0), "set 10000 B to 4 MiB"),
+        (
+            "federation.stanzas_per_second",
+            !(federation.stanzas_per_second.is_finite() && federation.stanzas_per_second > 0.0),
+            "set a number above 0",
+        ),
+        ("federation.bytes_per_second", federation.bytes_per_second.0 == 0, "set a size above 0"),
+        ("federation.queue_messages", federation.queue_messages == 0, "set a number above 0"),
+        (
+            "components.listen",
+            !components.external.is_empty() && components.listen.is_empty() && components.direct_tls.is_empty(),
+            "components need a listener, such as [\"127.0.0.1:5275\"]",
+        ),
+    ];
+    if let Some((key, _, reason)) = rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
+        return invalid(key, reason.into());
+    }
+    let mut taken = BTreeSet::new();
+    for host in hosts.iter().filter(|_| !components.external.is_empty()) {
+        let modules = super::load::modules_of(modules, host)?;
+        taken.insert(host.domain.clone());
+        taken.extend(service_domains(&modules, &host.domain));
+        taken.extend(modules.upload.enabled.then(|| format!("upload.{}", host.domain)));
+    }
+    for component in &mut components.external {
+        let domain = prepare("components.external.domain", &component.domain)?;
+        if !taken.insert(domain.clone()) {
+            return invalid(
+                "components.external.domain",
+                format!("{domain} is a virtual host, an enabled service or another component"),
+            );
+        }
+        let parent = hosts.iter().filter(|host| is_within(&domain, &host.domain)).max_by_key(|host| host.domain.len());
+        let host = prepare(
+            "components.external.host",
+            component.host.as_ref().unwrap_or(&parent.unwrap_or(&hosts[0]).domain),
+        )?;
+        if hosts.iter().all(|it| it.domain != host) {
+            return invalid("components.external.host", format!("{host} is not a virtual host"));
+        }
+        (component.domain, component.host) = (domain, Some(host));
+    }
+    Ok(())
+}
+
+/// The domains of a host's services that other servers talk to.
+pub fn service_domains(modules: &vesta_modules::Config, host: &str) -> Vec<String> {
+    let services = [(modules.muc.enabled, &modules.muc.subdomain), (modules.pubsub.enabled, &modules.pubsub.subdomain)];
+    services
+        .into_iter()
+        .filter(|(is_enabled, _)| *is_enabled)
+        .map(|(_, subdomain)| format!("{subdomain}.{host}"))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn routes_are_read_as_people_write_them() {
+        let read = |text| route(text).map(|it| (it.host, it.port, it.is_direct_tls)).ok();
+        assert_eq!(read(" gateway "), Some(("gateway".into(), 5269, false)));
+        assert_eq!(read("tls://[::1]:443"), Some(("::1".into(), 443, true)));
+        assert_eq!(["", "gateway:port", "https://gateway", "a@b"].map(read), [None, None, None, None]);
+    }
+
+    #[test]
+    fn a_component_cannot_take_the_domain_of_a_service() {
+        let check = |domain: &str| {
+            let text =
+                format!("components = {{ listen = ['5275'], external = [{{ domain = '{domain}', secret = 's' }}] }}");
+            super::super::load::validate(toml::from_str(&text).unwrap())
+                .map(|it| it.components.external[0].host.clone())
+        };
+        assert_eq!(check("IRC.localhost").unwrap().as_deref(), Some("localhost"));
+        assert!(check("rooms.localhost").unwrap_err().to_string().contains("an enabled service"));
+    }
+}

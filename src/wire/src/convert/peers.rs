@@ -1,0 +1,112 @@
+//! `peers.proto`.
+
+use bytes::Bytes;
+use vesta_xmpp::BareJid;
+
+use super::{Malformed, bare_jid, required};
+use crate::attach::{RequestId, ToManager, ToRouter};
+use crate::peers::{PeerCall, PeerReply, Poll, Queued};
+use crate::proto::peer_call::{self, Call, submit};
+use crate::proto::{self, peer_reply};
+
+pub(super) fn call_to_proto(request: RequestId, queue: &BareJid, call: PeerCall) -> proto::PeerCall {
+    let call = match call {
+        PeerCall::Poll(Poll {
+            stream,
+            lease,
+            received,
+            acknowledged,
+            authentication,
+            steps,
+            is_closed,
+            is_rejected,
+        }) => {
+            let (authentication, steps) = (authentication.to_string(), steps.to_string());
+            Call::Poll(peer_call::Poll {
+                stream,
+                lease,
+                received,
+                acknowledged,
+                authentication,
+                steps,
+                closed: is_closed,
+                rejected: is_rejected,
+            })
+        }
+        PeerCall::Failed { steps, is_permanent } => {
+            Call::Failed(peer_call::Failed { steps: steps.to_string(), permanent: is_permanent })
+        }
+        PeerCall::Submit { stanzas, authentication } => {
+            let stanzas = stanzas
+                .into_iter()
+                .map(|(ingress, stanza)| submit::Stanza { ingress: Some(ingress.into()), stanza: Some(stanza.into()) });
+            Call::Submit(peer_call::Submit { stanzas: stanzas.collect(), authentication: authentication.to_string() })
+        }
+        PeerCall::Key(stream_id) => Call::Key(stream_id),
+    };
+    proto::PeerCall { request: request.0, queue: queue.to_string(), call: Some(call) }
+}
+
+pub(super) fn call_from_proto(frame: proto::PeerCall) -> Result<ToRouter, Malformed> {
+    let call = match frame.call.ok_or(Malformed("peer_call.call"))? {
+        Call::Poll(peer_call::Poll {
+            stream,
+            lease,
+            received,
+            acknowledged,
+            authentication,
+            steps,
+            closed,
+            rejected,
+        }) => {
+            let (authentication, steps) = (authentication.into(), steps.into());
+            PeerCall::Poll(Poll {
+                stream,
+                lease,
+                received,
+                acknowledged,
+                authentication,
+                steps,
+                is_closed: closed,
+                is_rejected: rejected,
+            })
+        }
+        Call::Failed(failed) => PeerCall::Failed { steps: failed.steps.into(), is_permanent: failed.permanent },
+        Call::Submit(submit) => {
+            let stanza = |it: submit::Stanza| {
+                Ok((required(it.ingress, "submit.ingress")?, required(it.stanza, "submit.stanza")?))
+            };
+            let stanzas = submit.stanzas.into_iter().map(stanza).collect::<Result<_, Malformed>>()?;
+            PeerCall::Submit { stanzas, authentication: submit.authentication.into() }
+        }
+        Call::Key(stream_id) => PeerCall::Key(stream_id),
+    };
+    Ok(ToRouter::PeerCall {
+        request: RequestId(frame.request),
+        queue: bare_jid(&frame.queue, "peer_call.queue")?,
+        call: Box::new(call),
+    })
+}
+
+pub(super) fn reply_to_proto(
+    request: RequestId,
+    PeerReply { lease, batch, stanzas, key }: PeerReply,
+) -> proto::PeerReply {
+    let queued = |Queued { id, position, stanza }| peer_reply::Queued {
+        id: id.map(|id| Bytes::copy_from_slice(&id.to_be_bytes())).unwrap_or_default(),
+        position,
+        stanza: Some(stanza.into()),
+    };
+    proto::PeerReply { request: request.0, lease, batch, stanzas: stanzas.into_iter().map(queued).collect(), key }
+}
+
+pub(super) fn reply_from_proto(
+    proto::PeerReply { request, lease, batch, stanzas, key }: proto::PeerReply,
+) -> Result<ToManager, Malformed> {
+    let queued = |it: peer_reply::Queued| {
+        let id = it.id.as_ref().try_into().ok().map(u128::from_be_bytes);
+        Ok(Queued { id, position: it.position, stanza: required(it.stanza, "peer_reply.stanza")? })
+    };
+    let stanzas = stanzas.into_iter().map(queued).collect::<Result<_, Malformed>>()?;
+    Ok(ToManager::PeerReply { request: RequestId(request), reply: Box::new(PeerReply { lease, batch, stanzas, key }) })
+}

@@ -1,0 +1,95 @@
+//! Streams to other servers and to components. A connection manager holds the stream, and polls the leader of its outbound queue.
+//!
+//! A component's queue has the component's domain as its address. A remote server has one queue per local domain, `LOCAL@REMOTE`,
+//! because a stream is authenticated for one pair of domains.
+
+use std::sync::Arc;
+
+use vesta_xmpp::Envelope;
+
+use crate::forward::IngressId;
+use crate::{Epoch, Sequence, SessionId, ShardId};
+
+/// The first protocol version with these frames.
+pub const PEERS_VERSION: u32 = 6;
+
+/// Stands for the shard in the ingress id of a stanza from a peer.
+pub const PEER_SHARD: ShardId = ShardId(u32::MAX);
+
+/// The ingress id of the stanza `sequence` from `source`, which is a stream or a message's own id.
+pub fn ingress(source: u64, sequence: u64) -> IngressId {
+    IngressId {
+        session: SessionId { shard: PEER_SHARD, number: source },
+        epoch: Epoch(0),
+        sequence: Sequence(sequence),
+        part: 0,
+    }
+}
+
+/// A connection manager's request to the leader of a queue.
+#[derive(Clone, Debug)]
+pub enum PeerCall {
+    /// Acknowledges batches, and waits for the next one.
+    Poll(Poll),
+    /// An attempt to connect has failed.
+    Failed {
+        /// Its steps, one per line.
+        steps: Arc<str>,
+        /// Whether another attempt would fail in the same way.
+        is_permanent: bool,
+    },
+    /// Stanzas from the peer, in order. The reply says that they are stored or delivered.
+    Submit {
+        /// Each with its deduplication key.
+        stanzas: Vec<(IngressId, Arc<Envelope>)>,
+        /// How the peer was authenticated.
+        authentication: Arc<str>,
+    },
+    /// Asks for the dialback key (XEP-0185) or the component's handshake (XEP-0114) for a stream id, so that managers need no secrets.
+    Key(String),
+}
+
+/// The state of a stream that serves a queue.
+#[derive(Clone, Debug, Default)]
+pub struct Poll {
+    /// Identifies the stream.
+    pub stream: u64,
+    /// From the last reply, or 0. Batches are numbered anew under each lease.
+    pub lease: u64,
+    /// The last batch that the manager has received.
+    pub received: u64,
+    /// The last batch that the peer has acknowledged.
+    pub acknowledged: u64,
+    /// How the peer was authenticated.
+    pub authentication: Arc<str>,
+    /// The steps that established the stream, one per line.
+    pub steps: Arc<str>,
+    /// Whether the stream has ended.
+    pub is_closed: bool,
+    /// Whether the peer has ended it because of a policy violation.
+    pub is_rejected: bool,
+}
+
+/// The reply to a [`PeerCall`].
+#[derive(Clone, Debug, Default)]
+pub struct PeerReply {
+    /// 0 if another stream serves the queue.
+    pub lease: u64,
+    /// The number of the last batch, which is this one unless it is empty.
+    pub batch: u64,
+    /// Stanzas for the peer, in order.
+    pub stanzas: Vec<Queued>,
+    /// The requested key. Empty if the router has none for this peer.
+    pub key: String,
+}
+
+/// A stanza for a peer.
+#[derive(Clone, Debug)]
+pub struct Queued {
+    /// Identifies a message across retransmissions.
+    pub id: Option<u128>,
+    /// Its place in the durable queue, or 0.
+    pub position: u64,
+    /// The stanza.
+    pub stanza: Arc<Envelope>,
+}

@@ -1,0 +1,269 @@
+//! External components, written with the client library and with slixmpp.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use vesta_client::component::{Component, Link};
+use vesta_client::{Backoff, Error, stanza};
+use vesta_tests::deployment::{Cluster, DOMAIN, Options, Single, free_address};
+use vesta_tests::process::{Place, Process};
+use vesta_tests::{run, until, within};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, IqType, Jid, ns};
+
+use super::peer;
+use super::user::{User, xml};
+use crate::verona::address;
+
+pub const COMPONENT: &str = "gate.vesta.example";
+const PRIVILEGE: &str = "urn:xmpp:privilege:2";
+const DELEGATION: &str = "urn:xmpp:delegation:2";
+
+/// `grants` are further keys of the component's table.
+pub fn options(listen: SocketAddr, grants: &str) -> Options {
+    Options::with_overrides(&format!(
+        "[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{COMPONENT}'\nsecret = 'secret'\n{grants}"
+    ))
+}
+
+fn component(listen: SocketAddr, secret: &str) -> Component {
+    let backoff = Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(1), attempts_max: None };
+    Component::new(COMPONENT, secret, "127.0.0.1", listen.port()).expect("a domain").with_reconnect(Some(backoff))
+}
+
+fn echo(component: Component, name: &'static str) -> Component {
+    component.on_message(move |link, message| async move {
+        link.send(message.reply(&format!("{name}:{}", message.body.clone().unwrap_or_default()))).await
+    })
+}
+
+/// Runs a component until the result is dropped, and waits for its handshake.
+async fn start(component: Component) -> (Link, JoinSet<Result<(), Error>>) {
+    let ((connected, mut connections), mut task, link) = (mpsc::unbounded_channel(), JoinSet::new(), component.link());
+    task.spawn(component.on_connect(move |_| std::future::ready(connected.send(()).map_err(|_| Error::Closed))).run());
+    assert!(within("the handshake", connections.recv()).await.is_some(), "{:?}", task.join_next().await);
+    (link, task)
+}
+
+fn element(text: &str) -> Element {
+    Element::parse(text.as_bytes()).expect("XML")
+}
+
+#[test]
+fn a_component_serves_its_own_domain_and_reconnects() {
+    run(async {
+        let (listen, direct) = (free_address(None), free_address(None));
+        let mut single = Single::start_with(&Options {
+            base: format!("components.direct_tls = ['{direct}']"),
+            ..options(listen, "")
+        })
+        .await;
+        single.access.add_user(&address("romeo")).await;
+        let mut romeo = User::online(single.access.client(&address("romeo"), 0)).await;
+        romeo.chat(COMPONENT, "early");
+        romeo.expect(&["id='early'", "<service-unavailable"]).await;
+        assert!(component(listen, "wrong").run().await.unwrap_err().to_string().contains("not-authorized"));
+
+        let (link, task) =
+            start(echo(component(direct, "secret").with_tls(single.access.trust()).with_software("gate", "7"), "echo"))
+                .await;
+        romeo.chat(&format!("bot@{COMPONENT}"), "hello");
+        romeo.expect(&[&format!("from='bot@{COMPONENT}'"), ">echo:hello<"]).await;
+        for (to, namespace, expected) in [
+            (DOMAIN, ns::DISCO_ITEMS, COMPONENT),
+            (COMPONENT, ns::DISCO_INFO, "generic"),
+            (COMPONENT, ns::VERSION, ">gate<"),
+            (COMPONENT, ns::PING, "'result'"),
+            (COMPONENT, "urn:other", "<service-unavailable"),
+        ] {
+            let answer = romeo.ask(&format!("type='get' to='{to}'"), &format!("<query xmlns='{namespace}'/>")).await;
+            assert!(answer.contains(expected), "{answer}");
+        }
+        let account = Jid::parse(&romeo.bare).unwrap();
+        let refused = link.request(IqType::Get, account.clone(), &Element::new(ns::ROSTER, "query")).await;
+        assert!(
+            matches!(&refused, Err(Error::Refused(error)) if error.condition == Condition::Forbidden),
+            "{refused:?}"
+        );
+
+        single.process.terminate().await;
+        single.restart().await;
+        until("the component to return", async || {
+            (peer(&single.access, COMPONENT).await["status"] == "connected").then_some(())
+        })
+        .await;
+        drop(task);
+        let (link, mut task) = start(component(listen, "secret").with_reconnect(None)).await;
+        link.send(stanza::chat(account, "forged").with_from(Jid::parse(&address("juliet")).unwrap())).await.unwrap();
+        assert!(
+            within("the end", task.join_next())
+                .await
+                .unwrap()
+                .unwrap()
+                .unwrap_err()
+                .to_string()
+                .contains("invalid-from")
+        );
+    });
+}
+
+#[test]
+fn instances_at_different_managers_share_the_senders() {
+    run(async {
+        let listen = [free_address(None), free_address(None)];
+        let mut options = options(listen[0], "");
+        options.node_overrides.insert("manager-1".into(), format!("components.listen = ['{}']", listen[1]));
+        let mut cluster = Cluster::start_with(&options).await;
+        let _instances = (
+            start(echo(component(listen[0], "secret"), "first")).await,
+            start(echo(component(listen[1], "secret"), "second")).await,
+        );
+        let mut users = BTreeMap::new();
+        // Until each instance has a sender.
+        for number in 0..30 {
+            cluster.access.add_user(&address(&format!("u{number}"))).await;
+            let mut instances = BTreeSet::new();
+            for _ in 0..2 {
+                let mut user = User::online(cluster.access.client(&address(&format!("u{number}")), 0)).await;
+                user.chat(COMPONENT, "hello");
+                let is_second = xml(&user.expect(&[":hello<"]).await).contains("second:");
+                instances.insert(is_second);
+                users.insert(is_second, user);
+            }
+            assert_eq!(instances.len(), 1, "one account's sessions reach one instance");
+            if users.len() == 2 {
+                break;
+            }
+        }
+        cluster.managers[1].process.kill().await;
+        let user = users.get_mut(&true).unwrap();
+        user.chat(COMPONENT, "again");
+        user.expect(&[">first:again<"]).await;
+    });
+}
+
+#[test]
+fn privileges_and_delegations_go_as_far_as_granted() {
+    run(async {
+        let listen = free_address(None);
+        let grants = "privileges = { roster = 'both', message = true, presence = true, iq = { 'vcard-temp' = 'get' } }\ndelegations = ['urn:example:oracle']";
+        let single = Single::start_with(&options(listen, grants)).await;
+        let (seen, mut inbox) = mpsc::unbounded_channel();
+        let note = move |text: String| std::future::ready(seen.send(text).map_err(|_| Error::Closed));
+        let (messages, presences, pushes) = (note.clone(), note.clone(), note);
+        let gate = component(listen, "secret")
+            .on_message(move |_, it| messages(xml(&it.stanza.to_element().unwrap())))
+            .on_presence(move |_, it| presences(format!("presence of {}", it.from)))
+            .on_request(ns::ROSTER, move |_, it| {
+                std::future::ready(Ok(pushes(xml(&it.payload)).into_inner().ok().and(None)))
+            })
+            .on_request(DELEGATION, async |_, request| {
+                let inner = request.payload.children().flat_map(Element::children).next().unwrap();
+                let answer = Envelope::read_alone(&inner.to_bytes(""))
+                    .unwrap()
+                    .result(Some(&element("<answer xmlns='urn:example:oracle'>42</answer>")));
+                Ok(Some(
+                    Element::new(DELEGATION, "delegation")
+                        .with_child(Element::new(ns::FORWARD, "forwarded").with_child(answer.to_element().unwrap())),
+                ))
+            });
+        let (link, task) = start(gate).await;
+        let mut expect =
+            async |part: &str| within(part, async { while !inbox.recv().await.unwrap().contains(part) {} }).await;
+        expect("type='outgoing'").await;
+        expect("urn:example:oracle").await;
+        single.access.add_user(&address("romeo")).await;
+        let mut romeo = User::online(single.access.client(&address("romeo"), 0)).await;
+        expect(&format!("presence of {}", romeo.full)).await;
+
+        let account = Jid::parse(&romeo.bare).unwrap();
+        let contact = element(&format!("<query xmlns='{}'><item jid='friar@{COMPONENT}'/></query>", ns::ROSTER));
+        link.request(IqType::Set, account.clone(), &contact).await.unwrap();
+        romeo.expect(&["jabber:iq:roster", "friar@"]).await;
+        expect("friar@").await;
+        assert!(
+            xml(&link
+                .request(IqType::Get, account.clone(), &Element::new(ns::ROSTER, "query"))
+                .await
+                .unwrap()
+                .unwrap())
+            .contains("friar@")
+        );
+
+        romeo.ask("type='set'", "<vCard xmlns='vcard-temp'><FN>Montague</FN></vCard>").await;
+        let wrapped = |kind| {
+            element(&format!(
+                "<privileged_iq xmlns='{PRIVILEGE}'><iq xmlns='jabber:client' type='{kind}' id='inner'><vCard xmlns='vcard-temp'/></iq></privileged_iq>"
+            ))
+        };
+        let card = xml(&link.request(IqType::Get, account.clone(), &wrapped("get")).await.unwrap().unwrap());
+        assert!(card.contains("Montague") && card.contains("id='inner'"), "{card}");
+        assert!(
+            link.request(IqType::Set, account.clone(), &wrapped("set"))
+                .await
+                .unwrap_err()
+                .to_string()
+                .contains("forbidden")
+        );
+
+        romeo.ask("type='set'", "<enable xmlns='urn:xmpp:carbons:2'/>").await;
+        for (from, outcome) in [(romeo.bare.as_str(), ">on behalf<"), ("tybalt@elsewhere.example", "<forbidden")] {
+            let mut message = Envelope::new(vesta_xmpp::StanzaType::Message(vesta_xmpp::MessageType::Normal))
+                .with_to(Jid::parse(DOMAIN).unwrap());
+            let inner = format!(
+                "<message xmlns='jabber:client' type='chat' from='{from}' to='friar@{COMPONENT}'><body>on behalf</body></message>"
+            );
+            message.append(&element(&format!(
+                "<privilege xmlns='{PRIVILEGE}'><forwarded xmlns='{}'>{inner}</forwarded></privilege>",
+                ns::FORWARD
+            )));
+            link.send(message).await.unwrap();
+            expect(outcome).await;
+        }
+        romeo.expect(&["<sent", ">on behalf<"]).await;
+
+        for to in [String::new(), format!("to='{DOMAIN}'"), format!("to='{}'", address("juliet"))] {
+            assert!(
+                romeo.ask(&format!("type='get' {to}"), "<question xmlns='urn:example:oracle'/>").await.contains(">42<"),
+                "{to}"
+            );
+        }
+        drop(task);
+        until("the component to leave", async || {
+            (peer(&single.access, COMPONENT).await["status"] == "failing").then_some(())
+        })
+        .await;
+        assert!(
+            romeo.ask("type='get'", "<question xmlns='urn:example:oracle'/>").await.contains("<service-unavailable")
+        );
+    });
+}
+
+#[test]
+fn a_slixmpp_component_echoes_and_uses_its_privileges() {
+    run(async {
+        let listen = free_address(None);
+        let single = Single::start_with(&options(listen, "privileges.roster = 'both'")).await;
+        single.access.add_user(&address("romeo")).await;
+        let (script, port) = (concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/component.py"), listen.port().to_string());
+        let log = single.directory().join("slixmpp.log");
+        let _slixmpp = Process::start_program(
+            "slixmpp",
+            &crate::slixmpp::python().await,
+            &[script, COMPONENT, "secret", &port],
+            &log,
+            &Place::default(),
+        );
+        until("slixmpp to connect", async || {
+            (peer(&single.access, COMPONENT).await["status"] == "connected").then_some(())
+        })
+        .await;
+        let mut romeo = User::online(single.access.client(&address("romeo"), 0)).await;
+        romeo.chat(&format!("bot@{COMPONENT}"), "hello");
+        romeo.expect(&["jabber:iq:roster", &format!("bot@{COMPONENT}")]).await;
+        romeo.expect(&[">hello, with 1 contact<"]).await;
+    });
+}

@@ -1,0 +1,253 @@
+//! Debian's Prosody, ejabberd and biboumi, in a network namespace with its own DNS server.
+
+use std::net::SocketAddr;
+use std::path::Path;
+
+use rcgen::ExtendedKeyUsagePurpose::ClientAuth;
+use tokio::process::Command;
+use vesta_client::{Config, Security, Trust};
+use vesta_tests::deployment::{Certificate, PASSWORD, Single, free_address};
+use vesta_tests::player::Player;
+use vesta_tests::process::{Place, Process, system_program, vesta};
+use vesta_tests::raw::Raw;
+use vesta_tests::{sandbox, until};
+
+use super::components::{COMPONENT, options};
+use super::user::{User, converse};
+use super::{Authority, Site, peer};
+use crate::verona::address;
+
+/// The other server's ports for clients and servers. Vesta is found by SRV records too.
+const CLIENTS: u16 = 6222;
+const SERVERS: u16 = 6269;
+const DIRECT_TLS: u16 = 6270;
+
+fn launch(program: &str, arguments: &[&str], directory: &Path, environment: &[(&str, &str)]) -> Process {
+    let place = Place {
+        environment: environment.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect(),
+        ..Place::default()
+    };
+    Process::start_program(
+        program,
+        &system_program(program),
+        arguments,
+        &directory.join(format!("{program}.log")),
+        &place,
+    )
+}
+
+fn write(directory: &Path, name: &str, text: &str) -> String {
+    std::fs::write(directory.join(name), text).expect("a writable directory");
+    directory.join(name).display().to_string()
+}
+
+async fn listening(port: u16) {
+    until(&format!("port {port} to open"), async || tokio::net::TcpStream::connect(("127.0.0.1", port)).await.ok())
+        .await;
+}
+
+/// Each record is a service, a domain and a port. The domain's services get the same.
+async fn dns(directory: &Path, records: &[(&str, &str, u16)]) -> Process {
+    let resolver = write(directory, "resolv.conf", "nameserver 127.0.0.1\n");
+    assert!(
+        Command::new("mount")
+            .args(["--bind", &resolver, "/etc/resolv.conf"])
+            .status()
+            .await
+            .expect("mount runs")
+            .success()
+    );
+    let mut config =
+        "no-resolv\nno-hosts\nlocal=/example/\nhost-record=xmpp.example,127.0.0.1\npid-file=\nuser=root\n".to_owned();
+    for (service, domain, port) in records {
+        config.extend(
+            ["", "rooms."].map(|prefix| format!("srv-host=_{service}._tcp.{prefix}{domain},xmpp.example,{port}\n")),
+        );
+    }
+    let process = launch(
+        "dnsmasq",
+        &["--no-daemon", &format!("--conf-file={}", write(directory, "dnsmasq.conf", &config))],
+        directory,
+        &[],
+    );
+    listening(53).await;
+    process
+}
+
+fn prosody(
+    directory: &Path,
+    Certificate { certificate, key, .. }: &Certificate,
+    ca: &str,
+    is_dialback: bool,
+) -> Process {
+    let config = format!(
+        r#"run_as_root = true
+        data_path = {directory:?}
+        certificates = {directory:?}
+        log = {{ debug = "*console" }}
+        c2s_ports = {{ {CLIENTS} }}
+        s2s_ports = {{ {SERVERS} }}
+        s2s_direct_tls_ports = {{ {DIRECT_TLS} }}
+        ssl = {{ certificate = {certificate:?}, key = {key:?}, cafile = "{ca}" }}
+        s2s_secure_auth = {}
+        allow_registration = true
+        modules_enabled = {{ "disco", "roster", "saslauth", "tls", "pep", "register", "smacks", "s2s_bidi", "dialback" }}
+        VirtualHost "mantua.example"
+        Component "rooms.mantua.example" "muc""#,
+        !is_dialback
+    );
+    launch("prosody", &["-F", "--config", &write(directory, "prosody.cfg.lua", &config)], directory, &[])
+}
+
+fn ejabberd(
+    directory: &Path,
+    Certificate { certificate, key, .. }: &Certificate,
+    ca: &str,
+    is_dialback: bool,
+) -> Process {
+    let config = format!(
+        "{{hosts: [mantua.example], loglevel: info, certfiles: [{certificate:?}, {key:?}], ca_file: {ca:?}, s2s_use_starttls: required, acme: {{auto: false}},
+          listen: [{{port: {CLIENTS}, module: ejabberd_c2s, starttls: true}}, {{port: {SERVERS}, module: ejabberd_s2s_in}}],
+          access_rules: {{anyone: {{allow: all}}}},
+          modules: {{mod_caps: {{}}, mod_disco: {{}}, mod_roster: {{}}, mod_register: {{}}, mod_muc: {{host: rooms.mantua.example}},
+            mod_pubsub: {{plugins: [flat, pep], access_createnode: anyone}}{}}}}}",
+        if is_dialback { ", mod_s2s_dialback: {}" } else { "" }
+    );
+    let libraries = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);
+    let (config, log) = (write(directory, "ejabberd.yml", &config), format!("{}/ejabberd.log", directory.display()));
+    let environment = [
+        ("ERL_LIBS", &*libraries),
+        ("EJABBERD_CONFIG_PATH", &config),
+        ("EJABBERD_LOG_PATH", &log),
+        ("ERL_CRASH_DUMP", "/dev/null"),
+    ];
+    launch(
+        "erl",
+        &["-noinput", "-mnesia", "dir", &format!("{:?}", directory.join("data")), "-s", "ejabberd"],
+        directory,
+        &environment,
+    )
+}
+
+/// For dialback, both sides have certificates of a CA that neither trusts.
+fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback: bool, has_direct_tls: bool) {
+    sandbox::run(async {
+        let (trusted, unknown, directory) =
+            (Authority::new("CA"), Authority::new("Unknown CA"), tempfile::tempdir().expect("a directory"));
+        let issuer = if is_dialback { &unknown } else { &trusted };
+        // These versions of Prosody and ejabberd require the clientAuth usage of their peers.
+        let site = Site {
+            certificate: issuer.issue("verona.example", &[ClientAuth]),
+            domain: "verona.example",
+            address: free_address(None),
+        };
+        let theirs = if has_direct_tls {
+            ("xmpps-server", "mantua.example", DIRECT_TLS)
+        } else {
+            ("xmpp-server", "mantua.example", SERVERS)
+        };
+        let _dns = dns(directory.path(), &[("xmpp-server", "verona.example", site.address.port()), theirs]).await;
+        let certificate = issuer.issue("mantua.example", &[]);
+        let _server = server(directory.path(), &certificate, &trusted.file(), is_dialback);
+        let verona = site.start(&trusted, &format!("private_ranges = ['127.0.0.1']\ndialback = {is_dialback}")).await;
+        listening(CLIENTS).await;
+
+        let juliet = Config::new("juliet@mantua.example", PASSWORD).expect("an account").with_server(
+            "127.0.0.1",
+            CLIENTS,
+            Security::StartTls,
+        );
+        // ejabberd 23.01 offers channel binding that does not work with TLS 1.3.
+ let juliet = Config { mechanisms: vec![vesta_xmpp::sasl::Mechanism::Plain], ..juliet.with_trust(Trust::Only(vec![certificate.der])) };
+        let mut newcomer = Player::new("Juliet", juliet.clone());
+        newcomer.connect().await;
+        newcomer.secure().await;
+        newcomer.open().await;
+        let account = format!(
+            "<query xmlns='jabber:iq:register'><username>juliet</username><password>{PASSWORD}</password></query>"
+        );
+        assert_eq!(newcomer.ask("type='set'", &account).await.attribute("type"), Some("result"));
+
+        let [mut romeo, _] = converse(verona.access.client("romeo@verona.example", 0), juliet).await;
+        println!("{}", verona.access.ctl(&["federation", "test", "mantua.example"], "").await.success());
+        let status = peer(&verona.access, "mantua.example").await;
+        assert!(
+            ["incoming", "outgoing"]
+                .iter()
+                .all(|it| status[it] == if is_dialback { "dialback" } else { "certificate" }),
+            "{status}"
+        );
+        romeo.chat("nobody@nowhere.example", "lost");
+        romeo.expect(&["id='lost'", "<remote-server-not-found"]).await;
+
+        let check =
+            vesta(&["check", "dns", "--config", &format!("{}/vesta.toml", verona.directory().display())], "").await;
+        let lines = [
+            "ok\t_xmpp-server._tcp.rooms.verona.example\txmpp.example",
+            "missing\t_xmpp-server._tcp.pubsub.verona.example\tadd: SRV",
+        ];
+        assert!(check.code == Some(1) && lines.iter().all(|line| check.out.contains(line)), "{check:?}");
+    });
+}
+
+#[test]
+#[ignore = "needs dnsmasq: tests/run --full federation"]
+fn prosody_by_certificate_and_direct_tls() {
+    federate(prosody, false, true);
+}
+
+#[test]
+#[ignore = "needs dnsmasq: tests/run --full federation"]
+fn prosody_by_dialback() {
+    federate(prosody, true, false);
+}
+
+#[test]
+#[ignore = "needs ejabberd: tests/run --full federation"]
+fn ejabberd_by_certificate() {
+    federate(ejabberd, false, false);
+}
+
+#[test]
+#[ignore = "needs ejabberd: tests/run --full federation"]
+fn ejabberd_by_dialback() {
+    federate(ejabberd, true, false);
+}
+
+#[test]
+#[ignore = "needs biboumi and ngircd: tests/run --full federation"]
+fn biboumi_bridges_a_room_to_irc() {
+    sandbox::run(async {
+        let listen = free_address(None);
+        let single = Single::start_with(&options(listen, "")).await;
+        let directory = single.directory();
+        let config = "[Global]\nName = irc.example\nInfo = test\nListen = 127.0.0.1\nMotdPhrase = hello\n[Options]\nDNS = no\nIdent = no\nPAM = no\n";
+        let _ngircd =
+            launch("ngircd", &["--nodaemon", "--config", &write(directory, "ngircd.conf", config)], directory, &[]);
+        let config = format!(
+            "hostname={COMPONENT}\npassword=secret\nport={}\nidentd_port=0\ndb_name={}/biboumi.db\n",
+            listen.port(),
+            directory.display()
+        );
+        let _biboumi = launch("biboumi", &[&write(directory, "biboumi.cfg", &config)], directory, &[]);
+        until("biboumi to connect", async || {
+            (peer(&single.access, COMPONENT).await["status"] == "connected").then_some(())
+        })
+        .await;
+        listening(6667).await;
+
+        let mut irc = Raw::connect(SocketAddr::from(([127, 0, 0, 1], 6667))).await;
+        irc.send("NICK friar\r\nUSER friar 0 * :Friar\r\n").await;
+        irc.read_to(" 001 ").await;
+        irc.send("JOIN #cell\r\n").await;
+        irc.read_to(" 366 ").await;
+        single.access.add_user(&address("romeo")).await;
+        let (mut romeo, room) =
+            (User::online(single.access.client(&address("romeo"), 0)).await, format!("#cell%127.0.0.1@{COMPONENT}"));
+        romeo.enter(&room, "romeo").await;
+        romeo.send(format!("<message to='{room}' type='groupchat'><body>Good morrow</body></message>"));
+        assert!(irc.read_to("Good morrow").await.contains("PRIVMSG #cell :Good morrow"));
+        irc.send("PRIVMSG #cell :Benedicite\r\n").await;
+        romeo.expect(&[&format!("from='{room}/friar'"), ">Benedicite<"]).await;
+    });
+}

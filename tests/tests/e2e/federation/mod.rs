@@ -1,0 +1,106 @@
+//! Other servers and external components.
+
+mod components;
+mod faults;
+mod interop;
+mod servers;
+mod user;
+
+use std::net::SocketAddr;
+
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair};
+use serde_json::Value;
+use tempfile::TempDir;
+use vesta_tests::deployment::{Access, Certificate, Options, Single, free_address};
+
+/// A CA that issues certificates with only the serverAuth usage, as public CAs do.
+struct Authority {
+    issuer: CertifiedIssuer<'static, KeyPair>,
+    directory: TempDir,
+}
+
+/// ejabberd cannot read rcgen's default dates.
+fn parameters(names: &[String]) -> CertificateParams {
+    let mut parameters = CertificateParams::new(names).expect("plain names");
+    (parameters.not_before, parameters.not_after) =
+        (rcgen::date_time_ymd(2020, 1, 1), rcgen::date_time_ymd(2049, 1, 1));
+    parameters
+}
+
+impl Authority {
+    fn new(name: &str) -> Self {
+        let mut parameters = parameters(&[]);
+        parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        parameters.distinguished_name.push(DnType::CommonName, name);
+        let issuer = CertifiedIssuer::self_signed(parameters, KeyPair::generate().expect("a key")).expect("a CA");
+        let authority = Self { issuer, directory: tempfile::tempdir().expect("a directory") };
+        std::fs::write(authority.file(), authority.issuer.pem()).expect("a writable directory");
+        authority
+    }
+
+    fn file(&self) -> String {
+        self.directory.path().join("ca.pem").display().to_string()
+    }
+
+    /// A certificate for a domain and its subdomains. Its `der` is the CA's, for clients to trust.
+    fn issue(&self, domain: &str, usages: &[ExtendedKeyUsagePurpose]) -> Certificate {
+        let mut parameters = parameters(&[domain.into(), format!("*.{domain}")]);
+        parameters.distinguished_name.push(DnType::CommonName, domain);
+        parameters.extended_key_usages = [&[ExtendedKeyUsagePurpose::ServerAuth], usages].concat();
+        let pair = KeyPair::generate().expect("a key");
+        let [certificate, key] = ["crt", "key"].map(|it| self.directory.path().join(format!("{domain}.{it}")));
+        std::fs::write(&certificate, parameters.signed_by(&pair, &self.issuer).expect("a certificate").pem())
+            .expect("a writable directory");
+        std::fs::write(&key, pair.serialize_pem()).expect("a writable directory");
+        Certificate { der: self.issuer.der().clone(), certificate, key }
+    }
+}
+
+/// A domain with its certificate and the address of its federation listener.
+struct Site {
+    domain: &'static str,
+    certificate: Certificate,
+    address: SocketAddr,
+}
+
+impl Site {
+    fn new(domain: &'static str, authority: &Authority) -> Self {
+        Self { domain, certificate: authority.issue(domain, &[]), address: free_address(None) }
+    }
+
+    /// `federation` has further keys of that table.
+    fn options(&self, trusted: &Authority, federation: &str) -> Options {
+        let Self { domain, certificate: Certificate { certificate, key, .. }, address } = self;
+        Options::with_overrides(&format!(
+            "hosts = [{{ domain = '{domain}', certificate = {certificate:?}, key = {key:?} }}]\n\
+             [federation]\nstarttls = ['{address}']\nca = ['{}']\n{federation}",
+            trusted.file()
+        ))
+    }
+
+    /// The key that routes another site here.
+    fn route(&self) -> String {
+        format!("routes.'{}' = '{}'\n", self.domain, self.address)
+    }
+
+    /// Starts a single process with the accounts `romeo` and `juliet`.
+    async fn start(&self, trusted: &Authority, federation: &str) -> Single {
+        let mut single = Single::start_with(&self.options(trusted, federation)).await;
+        self.populate(&mut single.access).await;
+        single
+    }
+
+    async fn populate(&self, access: &mut Access) {
+        access.certificate = self.certificate.clone();
+        for name in ["romeo", "juliet"] {
+            access.add_user(&format!("{name}@{}", self.domain)).await;
+        }
+    }
+}
+
+/// The last row of `vesta ctl federation list` for this domain, which is that of the virtual host and not of its rooms.
+async fn peer(access: &Access, domain: &str) -> Value {
+    let list: Value =
+        serde_json::from_str(&access.administer(&["--json", "federation", "list"], "").await).expect("JSON");
+    list["items"].as_array().and_then(|items| items.iter().rfind(|it| it["peer"] == domain)).cloned().unwrap_or_default()
+}

@@ -1,0 +1,218 @@
+//! Two single processes that reach each other by static routes.
+
+use vesta_client::{Security, Stream};
+use vesta_tests::deployment::{Single, free_address};
+use vesta_tests::raw::Raw;
+use vesta_tests::{run, until};
+use vesta_xmpp::ns;
+
+use super::user::{User, converse, xml};
+use super::{Authority, Site, peer};
+
+const ROMEO: &str = "romeo@verona.test";
+const JULIET: &str = "juliet@mantua.test";
+
+/// Verona and Mantua, with further keys for Verona.
+async fn pair(authority: &Authority, keys: &str) -> [Single; 2] {
+    let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, authority));
+    [verona.start(authority, &(mantua.route() + keys)).await, mantua.start(authority, &verona.route()).await]
+}
+
+#[test]
+fn users_converse_across_servers_with_certificates() {
+    run(async {
+        let authority = Authority::new("CA");
+        let [verona, mantua] = pair(&authority, "").await;
+        let [mut romeo, mut juliet] = converse(verona.access.client(ROMEO, 0), mantua.access.client(JULIET, 0)).await;
+        assert_eq!(peer(&verona.access, "mantua.test").await["outgoing"], "certificate");
+        let steps = verona.access.ctl(&["federation", "test", "mantua.test"], "").await.success();
+        assert!(steps.contains("bidirectional, stream management, deduplication"), "{steps}");
+
+        let mut phone = User::online(verona.access.client(ROMEO, 0)).await;
+        phone.ask("type='set'", "<enable xmlns='urn:xmpp:carbons:2'/>").await;
+        juliet.chat(&romeo.full, "copied");
+        phone.expect(&["<received", ">copied<"]).await;
+        phone.ask("type='set'", "<query xmlns='urn:xmpp:mam:2'/>").await;
+        phone.expect(&["urn:xmpp:mam:2", ">hello<", &format!("to='{JULIET}'")]).await;
+
+        let pubsub = |verb: &str| format!("<pubsub xmlns='{}'>{verb}</pubsub>", ns::PUBSUB);
+        let service = "type='set' to='pubsub.verona.test'";
+        romeo.ask(service, &pubsub("<create node='news'/>")).await;
+        juliet.ask(service, &pubsub(&format!("<subscribe node='news' jid='{JULIET}'/>"))).await;
+        romeo
+            .ask(service, &pubsub("<publish node='news'><item><a xmlns='urn:example'>banished</a></item></publish>"))
+            .await;
+        juliet.expect(&["from='pubsub.verona.test'", ">banished<"]).await;
+
+        // Romeo's client stands for the app server of an account in Mantua.
+        let mut sleeper = User::online(mantua.access.client("romeo@mantua.test", 0)).await;
+        sleeper
+            .ask("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='device'/>", romeo.full))
+            .await;
+        sleeper.send("</stream:stream>");
+        until("the session to end", async || {
+            (!mantua.access.administer(&["session", "list"], "").await.contains(&sleeper.full)).then_some(())
+        })
+        .await;
+        juliet.chat(&sleeper.bare, "wake");
+        romeo.expect(&["node='device'", "urn:xmpp:push:0"]).await;
+
+        romeo.ask("type='set'", &format!("<block xmlns='urn:xmpp:blocking'><item jid='{JULIET}'/></block>")).await;
+        juliet.chat(ROMEO, "blocked");
+        juliet.expect(&["id='blocked'", "<service-unavailable"]).await;
+    });
+}
+
+#[test]
+fn dialback_works_only_where_it_is_allowed() {
+    run(async {
+        let (trusted, unknown) = (Authority::new("CA"), Authority::new("Unknown CA"));
+        let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, &unknown));
+        let (verona, mantua) = (
+            verona.start(&trusted, &mantua.route()).await,
+            mantua.start(&trusted, &(verona.route() + "dialback = true")).await,
+        );
+        let test = verona.access.ctl(&["federation", "test", "mantua.test"], "").await;
+        assert!(test.code == Some(1) && test.out.contains("its CA is not trusted"), "{test:?}");
+        let test = mantua.access.ctl(&["federation", "test", "verona.test"], "").await;
+        assert!(test.code == Some(1) && test.out.contains("your certificate is not valid"), "{test:?}");
+
+        verona.access.administer(&["setting", "set", "federation.dialback_domains", "mantua.test"], "").await;
+        for (access, other) in [(&verona.access, "mantua.test"), (&mantua.access, "verona.test")] {
+            until("the setting to apply", async || {
+                (access.ctl(&["federation", "test", other], "").await.code == Some(0)).then_some(())
+            })
+            .await;
+        }
+        converse(verona.access.client(ROMEO, 0), mantua.access.client(JULIET, 0)).await;
+        assert_eq!(peer(&verona.access, "mantua.test").await["incoming"], "dialback");
+    });
+}
+
+#[test]
+fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
+    run(async {
+        let authority = Authority::new("CA");
+        let [mut verona, mut mantua] = pair(&authority, "").await;
+        mantua.process.terminate().await;
+        let mut romeo = User::online(verona.access.client(ROMEO, 0)).await;
+        (0..300).for_each(|number| romeo.chat(JULIET, &number.to_string()));
+        until("all to be queued", async || (peer(&verona.access, "mantua.test").await["queued"] == 300).then_some(()))
+            .await;
+        // A write that is committed after those of the queue.
+        romeo.ask("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:example'/></query>").await;
+        verona.process.kill().await;
+        verona.restart().await;
+        mantua.restart().await;
+        let mut juliet = User::online(mantua.access.client(JULIET, 0)).await;
+        for number in 0..300 {
+            assert_eq!(juliet.expect(&["<body"]).await.attribute("id"), Some(number.to_string().as_str()));
+        }
+        until("the queue to be empty", async || {
+            (peer(&verona.access, "mantua.test").await["queued"] == 0).then_some(())
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_dead_peer_delays_nobody_and_its_stanzas_bounce() {
+    run(async {
+        let (authority, silent) = (Authority::new("CA"), std::net::TcpListener::bind(free_address(None)).unwrap());
+        let keys = format!(
+            "routes.'silent.test' = '{}'\nqueue_timeout = '2s'\ndeny = ['spam.test']",
+            silent.local_addr().unwrap()
+        );
+        let [verona, mut mantua] = pair(&authority, &keys).await;
+        let (mut romeo, mut juliet) =
+            (User::online(verona.access.client(ROMEO, 0)).await, User::online(mantua.access.client(JULIET, 0)).await);
+        romeo.chat("nobody@silent.test", "silent");
+        romeo.chat("nobody@rooms.spam.test", "denied");
+        romeo.chat("nobody@127.0.0.1", "private");
+        romeo.chat(JULIET, "prompt");
+        juliet.expect(&[">prompt<"]).await;
+        romeo.expect(&["id='silent'", "<remote-server-timeout"]).await;
+        romeo.expect(&["id='denied'", "<remote-server-not-found"]).await;
+        romeo.expect(&["id='private'", "<remote-server-not-found"]).await;
+        assert!(peer(&verona.access, "127.0.0.1").await["description"].to_string().contains("only private addresses"));
+
+        romeo.enter("garden@rooms.verona.test", "romeo").await;
+        juliet.enter("garden@rooms.verona.test", "juliet").await;
+        mantua.process.kill().await;
+        romeo.send("<message to='garden@rooms.verona.test' type='groupchat'><body>Juliet?</body></message>");
+        let gone = romeo.expect(&["from='garden@rooms.verona.test/juliet'", "type='unavailable'"]).await;
+        assert!(xml(&gone).contains("code='333'"), "{gone:?}");
+    });
+}
+
+/// T54, T55. The test plays Mantua's server, without a client certificate.
+#[test]
+fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
+    run(async {
+        let (authority, direct) = (Authority::new("CA"), free_address(None));
+        let (verona, mantua) = (Site::new("verona.test", &authority), Site::new("mantua.test", &authority));
+        let single =
+            verona.start(&authority, &format!("{}direct_tls = ['{direct}']\ndialback = true", mantua.route())).await;
+        let header = format!(
+            "<stream:stream xmlns='jabber:server' xmlns:stream='{}' xmlns:db='jabber:server:dialback' from='mantua.test' to='verona.test' version='1.0'>",
+            ns::STREAM
+        );
+        let message = |from: &str, to: &str| format!("<message from='{from}' to='{to}'><body>forged</body></message>");
+
+        let mut plain = Raw::connect(verona.address).await;
+        plain.send(format!("{header}{}", message(JULIET, ROMEO))).await;
+        assert!(plain.rest().await.contains("<not-authorized"));
+        let answer = "<db:result from='mantua.test' to='verona.test' type='valid'/>".to_owned();
+        let mut config = single.access.client(ROMEO, 0);
+        config.server = vesta_client::Server::Discover;
+        let config = config.with_server("127.0.0.1", direct.port(), Security::DirectTls);
+        for (sent, condition) in [(answer, "<unsupported-stanza-type"), (message(JULIET, ROMEO), "<not-authorized")] {
+            let mut stream = Stream::dial(&config).await.unwrap();
+            stream.send_raw(format!("{header}{sent}").as_bytes()).await.unwrap();
+            let mut all = String::new();
+            while !all.contains("</stream:stream>") {
+                all += &String::from_utf8_lossy(&stream.read_raw().await.unwrap());
+            }
+            assert!(all.contains(condition), "{all}");
+        }
+
+        // With Mantua's certificate, it may send from Mantua to Verona, and nothing else.
+        let mut roots = rustls::RootCertStore::empty();
+        roots.add(mantua.certificate.der.clone()).unwrap();
+        let tls = rustls::ClientConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into());
+        let (chain, key) = {
+            use rustls::pki_types::pem::PemObject;
+            (
+                vec![PemObject::from_pem_file(&mantua.certificate.certificate).unwrap()],
+                PemObject::from_pem_file(&mantua.certificate.key).unwrap(),
+            )
+        };
+        let tls = tls
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(roots)
+            .with_client_auth_cert(chain, key)
+            .unwrap();
+        let config = vesta_client::Config {
+            known: Default::default(),
+            ..config.with_trust(vesta_client::Trust::Custom(tls.into()))
+        };
+        for (from, to, condition) in [
+            ("tybalt@verona.test", ROMEO, "<invalid-from"),
+            ("x@venice.test", ROMEO, "<invalid-from"),
+            (JULIET, "x@venice.test", "<host-unknown"),
+        ] {
+            let (mut stream, mut all) = (Stream::dial(&config).await.unwrap(), String::new());
+            let auth = format!("{header}<auth xmlns='{}' mechanism='EXTERNAL'>=</auth>", ns::SASL);
+            for (sent, end) in [(auth, "<success"), (header.clone() + &message(from, to), "</stream:stream>")] {
+                stream.send_raw(sent.as_bytes()).await.unwrap();
+                while !all.contains(end) {
+                    let piece = stream.read_raw().await.unwrap();
+                    assert!(!piece.is_empty(), "{all}");
+                    all += &String::from_utf8_lossy(&piece);
+                }
+            }
+            assert!(all.contains(condition), "{all}");
+        }
+    });
+}

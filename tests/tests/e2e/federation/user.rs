@@ -1,0 +1,148 @@
+//! A client that answers capability queries by itself, and what two users on different servers do with each other.
+
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use vesta_client::Config;
+use vesta_tests::PATIENCE;
+use vesta_tests::player::Player;
+use vesta_xmpp::sasl::{Hash, encode_base64};
+use vesta_xmpp::scan::Item;
+use vesta_xmpp::{Element, IqType, StanzaType, ns};
+
+const NODE: &str = "urn:example:mood";
+
+pub struct User {
+    pub full: String,
+    pub bare: String,
+    out: mpsc::UnboundedSender<String>,
+    inbox: mpsc::UnboundedReceiver<Element>,
+    /// What has arrived and was not expected yet.
+    pub unread: Vec<Element>,
+    _task: JoinSet<()>,
+}
+
+pub fn xml(element: &Element) -> String {
+    String::from_utf8_lossy(&element.to_bytes(ns::CLIENT)).replace('"', "'")
+}
+
+impl User {
+    pub async fn online(config: Config) -> Self {
+        let (bare, mut player) = (config.account.to_string(), Player::logged_in("user", config).await);
+        let ((out, mut outgoing), (incoming, inbox)) = (mpsc::unbounded_channel::<String>(), mpsc::unbounded_channel());
+        let (full, mut task) = (player.address().to_owned(), JoinSet::new());
+        task.spawn(async move {
+            loop {
+                tokio::select! {
+                    Some(text) = outgoing.recv() => player.send(&text).await,
+                    item = player.stream().next() => {
+                        let Ok(Item::Stanza(stanza)) = item else { return };
+                        let query = stanza.payload_element().ok().flatten().filter(|it| it.is(ns::DISCO_INFO, "query"));
+                        match query.filter(|_| stanza.kind == StanzaType::Iq(IqType::Get)) {
+                            Some(query) => {
+                                let identity = Element::new(ns::DISCO_INFO, "identity").with("category", "client").with("type", "pc");
+                                let feature = Element::new(ns::DISCO_INFO, "feature").with("var", format!("{NODE}+notify"));
+                                player.stream().send(&stanza.result(Some(&query.with_children([identity, feature])))).await.expect("it is connected");
+                            }
+                            None => incoming.send(stanza.to_element().expect("XML")).expect("the user exists"),
+                        }
+                    }
+                }
+            }
+        });
+        let mut user = Self { full: full.clone(), bare, out, inbox, unread: Vec::new(), _task: task };
+        user.ask("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+        let hash = encode_base64(&Hash::Sha1.of(format!("client/pc//<{NODE}+notify<").as_bytes()));
+        user.send(format!(
+            "<presence><c xmlns='{}' hash='sha-1' node='urn:example:client' ver='{hash}'/></presence>",
+            ns::CAPS
+        ));
+        user.expect(&["<presence", &format!("from='{full}'")]).await;
+        user
+    }
+
+    pub fn send(&self, text: impl Into<String>) {
+        self.out.send(text.into()).expect("it is connected");
+    }
+
+    pub fn chat(&self, to: &str, body: &str) {
+        self.send(format!("<message to='{to}' type='chat' id='{body}'><body>{body}</body></message>"));
+    }
+
+    /// The first stanza whose XML contains all these parts.
+    pub async fn expect(&mut self, parts: &[&str]) -> Element {
+        loop {
+            if let Some(at) = self.unread.iter().map(xml).position(|it| parts.iter().all(|part| it.contains(part))) {
+                return self.unread.remove(at);
+            }
+            let Ok(Some(stanza)) = tokio::time::timeout(PATIENCE, self.inbox.recv()).await else {
+                panic!(
+                    "{} waited for {parts:?} and has only {:#?}",
+                    self.full,
+                    Vec::from_iter(self.unread.iter().map(xml))
+                );
+            };
+            self.unread.push(stanza);
+        }
+    }
+
+    pub async fn ask(&mut self, attributes: &str, payload: &str) -> String {
+        self.send(format!("<iq {attributes} id='asked'>{payload}</iq>"));
+        xml(&self.expect(&["<iq", "id='asked'"]).await)
+    }
+
+    async fn publish(&mut self, mood: &str) {
+        let publish =
+            format!("<publish node='{NODE}'><item id='now'><mood xmlns='{NODE}'>{mood}</mood></item></publish>");
+        let answer = self.ask("type='set'", &format!("<pubsub xmlns='{}'>{publish}</pubsub>", ns::PUBSUB)).await;
+        assert!(answer.contains("type='result'"), "{answer}");
+    }
+
+    /// Enters a room, and unlocks it if it is new.
+    pub async fn enter(&mut self, room: &str, nick: &str) {
+        self.send(format!("<presence to='{room}/{nick}'><x xmlns='{}'/></presence>", ns::MUC));
+        if xml(&self.expect(&[&format!("from='{room}/{nick}'"), "code='110'"]).await).contains("code='201'") {
+            let form =
+                "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'/></query>";
+            self.ask(&format!("type='set' to='{room}'"), form).await;
+        }
+    }
+}
+
+/// Chat, subscriptions, presence, rooms and PEP, each in both directions. Rooms are at `rooms.DOMAIN`.
+pub async fn converse(first: Config, second: Config) -> [User; 2] {
+    let mut users = [User::online(first.clone()).await, User::online(second.clone()).await];
+    for _ in 0..2 {
+        let [one, other] = &mut users;
+        one.chat(&other.bare, "hello");
+        other.expect(&[&format!("from='{}'", one.full), ">hello<"]).await;
+
+        one.send(format!("<presence type='subscribe' to='{}'/>", other.bare));
+        other.expect(&["type='subscribe'", &format!("from='{}", one.bare)]).await;
+        other.send(format!("<presence type='subscribed' to='{}'/>", one.bare));
+        one.expect(&["<presence", &format!("from='{}'", other.full)]).await;
+
+        let room = other.bare.replace('@', "@rooms.");
+        other.enter(&room, "host").await;
+        one.enter(&room, "guest").await;
+        one.send(format!("<message to='{room}' type='groupchat'><body>greetings</body></message>"));
+        for user in [one, other] {
+            user.expect(&[&format!("from='{room}/guest'"), ">greetings<"]).await;
+        }
+        users.reverse();
+    }
+    for config in [first, second] {
+        let [one, other] = &mut users;
+        other.publish("calm").await;
+        one.expect(&[&format!("from='{}'", other.bare), ">calm<"]).await;
+        other.publish("merry").await;
+        one.expect(&[&format!("from='{}'", other.bare), ">merry<"]).await;
+        // A new session gets the contact's presence and last item.
+        let mut late = User::online(config).await;
+        late.expect(&["<presence", &format!("from='{}'", other.full)]).await;
+        late.expect(&[&format!("from='{}'", other.bare), ">merry<"]).await;
+        late.send("<presence type='unavailable'/>");
+        other.expect(&["type='unavailable'", &format!("from='{}'", late.full)]).await;
+        users.reverse();
+    }
+    users
+}
