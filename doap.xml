@@ -142,6 +142,15 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0114.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.6</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>with optional TLS, and several instances per component</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0115.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.6.0</xmpp:version>
@@ -226,6 +235,14 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0185.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0191.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.3</xmpp:version>
@@ -286,6 +303,15 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0220.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.1.1</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>only where the operator allows it; outgoing streams carry one pair of domains</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0222.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0</xmpp:version>
@@ -316,6 +342,15 @@
         <xmpp:version>1.0.1</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
         <xmpp:note>deviation: an error without the original content is copied only if it answers one of the account's last 64 eligible messages</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0288.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.0.1</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>with peers that have a valid certificate</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -385,6 +420,24 @@
         <xmpp:version>0.8.0</xmpp:version>
         <xmpp:since>0.1.1</xmpp:since>
         <xmpp:note>proposals reach all devices, are archived, and trigger push notifications</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0355.html"/>
+        <xmpp:status>partial</xmpp:status>
+        <xmpp:version>0.5</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>admin mode; discovery lists the delegated namespaces instead of the component's own features</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0356.html"/>
+        <xmpp:status>partial</xmpp:status>
+        <xmpp:version>0.4.1</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>roster, message and IQ privileges; presence of the host's own users, from the time the component connects</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>

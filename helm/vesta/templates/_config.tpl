@@ -76,7 +76,9 @@
 {{- if $v.federation.enabled }}{{ $_ := set $config "federation" (dict "starttls" (list ":5269") "direct_tls" (list ":5270")) }}{{ end -}}
 {{- $external := list -}}
 {{- range $index, $entry := $v.components.external -}}
-  {{- $external = append $external (set (omit $entry "existingSecret") "secret_file" (printf "/etc/vesta/component-%d/secret" $index)) -}}
+  {{- $table := omit $entry "existingSecret" -}}
+  {{- if ne $component "manager" }}{{ $_ := set $table "secret_file" (printf "/etc/vesta/component-%d/secret" $index) }}{{ end -}}
+  {{- $external = append $external $table -}}
 {{- end -}}
 {{- with $external }}{{ $_ := set $config "components" (dict "listen" (list ":5275") "external" .) }}{{ end -}}
 

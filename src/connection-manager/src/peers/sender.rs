@@ -84,6 +84,12 @@ impl Sender {
         self.advance(self.sent);
     }
 
+    /// Stream management begins. Stanzas that were written before do not count.
+    pub(super) fn begin_counting(&mut self) {
+        self.flushed();
+        (self.sent, self.acknowledged) = (0, 0);
+    }
+
     /// The peer's `<a/>`.
     pub(super) fn acknowledge(&mut self, handled: u32) -> Result<(), StreamCondition> {
         let count = self.acknowledged + u64::from(handled.wrapping_sub(self.acknowledged as u32));

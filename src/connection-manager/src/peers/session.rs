@@ -281,10 +281,13 @@ impl Session {
             }
             _ if self.closes_at.is_some() && element.name() != "a" => {}
             _ => match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
-                Command::Enable { .. } if is_authenticated && !self.is_managed && !self.terms.sends => {
+                // Prosody sends it after its first stanzas.
+                Command::Enable { .. } if is_authenticated && !self.is_managed && self.terms.is_incoming => {
                     management::write_enabled(&mut self.xml.output, None);
                     self.receiver.begin_counting();
-                    (self.is_managed, self.terms.sends) = (true, std::mem::take(&mut self.terms.may_send));
+                    self.sender.begin_counting();
+                    self.terms.sends |= std::mem::take(&mut self.terms.may_send);
+                    self.is_managed = true;
                 }
                 Command::Request if self.is_managed => self.requested = Some(self.receiver.read),
                 Command::Answer { handled } if self.is_managed => {

@@ -148,7 +148,7 @@ fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback:
         };
         let _dns = dns(directory.path(), &[("xmpp-server", "verona.example", site.address.port()), theirs]).await;
         let certificate = issuer.issue("mantua.example", &[]);
-        let _server = server(directory.path(), &certificate, &trusted.file(), is_dialback);
+        let server = server(directory.path(), &certificate, &trusted.file(), is_dialback);
         let verona = site.start(&trusted, &format!("private_ranges = ['127.0.0.1']\ndialback = {is_dialback}")).await;
         listening(CLIENTS).await;
 
@@ -158,7 +158,10 @@ fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback:
             Security::StartTls,
         );
         // ejabberd 23.01 offers channel binding that does not work with TLS 1.3.
- let juliet = Config { mechanisms: vec![vesta_xmpp::sasl::Mechanism::Plain], ..juliet.with_trust(Trust::Only(vec![certificate.der])) };
+        let juliet = Config {
+            mechanisms: vec![vesta_xmpp::sasl::Mechanism::Plain],
+            ..juliet.with_trust(Trust::Only(vec![certificate.der]))
+        };
         let mut newcomer = Player::new("Juliet", juliet.clone());
         newcomer.connect().await;
         newcomer.secure().await;
@@ -177,6 +180,7 @@ fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback:
                 .all(|it| status[it] == if is_dialback { "dialback" } else { "certificate" }),
             "{status}"
         );
+        assert!(!server.log().contains("unsupported-stanza-type"), "the peer has closed a stream");
         romeo.chat("nobody@nowhere.example", "lost");
         romeo.expect(&["id='lost'", "<remote-server-not-found"]).await;
 

@@ -102,5 +102,9 @@ impl Site {
 async fn peer(access: &Access, domain: &str) -> Value {
     let list: Value =
         serde_json::from_str(&access.administer(&["--json", "federation", "list"], "").await).expect("JSON");
-    list["items"].as_array().and_then(|items| items.iter().rfind(|it| it["peer"] == domain)).cloned().unwrap_or_default()
+    list["items"]
+        .as_array()
+        .and_then(|items| items.iter().rfind(|it| it["peer"] == domain))
+        .cloned()
+        .unwrap_or_default()
 }
