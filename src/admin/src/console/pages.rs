@@ -241,7 +241,7 @@ pub(super) static PAGES: &[Page] = &[
     Page {
         path: "/federation", title: "Federation", section: "Server", icon: "M4 8h15l-4-4M20 16H5l4 4",
         actions: &["federation.test"],
-        panels: &[Panel { is_live: true, row_actions: &["federation.test"], ..searchable("federation.list") }],
+        panels: &[Panel { is_live: true, hidden: &["managers", "description"], row_actions: &["federation.test"], ..searchable("federation.list") }],
         ..PAGE
     },
     Page {

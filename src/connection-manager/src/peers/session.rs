@@ -244,7 +244,8 @@ impl Session {
     }
 
     fn item(&mut self, item: Item) -> Result<(), Broken> {
-        self.charge(1, 0);
+        // Other elements count only by their bytes.
+        self.charge(usize::from(!matches!(item, Item::Element(_))), 0);
         match item {
             Item::Stanza(stanza) => self.receiver.receive(&self.env, &self.terms, stanza)?,
             // Its sender's address may be the malformed part, so it cannot be answered.

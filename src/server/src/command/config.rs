@@ -37,7 +37,13 @@ impl ConfigAction {
                 secrets::storage(&settings)?;
                 secrets::redis(&settings)?;
                 secrets::openfire(&settings)?;
-                secrets::components(&settings)?;
+                if settings.components.external.iter().any(|it| it.secret.is_some() || it.secret_file.is_some()) {
+                    secrets::components(&settings)?;
+                } else if !settings.components.external.is_empty() {
+                    eprintln!(
+                        "vesta: warning: the components have no secrets, so only a connection manager can use this configuration"
+                    );
+                }
                 crate::compose::trust(&settings)?;
                 secrets::otlp_headers(&settings)?;
                 for host in &settings.hosts {

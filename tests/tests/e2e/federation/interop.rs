@@ -46,7 +46,7 @@ async fn listening(port: u16) {
         .await;
 }
 
-/// Each record is a service, a domain and a port. The domain's services get the same.
+/// Each record is a service, a domain and a port. The domain's rooms get the same. Only Prosody listens at the IPv6 address.
 async fn dns(directory: &Path, records: &[(&str, &str, u16)]) -> Process {
     let resolver = write(directory, "resolv.conf", "nameserver 127.0.0.1\n");
     assert!(
@@ -58,7 +58,8 @@ async fn dns(directory: &Path, records: &[(&str, &str, u16)]) -> Process {
             .success()
     );
     let mut config =
-        "no-resolv\nno-hosts\nlocal=/example/\nhost-record=xmpp.example,127.0.0.1\npid-file=\nuser=root\n".to_owned();
+        "no-resolv\nno-hosts\nlocal=/example/\nhost-record=xmpp.example,127.0.0.1,::1\npid-file=\nuser=root\n"
+            .to_owned();
     for (service, domain, port) in records {
         config.extend(
             ["", "rooms."].map(|prefix| format!("srv-host=_{service}._tcp.{prefix}{domain},xmpp.example,{port}\n")),
@@ -135,7 +136,7 @@ fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback:
         let (trusted, unknown, directory) =
             (Authority::new("CA"), Authority::new("Unknown CA"), tempfile::tempdir().expect("a directory"));
         let issuer = if is_dialback { &unknown } else { &trusted };
-        // These versions of Prosody and ejabberd require the clientAuth usage of their peers.
+        // ejabberd 23.01 requires the clientAuth usage of its peers.
         let site = Site {
             certificate: issuer.issue("verona.example", &[ClientAuth]),
             domain: "verona.example",
@@ -149,7 +150,8 @@ fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback:
         let _dns = dns(directory.path(), &[("xmpp-server", "verona.example", site.address.port()), theirs]).await;
         let certificate = issuer.issue("mantua.example", &[]);
         let server = server(directory.path(), &certificate, &trusted.file(), is_dialback);
-        let verona = site.start(&trusted, &format!("private_ranges = ['127.0.0.1']\ndialback = {is_dialback}")).await;
+        let verona =
+            site.start(&trusted, &format!("private_ranges = ['127.0.0.1', '::1']\ndialback = {is_dialback}")).await;
         listening(CLIENTS).await;
 
         let juliet = Config::new("juliet@mantua.example", PASSWORD).expect("an account").with_server(

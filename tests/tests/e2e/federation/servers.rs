@@ -145,6 +145,23 @@ fn a_dead_peer_delays_nobody_and_its_stanzas_bounce() {
     });
 }
 
+#[test]
+fn a_stanza_beyond_the_peers_limit_bounces_and_the_next_one_arrives() {
+    run(async {
+        let authority = Authority::new("CA");
+        let [verona, mantua] = pair(&authority, "stanza = '10000 B'").await;
+        let mut romeo = User::online(verona.access.client(ROMEO, 0)).await;
+        let mut juliet = User::online(mantua.access.client(JULIET, 0)).await;
+        juliet.send(format!(
+            "<message to='{ROMEO}' type='chat' id='large'><body>{}</body></message>",
+            "x".repeat(20_000)
+        ));
+        juliet.chat(ROMEO, "small");
+        juliet.expect(&["id='large'", "<policy-violation"]).await;
+        assert_eq!(romeo.expect(&["<body"]).await.attribute("id"), Some("small"));
+    });
+}
+
 /// T54, T55. The test plays Mantua's server, without a client certificate.
 #[test]
 fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
