@@ -104,7 +104,7 @@ impl Lanes {
         self.total.load(Ordering::Relaxed) > CROWD
     }
 
-    /// Whether so many more probes would be sent, now or later.
+    /// Whether this number of additional probes would be sent, now or later.
     pub fn takes_questions(&self, count: usize) -> bool {
         !self.is_crowded() || self.questions.lock().len() + count <= CROWD
     }

@@ -137,7 +137,7 @@ impl AckGuard {
         self.0.is_some()
     }
 
-    /// Whether its router has so many frames waiting here that more would leave no capacity for messages.
+    /// Whether further frames from its router would use up the capacity that is left for messages.
     pub fn is_in_crowd(&self) -> bool {
         matches!(self.0.as_deref(), Some(Frame { origin: Origin::Router { answers, .. }, .. }) if answers.is_crowded())
     }
