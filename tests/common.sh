@@ -30,6 +30,7 @@ prepare() {
 install_test_tools() {
     tests/install
     tests/slixmpp/install >/dev/null
+    tests/node/install >/dev/null
     tests/tool cargo-nextest >/dev/null
     tests/tool weed >/dev/null
 }

@@ -3,8 +3,8 @@
 
 # -- The domain in the users' addresses. Required.
 domain: ""
-# -- Further domains. Each entry has a `domain`, optionally `modules`, and with `tls.mode: existingSecret` its own `tlsSecret`.
-# @schema {items: {type: object, additionalProperties: false, required: [domain], properties: {domain: {type: string, minLength: 1}, tlsSecret: {type: string}, modules: {type: object}}}}
+# -- Further domains. Each entry has a `domain`, optionally `modules` and `authentication`, and with `tls.mode: existingSecret` its own `tlsSecret`.
+# @schema {items: {type: object, additionalProperties: false, required: [domain], properties: {domain: {type: string, minLength: 1}, tlsSecret: {type: string}, modules: {type: object}, authentication: {type: object}}}}
 extraDomains: []
 # -- Keys of Vesta's configuration file, merged over those that the chart sets. A change restarts the pods one by one.
 config: {}
@@ -133,6 +133,21 @@ components:
   # -- Peers that may reach port 5275 of the Service `NAME-components`. Default: the pods of the release's namespace.
   # @schema {items: {type: object}}
   from: [{podSelector: {}}]
+
+authentication:
+  # -- Secret whose key `password` is the password of `config.authentication.ldap.bind_dn`. Only routers mount it.
+  ldapSecret: ""
+  # -- Secret with the LDAP servers' CA in `ca.crt`. Default: the system's CAs.
+  ldapCaSecret: ""
+  # -- Secret whose key `secret` is the client secret of `config.authentication.oidc.client_id`. Only routers mount it.
+  oidcSecret: ""
+  # -- Secret with the OpenID provider's CA in `ca.crt`. Default: the system's CAs.
+  oidcCaSecret: ""
+  # -- Secret with the CA of client certificates in `ca.crt`.
+  clientCaSecret: ""
+  # -- Ports at which routers may reach LDAP servers and OpenID providers, if one of the Secrets above or `config.authentication` is set.
+  # @schema {items: {type: integer}}
+  egressPorts: [389, 443, 636, 3268, 3269]
 
 turn:
   # -- STUN and TURN servers for calls, as URIs such as `turn:turn.example.com:3478`.

@@ -55,9 +55,19 @@ pub async fn enter(target: &Target, account: &Account, mechanism: Mechanism) -> 
 /// # Errors
 /// The server can't be reached, or has no TLS where it should.
 pub async fn connect(target: &Target) -> Result<Stream, Error> {
-    let mut stream = target.dial().await?;
+    let mut stream = secure(target).await?;
     open(&mut stream, target).await?;
+    Ok(stream)
+}
+
+/// Connects, with STARTTLS if the target has it. No stream is open afterwards.
+///
+/// # Errors
+/// As [`connect`].
+pub async fn secure(target: &Target) -> Result<Stream, Error> {
+    let mut stream = target.dial().await?;
     if target.security() == Security::Starttls {
+        open(&mut stream, target).await?;
         stream.send_raw(b"<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await?;
         let answer = stream.next().await?;
         let Item::Element(element) = &answer else { return Err(Error::unexpected("leave to start TLS", &answer)) };
@@ -65,7 +75,6 @@ pub async fn connect(target: &Target) -> Result<Stream, Error> {
             return Err(Error::unexpected("leave to start TLS", &answer));
         }
         target.start_tls(&mut stream).await?;
-        open(&mut stream, target).await?;
     }
     Ok(stream)
 }
@@ -85,13 +94,17 @@ pub async fn authenticate(
     }
 }
 
-async fn open(stream: &mut Stream, target: &Target) -> Result<Element, Error> {
-    let header = format!(
+/// The stream's header.
+pub fn header(target: &Target) -> String {
+    format!(
         "<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' \
          version='1.0' to='{}'>",
         target.domain()
-    );
-    stream.send_raw(header.as_bytes()).await?;
+    )
+}
+
+async fn open(stream: &mut Stream, target: &Target) -> Result<Element, Error> {
+    stream.send_raw(header(target).as_bytes()).await?;
     match stream.next().await? {
         Item::Open(_) => {}
         other => return Err(Error::unexpected("a stream header", &other)),

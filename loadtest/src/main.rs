@@ -30,6 +30,7 @@ mod contacts;
 mod crew;
 mod disks;
 mod error;
+mod fast;
 mod for_each;
 mod login;
 mod management;

@@ -16,6 +16,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .boxed(".vesta.v1.ToRouter.frame.announce")
         .boxed(".vesta.v1.ToManager.frame.resumed")
         .boxed(".vesta.v1.ToRouter.frame.peer_call")
+        .boxed(".vesta.v1.ToRouter.frame.login")
+        .boxed(".vesta.v1.ToManager.frame.verdict")
         // Passwords and messages of users are never printed.
         .skip_debug(["."])
         .compile_fds(protox::compile(files, [directory])?)?;

@@ -146,3 +146,15 @@ def test_federation_opens_its_ports_and_only_routers_get_a_components_secret():
     assert {"ports": [{"protocol": "TCP"}]} in objects["NetworkPolicy/vesta-manager"]["spec"]["egress"]
     router = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])
     assert router["federation"]["starttls"] == [":5269"] and router["components"]["external"][0]["privileges"] == {"roster": "get"}
+
+
+def test_only_routers_get_the_secrets_of_identity_providers():
+    secrets = {"ldapSecret": "ldap-bind", "oidcSecret": "oidc-client", "clientCaSecret": "staff-ca"}
+    config = {"authentication": {"providers": ["ldap"], "ldap": {"urls": ["ldaps://dc.example.com"]}}}
+    objects = render(CLUSTER | {"authentication": secrets, "config": config})
+    for secret in ("ldap-bind", "oidc-client"):
+        assert [name for name, pod in pods(objects).items() if secret in json.dumps(pod)] == [ROUTERS]
+    router, manager = (tomllib.loads(objects[f"ConfigMap/vesta-{name}"]["data"]["vesta.toml"])["authentication"] for name in ("router", "manager"))
+    assert router["ldap"] == {"urls": ["ldaps://dc.example.com"], "bind_password_file": "/etc/vesta/ldap/password"}
+    assert manager == config["authentication"] | {"client_ca_file": "/etc/vesta/client-ca/ca.crt"}
+    assert {"port": 636} in objects["NetworkPolicy/vesta-router"]["spec"]["egress"][0]["ports"]

@@ -10,6 +10,7 @@
 //! | [`redis`] | a Redis that can be lost |
 //! | [`prometheus`] | a Prometheus that scrapes a deployment |
 //! | [`otlp`] | an OTLP receiver that keeps what it gets |
+//! | [`pki`] | a CA for servers' and clients' certificates |
 //! | [`player`] | a client in a test, at any stage of its stream |
 //! | [`transcript`] | files that say who sends and who receives what |
 //! | [`network`] | a network whose wires can be cut |
@@ -27,6 +28,7 @@ pub mod kubernetes;
 pub mod ledger;
 pub mod network;
 pub mod otlp;
+pub mod pki;
 pub mod player;
 pub mod postgres;
 pub mod process;

@@ -258,3 +258,25 @@ pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &
         errors: String::from_utf8_lossy(&output.stderr).into_owned(),
     }
 }
+
+/// Runs another program to its end, and returns its standard output.
+///
+/// # Panics
+/// It fails.
+pub async fn run_program(program: impl AsRef<Path>, arguments: &[&str]) -> String {
+    let output = command(program.as_ref(), arguments, &Place::default()).stdin(Stdio::null()).output().await;
+    let output = output.unwrap_or_else(|error| panic!("cannot start {}: {error}", program.as_ref().display()));
+    assert!(
+        output.status.success(),
+        "{arguments:?}: {}",
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
+    );
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Starts a script of `tests/node`.
+pub async fn start_node(script: &str, arguments: &[&str], log: &Path, place: &Place) -> Process {
+    let directory = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/node/install"), &[]).await;
+    let path = format!("{}/{script}", directory.trim());
+    Process::start_program(script, Path::new("node"), &[&[path.as_str()], arguments].concat(), log, place)
+}

@@ -82,6 +82,11 @@
 {{- end -}}
 {{- with $external }}{{ $_ := set $config "components" (dict "listen" (list ":5275") "external" .) }}{{ end -}}
 
+{{- range include "vesta.authenticationFiles" . | fromYamlArray -}}
+  {{- $keys := dict .key (printf "/etc/vesta/%s/%s" .name .file) -}}
+  {{- $_ := merge $config (dict "authentication" (ternary $keys (dict .table $keys) (empty .table))) -}}
+{{- end -}}
+
 {{- with $v.turn.services -}}
   {{- if and (regexMatch "(^|,)turn" (join "," .)) (not $v.turn.existingSecret) }}{{ fail "turn.existingSecret is required for a TURN server" }}{{ end -}}
   {{- $_ := set $config "modules" (dict "external_services" (dict "services" . "secret_file" "/etc/vesta/turn/secret")) -}}

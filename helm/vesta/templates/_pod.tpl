@@ -145,6 +145,9 @@ spec:
 {{- range $index, $entry := ternary (list) $v.components.external (eq $component "manager") }}
 - {name: component-{{ $index }}, secretName: {{ quote $entry.existingSecret }}, items: [{key: secret, path: secret}]}
 {{- end }}
+{{- range include "vesta.authenticationFiles" . | fromYamlArray }}
+- {name: {{ .name }}, secretName: {{ quote .secret }}, items: [{key: {{ .file }}, path: {{ .file }}}]}
+{{- end }}
 {{- if and $v.turn.existingSecret (ne $component "manager") }}
 - {name: turn, secretName: {{ quote $v.turn.existingSecret }}, items: [{key: secret, path: secret}]}
 {{- end }}

@@ -17,6 +17,7 @@ use super::login::log_out;
 use crate::account::Account;
 use crate::crew::{Gate, Run, Scenario, Worker};
 use crate::error::Error;
+use crate::fast;
 use crate::for_each::for_each;
 use crate::login::{enter, log_in};
 use crate::management;
@@ -47,6 +48,9 @@ pub struct Resume {
     /// How often each session tries to come back; it waits longer each time, as clients do.
     #[arg(long, default_value_t = 1, value_name = "N")]
     attempts: u32,
+    /// Comes back with a FAST token and an inline resumption, instead of a SASL login. Needs TLS 1.3.
+    #[arg(long)]
+    fast: bool,
 }
 
 /// A session that can be resumed.
@@ -58,6 +62,7 @@ struct Session {
     sent: u32,
     /// Stanzas that came.
     handled: u32,
+    token: Option<vesta_xmpp::sasl::fast::Token>,
 }
 
 /// Where sessions live.
@@ -121,6 +126,7 @@ impl Scenario for Resume {
     fn report(&self, run: &Run) -> Result<Report, Error> {
         Ok(Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
+            .with("login", if self.fast { "fast" } else { "sasl" })
             .with("sessions", run.tally.count("sessions"))
             .with("endpoints", self.common.target.each().count())
             .with("at_once", self.resume_at_once)
@@ -142,16 +148,29 @@ impl Resume {
         };
         stream.send_raw(b"<presence/>").await?;
         let handled = stanzas_until_presence(&mut stream, &jid).await?;
-        Ok((Session { number, id, sent: 1, handled }, stream))
+        let token = if self.fast { Some(fast::get_token(place.target(number), account, number).await?) } else { None };
+        Ok((Session { number, id, sent: 1, handled, token }, stream))
     }
 
     /// Comes back at the next endpoint.
     async fn resume(&self, place: &Place, session: &Session) -> Result<Stream, Error> {
-        let Session { number, id, sent, handled } = session;
+        let Session { number, id, sent, handled, token } = session;
         let account = &place.accounts[number % place.accounts.len()];
-        let mut stream = enter(place.target(number + 1), account, self.common.mechanism).await?;
+        let (stream, outcome) = match token {
+            Some(token) => {
+                let resume = vesta_xmpp::management::Command::Resume { previous: id.clone(), handled: *handled };
+                let resumed =
+                    timeout(SILENCE_MAX, fast::resume(place.target(number + 1), account, (*number, token), resume));
+                resumed.await.map_err(|_| Error::TimedOut("a resumption"))??
+            }
+            None => {
+                let mut stream = enter(place.target(number + 1), account, self.common.mechanism).await?;
+                let outcome = management::resume(&mut stream, id, *handled).await?;
+                (stream, outcome)
+            }
+        };
         let expected = "a resumed stream on which all is handled that was sent";
-        match management::resume(&mut stream, id, *handled).await? {
+        match outcome {
             Ok(count) if count == *sent => Ok(stream),
             Ok(count) => Err(Error::Unexpected { expected, got: format!("a count of {count}, not {sent}") }),
             Err(failed) => Err(Error::Unexpected { expected, got: format!("{failed:?}") }),

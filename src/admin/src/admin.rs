@@ -66,6 +66,8 @@ impl Admin {
         admin.router.inspection.set_handler(handler);
         admin.router.spawn(crate::settings::follow(admin.clone()));
         admin.router.spawn(crate::statistics::run(admin.clone()));
+        admin.router.spawn(crate::directory::run(admin.clone()));
+        admin.router.spawn(crate::guests::run(admin.clone()));
         admin
     }
 
@@ -80,6 +82,22 @@ impl Admin {
 
     pub(crate) fn hosts(&self) -> Vec<String> {
         self.router.engine().routes().domains(vesta_engine::DomainKind::Host).map(str::to_owned).collect()
+    }
+
+    /// The virtual hosts that have enabled a provider.
+    pub(crate) fn hosts_with(&self, provider: &str) -> Vec<String> {
+        let engine = self.router.engine();
+        engine
+            .settings()
+            .logins
+            .iter()
+            .filter(|(_, policy)| policy.has(provider))
+            .map(|(host, _)| host.clone())
+            .collect()
+    }
+
+    pub(crate) fn identity_settings(&self, host: &str) -> Result<crate::settings::IdentitySettings> {
+        self.configuration.identity(host).ok_or_else(|| missing(format!("domain {host}")))
     }
 
     pub(crate) fn check_host(&self, domain: &str) -> Result<()> {

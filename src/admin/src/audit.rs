@@ -11,7 +11,8 @@ use crate::types::now;
 /// The input as JSON, without passwords. JSON escapes line breaks, so no input can forge an entry (T46).
 pub(crate) fn redacted(command: &Command, input: &Input) -> String {
     let is_secret = |text: &str| text.contains("roomsecret");
-    let sets_secret = input.get("name").is_some_and(|name| is_secret(&text_of(name)));
+    let sets_secret = input.get("name").is_some_and(|name| is_secret(&text_of(name)))
+        || input.get("key").is_some_and(|key| crate::settings::SECRETS.contains(&text_of(key).as_str()));
     let entries = input.iter().map(|(name, value)| {
         let is_hidden = command.input(name).is_some_and(|field| field.format == "password")
             || (name == "value" && sets_secret)

@@ -14,6 +14,7 @@ use crate::Admin;
 use crate::commands::{archive, federation, sessions};
 use crate::error::{ErrorKind, Result};
 use crate::nodes::{Directive, Report, Warning};
+use crate::settings::SECRETS;
 use crate::types::Account;
 
 #[derive(Serialize, Deserialize)]
@@ -69,7 +70,8 @@ impl Handler for Admin {
         let unreadable = |error: &_| tracing::debug!(manager, %error, "cannot read a connection manager's report");
         let report: Report = serde_json::from_slice(report).inspect_err(unreadable).unwrap_or_default();
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
-        let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash).then(|| entries.to_vec());
+        let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash)
+            .then(|| entries.iter().filter(|entry| !SECRETS.contains(&entry.key.as_str())).cloned().collect());
         json!(Directive { settings_hash, settings, order: self.nodes.receive(manager, report) }).to_string().into()
     }
 }

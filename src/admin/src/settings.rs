@@ -18,6 +18,8 @@ pub const HOST: &str = "host";
 /// The key of a row that bans the address in its scope. Its value is the end of the ban, in milliseconds since 1970.
 pub const BAN: &str = "ban";
 
+/// The keys whose values are never shown, logged or sent to connection managers.
+pub const SECRETS: [&str; 2] = ["authentication.ldap.bind_password", "authentication.oidc.client_secret"];
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const ROWS_MAX: usize = 10_000;
 
@@ -61,10 +63,22 @@ pub struct Setting {
     pub description: String,
 }
 
+/// A virtual host's settings for external providers, whether or not they are enabled.
+#[derive(Clone, Debug)]
+pub struct IdentitySettings {
+    /// Its directory.
+    pub ldap: vesta_identity::ldap::Config,
+    /// Its OpenID provider.
+    pub oidc: vesta_identity::oidc::Config,
+}
+
 /// The server's configuration, which the rows are laid under.
 pub trait Configuration: Send + Sync {
     /// The settings of one virtual host, or of all. Fails with the reason if the rows give an invalid configuration.
     fn describe(&self, entries: &[Entry], domain: Option<&str>) -> std::result::Result<Vec<Setting>, String>;
+
+    /// The settings that this router has applied to a virtual host.
+    fn identity(&self, host: &str) -> Option<IdentitySettings>;
 
     /// Makes this router use the rows.
     fn apply(&self, entries: &[Entry]) -> std::result::Result<(), String>;
@@ -150,23 +164,42 @@ impl Admin {
 
     /// Writes or deletes a row, if the result is a valid configuration, and applies it at this router.
     pub(crate) async fn put_entry(&self, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
-        if let Some(value) = value {
-            let mut entries = self.entries().await?;
-            entries.retain(|entry| (entry.scope.as_str(), entry.key.as_str()) != (scope, key));
-            if entries.len() >= ROWS_MAX {
-                return Err(
-                    ErrorKind::Conflict.because(format!("there can be at most {ROWS_MAX} domains, settings and bans"))
-                );
-            }
-            entries.push(Entry { scope: scope.into(), key: key.into(), value: value.into(), changed_at: 0 });
+        self.put_entries(scope, &[(key, value)]).await
+    }
+
+    /// As [`Admin::put_entry`], for several keys. They are written in order, so those that the others depend on must come first.
+    pub(crate) async fn put_entries(&self, scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
+        let mut entries = self.entries().await?;
+        let was_valid = self.configuration.describe(&entries, None).is_ok();
+        entries.retain(|entry| entry.scope != scope || changes.iter().all(|(key, _)| *key != entry.key));
+        let kept = entries.len();
+        entries.extend(changes.iter().filter_map(|(key, value)| {
+            Some(Entry { scope: scope.into(), key: key.to_string(), value: value.as_ref()?.to_string(), changed_at: 0 })
+        }));
+        let adds = entries.len() > kept;
+        if adds && entries.len() > ROWS_MAX {
+            return Err(
+                ErrorKind::Conflict.because(format!("there can be at most {ROWS_MAX} domains, settings and bans"))
+            );
+        }
+        // Rows that are invalid already can always be deleted.
+        if adds || was_valid {
             self.configuration.describe(&entries, None).map_err(invalid)?;
-            let sql = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \
+        }
+        for &(key, value) in changes {
+            let put = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \
                        ON CONFLICT (scope, key) DO UPDATE SET value = excluded.value, changed_at = excluded.changed_at";
-            self.store.query(sql, &[scope.into(), key.into(), value.into(), now().into()]).await?;
-        } else {
-            self.store
-                .query("DELETE FROM runtime_settings WHERE scope = $1 AND key = $2", &[scope.into(), key.into()])
-                .await?;
+            match value {
+                Some(value) => self.store.query(put, &[scope.into(), key.into(), value.into(), now().into()]).await?,
+                None => {
+                    self.store
+                        .query(
+                            "DELETE FROM runtime_settings WHERE scope = $1 AND key = $2",
+                            &[scope.into(), key.into()],
+                        )
+                        .await?
+                }
+            };
         }
         self.refresh_settings().await
     }

@@ -12,8 +12,14 @@ use crate::{Error, tls};
 
 /// What was derived from the password, which takes milliseconds (RFC 5802 §5.1), and the settings of TLS with the server's tickets, by which
 /// handshakes are shorter. Clones are one: clients may share it, and do best where a server has given their accounts one salt.
+///
+/// It also carries the settings that have no field in [`Config`](crate::Config), such as those of [`login`](crate::login). Each clone has
+/// its own copy of those, so assign a shared one before you set them.
 #[derive(Clone, Debug, Default)]
-pub struct Known(Arc<Mutex<Left>>);
+pub struct Known {
+    left: Arc<Mutex<Left>>,
+    pub(crate) login: crate::login::Login,
+}
 
 #[derive(Debug, Default)]
 struct Left {
@@ -25,7 +31,7 @@ struct Left {
 
 impl Known {
     fn left(&self) -> MutexGuard<'_, Left> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.left.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// What was derived from this password.

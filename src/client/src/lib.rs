@@ -76,6 +76,7 @@ mod discovery;
 mod error;
 mod event;
 mod known;
+pub mod login;
 mod management;
 mod pending;
 mod random;

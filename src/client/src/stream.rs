@@ -48,6 +48,7 @@ pub struct Stream {
     endpoint: Option<Endpoint>,
     tls: Option<TlsInfo>,
     bindings: ChannelBindings,
+    mechanism: &'static str,
 }
 
 /// A stream that is up.
@@ -189,6 +190,7 @@ impl Stream {
             endpoint: None,
             tls: None,
             bindings: ChannelBindings::default(),
+            mechanism: "",
         }
     }
 
@@ -206,6 +208,8 @@ impl Stream {
     }
 
     async fn drive(&mut self, config: &Config, resumption: Option<Resumption>) -> Result<Beginning, Error> {
+        let options = config.known.login.next_attempt().await?;
+        let sent = options.token.clone();
         let mut machine = Initiating::new(initiating::Config {
             account: config.account.clone(),
             password: config.password.clone(),
@@ -214,7 +218,16 @@ impl Stream {
             mechanisms: config.mechanisms.clone(),
         })
         .resuming(resumption)
-        .knowing(config.known.salted(&config.password));
+        .knowing(config.known.salted(&config.password))
+        .with_options(options);
+        let outcome = self.run(&mut machine, config).await;
+        config.known.keep_salted(&config.password, machine.salted());
+        config.known.login.finish_attempt(sent.as_ref(), machine.token());
+        self.mechanism = machine.mechanism();
+        outcome
+    }
+
+    async fn run(&mut self, machine: &mut Initiating, config: &Config) -> Result<Beginning, Error> {
         let mut refusal = None;
         let mut event = match &self.tls {
             Some(_) => Event::TlsEstablished(self.bindings.clone()),
@@ -229,11 +242,7 @@ impl Stream {
                         self.secure(config, false).await?;
                         secured = true;
                     }
-                    Action::Restart => {
-                        // The server has let us in.
-                        config.known.keep_salted(&config.password, machine.salted());
-                        self.restart();
-                    }
+                    Action::Restart => self.restart(),
                     Action::Established { jid, features } => {
                         return Ok(Beginning::Bound(Established { jid, features }, refusal));
                     }
@@ -306,6 +315,11 @@ impl Stream {
     /// What TLS has negotiated; `None` in clear.
     pub fn tls(&self) -> Option<&TlsInfo> {
         self.tls.as_ref()
+    }
+
+    /// The SASL mechanism of the login. Empty before it.
+    pub fn mechanism(&self) -> &'static str {
+        self.mechanism
     }
 
     /// What the channel can be bound by.

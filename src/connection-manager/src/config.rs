@@ -42,6 +42,10 @@ pub struct Config {
     pub registration: bool,
     /// What each virtual host's modules offer, by domain.
     pub host_offers: BTreeMap<String, HostOffer>,
+    /// The CAs of client certificates, by the domains that accept them.
+    pub client_cas: BTreeMap<String, crate::ClientCa>,
+    /// The session slot that each feature of Bind 2 sets, by its namespace.
+    pub bind_flags: BTreeMap<String, u16>,
     /// What bounds a peer.
     pub limits: LimitsConfig,
     /// When a silent peer is looked after.
@@ -77,6 +81,8 @@ impl Config {
             require_tls: true,
             registration: false,
             host_offers: BTreeMap::new(),
+            client_cas: BTreeMap::new(),
+            bind_flags: BTreeMap::new(),
             limits: LimitsConfig::default(),
             liveness: LivenessConfig::default(),
             resumption: Resumption::default(),

@@ -47,3 +47,4 @@ pub use metrics::{Metrics, register};
 pub use random::repeat as repeat_chance;
 pub use tls::TlsError;
 pub use tls::certificates::check_certificate;
+pub use tls::client_certificates::ClientCa;

@@ -12,6 +12,7 @@ use vesta_xmpp::{Secret, StreamError};
 
 use crate::engine::AdminError;
 use crate::hooks::{AccountError, AccountRemoved, Context};
+use crate::login::{devices, identity_key};
 use crate::ports::Undecided;
 use crate::roster::subscribing;
 use crate::store::{Credentials, StoreError, Verifier};
@@ -20,18 +21,27 @@ use crate::{Ports, passwords};
 /// Bytes of a salt. Those of unknown accounts are as long.
 pub(crate) const SALT_BYTES: usize = 16;
 
-const HASHES: [Hash; 3] = [Hash::Sha1, Hash::Sha256, Hash::Sha512];
+pub(crate) const HASHES: [Hash; 3] = [Hash::Sha1, Hash::Sha256, Hash::Sha512];
 
 pub(crate) async fn create(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
+    let credentials = credentials(context, password).await?;
+    create_with(context, &credentials).await
+}
+
+/// Creates the account of an external provider's user.
+pub(crate) async fn create_without_password(context: &mut Context<'_>) -> Result<(), AccountError> {
+    create_with(context, &Credentials { verifiers: BTreeMap::new() }).await
+}
+
+async fn create_with(context: &mut Context<'_>, credentials: &Credentials) -> Result<(), AccountError> {
     if context.account.jid.local().is_none() {
         return Err(AccountError::Exists); // the address of the server itself
     }
-    let credentials = credentials(context, password).await?;
     let ports = context.ports;
     // The new owner of the name must inherit nothing.
     finish_removal(context).await?;
     context.account.reset(None);
-    let made = ports.store().create_account(ports.fence(), &context.account.jid, &credentials, ports.now()).await;
+    let made = ports.store().create_account(ports.fence(), &context.account.jid, credentials, ports.now()).await;
     let made = ports.heed(made);
     context.logins.forget(&context.account.jid);
     let made = made?;
@@ -40,7 +50,15 @@ pub(crate) async fn create(context: &mut Context<'_>, password: &Secret) -> Resu
 }
 
 pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
+    // Otherwise the user would keep their access after the provider has removed them.
+    for provider in context.login_policy().password_providers() {
+        if context.data(&identity_key(provider)).await?.is_some() {
+            return Err(AccountError::Password(format!("the provider {provider} manages this account's password")));
+        }
+    }
     let credentials = credentials(context, password).await?;
+    // First, so that no token outlives the old password.
+    devices::revoke_all(context).await?;
     let ports = context.ports;
     let changed = ports.heed(ports.store().set_credentials(ports.fence(), &context.account.jid, &credentials).await);
     // Also after an error: it may have happened.
@@ -48,8 +66,20 @@ pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -
     if !changed? {
         return Err(AccountError::NotFound);
     }
-    end_other_sessions(context, || parting("the password has been changed")).await;
+    end_sessions(context, "the password has been changed").await;
     Ok(())
+}
+
+/// Ends the account's tokens, and its sessions except that of this event.
+pub(crate) async fn end_access(context: &mut Context<'_>, reason: &str) -> Result<(), StoreError> {
+    context.logins.forget(&context.account.jid);
+    devices::revoke_all(context).await?;
+    end_sessions(context, reason).await;
+    Ok(())
+}
+
+pub(crate) async fn end_sessions(context: &Context<'_>, reason: &str) {
+    end_other_sessions(context, || parting(reason)).await;
 }
 
 pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError> {
@@ -129,7 +159,14 @@ fn parting(why: &str) -> StreamError {
 
 /// The verifiers of a password as typed.
 async fn credentials(context: &Context<'_>, password: &Secret) -> Result<Credentials, AccountError> {
-    let forms = passwords::forms(password).map_err(AccountError::Password)?;
+    let policy = context.login_policy();
+    if !policy.has("internal") {
+        return Err(AccountError::Password(
+            "this domain stores no passwords, because \"internal\" is not among its providers".into(),
+        ));
+    }
+    let forms = passwords::forms(password).map_err(|reason| AccountError::Password(reason.into()))?;
+    policy.passwords.check(password).map_err(AccountError::Password)?;
     let iterations = context.settings.scram_iterations;
     let salts = HASHES.map(|hash| (hash, salt(context.ports)));
     let derive = move || {
@@ -145,7 +182,7 @@ async fn credentials(context: &Context<'_>, password: &Secret) -> Result<Credent
 }
 
 /// 128 random bits, spread evenly over the bytes of a salt.
-fn salt(ports: &dyn Ports) -> Vec<u8> {
+pub(crate) fn salt(ports: &dyn Ports) -> Vec<u8> {
     let mut salt = hmac(&Secret::from(ports.random_id().as_str()), b"salt");
     salt.truncate(SALT_BYTES);
     salt

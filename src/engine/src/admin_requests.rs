@@ -5,6 +5,9 @@
 //! | `<as-owner>PAYLOAD</as-owner>` | Processes the IQ as if the account's owner had sent it. Only an [`IqHandler`] returns a result |
 //! | `<subscription jid='' value=''/>` | Sets the subscription state of a roster item, on this side only |
 //! | `<message><body/><to/>…</message>` | Sends a message from the host. Bare JIDs get it durably, and full JIDs by fan-out |
+//! | `<provision/>` | Creates or updates the account of an external [`Identity`] |
+//! | `<disable provider=''/>` | Ends the sessions and tokens of a user whom that provider no longer admits |
+//! | `<devices/>`, `<revoke id=''/>` | Lists the devices and counts the sessions; revokes one, or without an id ends all tokens |
 //! | `<respond>IQ</respond>` | Sends the response to a [deferred](crate::hooks::DeferredIq) request |
 
 use std::sync::Arc;
@@ -15,6 +18,7 @@ use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaType,
 
 use crate::DeliveryClass;
 use crate::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
+use crate::login::{Identity, SessionLogin, devices, identity};
 use crate::roster::{Subscription, saving};
 use crate::routing::iq;
 
@@ -31,12 +35,31 @@ struct Requests;
 impl IqHandler for Requests {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
+        if payload.name() == "provision" {
+            let is_theirs =
+                identity::provision(context, &Identity::from_request(context.account.jid.clone(), &payload)).await?;
+            return if is_theirs {
+                Ok(None)
+            } else {
+                Err(vesta_xmpp::StanzaError::new(Condition::Conflict)
+                    .with_text("the account belongs to another user of the provider"))
+            };
+        }
         if context.account.jid.local().is_some() && !context.account_exists().await? {
             return Err(Condition::ItemNotFound.into());
         }
         match (payload.name(), payload.children().next()) {
             ("as-owner", Some(query)) => return as_owner(context, request.is_set(), query).await,
             ("subscription", _) => return set_subscription(context, &payload).await,
+            ("disable", _) => identity::disable(context, payload.attribute("provider").unwrap_or_default()).await?,
+            ("devices", _) => return list_devices(context).await,
+            ("revoke", _) => match payload.attribute("id") {
+                Some(id) => context.revoke_device(id).await?.then_some(()).ok_or(Condition::ItemNotFound)?,
+                None => {
+                    context.logins.forget(&context.account.jid);
+                    devices::revoke_all(context).await?;
+                }
+            },
             ("message", Some(body)) => send_message(context, &payload, body),
             ("respond", Some(response)) => {
                 context.respond(Envelope::read_alone(&response.to_bytes("")).map_err(|_| Condition::BadRequest)?);
@@ -47,7 +70,23 @@ impl IqHandler for Requests {
     }
 }
 
-async fn as_owner(context: &mut Context<'_>, is_set: bool, query: &Element) -> IqAnswer {
+async fn list_devices(context: &mut Context<'_>) -> IqAnswer {
+    let (devices, sessions) = (context.devices().await?, context.sessions());
+    let describe = |device: &crate::login::Device| {
+        let is_connected = sessions.iter().any(|session| SessionLogin::of(session).device == device.id);
+        device
+            .describe(NAMESPACE)
+            .with("connected", is_connected.to_string())
+            .with("token", device.has_token(context.now()).to_string())
+    };
+    Ok(Some(
+        Element::new(NAMESPACE, "devices")
+            .with("sessions", sessions.len().to_string())
+            .with_children(devices.iter().map(describe)),
+    ))
+}
+
+pub(crate) async fn as_owner(context: &mut Context<'_>, is_set: bool, query: &Element) -> IqAnswer {
     let (from, kind) = (Jid::from(context.account.jid.clone()), if is_set { IqType::Set } else { IqType::Get });
     let stanza = Envelope::iq(kind, "administration", Some(query)).with_from(from.clone());
     match context.hooks.responders.iter().find(|(namespace, _)| *namespace == query.namespace()) {

@@ -1,11 +1,12 @@
 //! The events of an account.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use bytes::Bytes;
 use vesta_xmpp::hash::HashMap;
-use vesta_xmpp::sasl::{Answer, Question};
+use vesta_xmpp::sasl::login::{Attempt, Verdict};
+use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, ns};
 
@@ -13,13 +14,14 @@ use crate::hooks::{
     AccountError, Activity, Context, Direction, Hooks, IqRequest, Scope, SessionActivity, SessionEnded,
 };
 use crate::log::LogId;
+use crate::login::{Policy, Verification, Verified};
 use crate::logins::Logins;
 use crate::module::Module;
 use crate::service::{Served, Service};
 use crate::store::{Store, StoreError};
 use crate::{
-    Account, DomainKind, Host, Logged, Ports, RouteTable, Session, SessionKey, Timestamp, accounts, authentication,
-    presence, roster, routing, timers,
+    Account, DomainKind, Host, Logged, Ports, RouteTable, Session, SessionKey, Timestamp, accounts, login, presence,
+    roster, routing, timers,
 };
 
 /// What an operator may set.
@@ -34,6 +36,15 @@ pub struct Settings {
     pub scram_iterations: u32,
     /// Other servers and components.
     pub peers: PeerSettings,
+    /// The rules for logins, by virtual host. A host without an entry has the default ones.
+    pub logins: BTreeMap<String, Policy>,
+}
+
+impl Settings {
+    pub(crate) fn login_policy(&self, domain: &str) -> &Policy {
+        static DEFAULT: LazyLock<Policy> = LazyLock::new(Policy::default);
+        self.logins.get(domain).unwrap_or(&DEFAULT)
+    }
 }
 
 /// Where stanzas may go outside the cluster.
@@ -54,7 +65,12 @@ pub const SCRAM_ITERATIONS_MIN: u32 = 10_000;
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { roster_items_max: 3_000, scram_iterations: SCRAM_ITERATIONS_MIN, peers: PeerSettings::default() }
+        Self {
+            roster_items_max: 3_000,
+            scram_iterations: SCRAM_ITERATIONS_MIN,
+            peers: PeerSettings::default(),
+            logins: BTreeMap::new(),
+        }
     }
 }
 
@@ -66,7 +82,7 @@ pub struct Engine {
     services: BTreeMap<String, Served>,
     /// The deployment's secret that unknown accounts' salts come from, once it has been read.
     pub(crate) decoy_secret: OnceLock<Secret>,
-    routes: RouteTable,
+    routes: Arc<RouteTable>,
     has_filters: bool,
     /// Between SASL's two questions.
     pub(crate) logins: Logins,
@@ -139,7 +155,7 @@ impl From<AccountError> for AdminError {
         match error {
             AccountError::Exists => AdminError::Exists,
             AccountError::NotFound => AdminError::NotFound("account"),
-            AccountError::Password(fault) => AdminError::Password(fault.to_owned()),
+            AccountError::Password(fault) => AdminError::Password(fault),
             AccountError::Store(error) => AdminError::Store(error),
             AccountError::Undecided(error) => AdminError::Undecided(error),
         }
@@ -177,7 +193,7 @@ impl Engine {
             settings,
             hosts,
             services,
-            routes,
+            routes: Arc::new(routes),
             has_filters,
             decoy_secret: OnceLock::new(),
             logins: Logins::default(),
@@ -390,7 +406,25 @@ impl Engine {
 
     /// A step of SASL (T14: unknown accounts are answered like known ones).
     pub async fn authenticate(&self, question: Question, ports: &dyn Ports) -> Answer {
-        authentication::answer(self, question, ports).await
+        login::internal::answer(self, question, ports).await
+    }
+
+    /// The first step of a login with any credential. It may wait for a provider, so it must not run in an account's event.
+    pub async fn verify(&self, attempt: Attempt, ports: &dyn Ports) -> Verification {
+        login::verification::verify(self, attempt, ports).await
+    }
+
+    /// The second step of a login.
+    pub async fn admit(&self, account: &mut Account, verified: Verified, ports: &dyn Ports) -> Verdict {
+        match self.context(account, None, ports) {
+            Some(mut context) => login::admission::admit(self, &mut context, verified).await,
+            None => Verdict::Denied(SaslCondition::NotAuthorized),
+        }
+    }
+
+    /// A virtual host's rules for logins.
+    pub fn login_policy(&self, domain: &str) -> Option<&Policy> {
+        self.hosts.contains_key(domain).then(|| self.settings.login_policy(domain))
     }
 
     /// In-band registration before authentication (XEP-0077): the IQ's answer. The account is the one that the request
@@ -480,6 +514,7 @@ impl Engine {
             hooks,
             session,
             settings: &self.settings,
+            routes: &self.routes,
             services: &self.services,
             logins: &self.logins,
             parting: None,

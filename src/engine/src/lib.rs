@@ -11,7 +11,7 @@
 //! | `routing` | RFC 6121 §8: who gets a message, an IQ, a presence |
 //! | `presence` | RFC 6121 §4: broadcast, directed presence, probes |
 //! | [`roster`] | RFC 6121 §2, §3 and appendix A: rosters and subscriptions |
-//! | `accounts`, `authentication`, `logins` | making and removing accounts; SASL's questions, and what is kept between them |
+//! | `accounts`, [`login`], `logins` | creating and removing accounts; providers, devices and tokens; the cache between SCRAM's two steps |
 //! | [`host`], `delivery_class` | the route table; the guarantees that a sender can choose from |
 //! | [`ports`] | what the engine asks of the world: sessions, delivery, routing, time, chance |
 //! | [`store`], [`log`] | durable data, as ports; the messages of an account |
@@ -25,13 +25,13 @@ pub mod account;
 mod accounts;
 pub mod admin_requests;
 pub mod archive_ids;
-mod authentication;
 mod delivery_class;
 pub mod engine;
 mod errors;
 pub mod hooks;
 pub mod host;
 pub mod log;
+pub mod login;
 mod logins;
 pub mod module;
 mod passwords;
@@ -49,10 +49,10 @@ mod timers;
 pub mod writes;
 
 pub use account::Account;
-pub use authentication::verify_password;
 pub use delivery_class::DeliveryClass;
 pub use engine::{Engine, Settings};
 pub use host::{DomainFilter, DomainKind, Host, RouteTable, is_within};
+pub use login::verify_password;
 pub use ports::Ports;
 pub use session::{Session, SessionChange, SessionKey, Slot};
 pub use store::{Fence, Store, StoreError};

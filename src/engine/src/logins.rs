@@ -4,11 +4,11 @@
 //! What is kept is for one fence: another leader may have changed the password meanwhile. The engine's own changes make it
 //! forget, and a read that was under way during one is not kept.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
-use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::{BareJid, Secret};
 
 use crate::store::{Fence, Verifier};
 
@@ -25,7 +25,11 @@ pub(crate) struct Found {
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
-pub(crate) struct Logins(Mutex<State>);
+pub(crate) struct Logins {
+    state: Mutex<State>,
+    /// The deployment's key for FAST tokens, once it has been read.
+    pub(crate) token_key: OnceLock<Secret>,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -37,7 +41,7 @@ struct State {
 type Key = (BareJid, Hash);
 
 /// A moment; what is read after it and before a change is not kept.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Moment(u64);
 
 impl Logins {
@@ -79,7 +83,7 @@ impl Logins {
 
     /// A panic can't leave a map of independent entries wrong.
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

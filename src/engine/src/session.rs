@@ -76,6 +76,8 @@ pub enum SessionChange {
 pub struct Slot(pub u16);
 
 impl Slot {
+    /// How the session has logged in: see [`SessionLogin`](crate::login::SessionLogin).
+    pub const LOGIN: Slot = Slot(388);
     /// The largest value. Every router of the shard holds it for as long as the session lasts.
     pub const BYTES_MAX: usize = 256;
 }

@@ -180,6 +180,11 @@ pub trait Store: Send + Sync + 'static {
     /// Whether the account exists.
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError>;
 
+    /// Whether an administrator has locked the account. A locked account has no verifiers either.
+    async fn is_locked(&self, _account: &BareJid) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
     /// Makes an account. `false`: it exists, nothing was changed.
     async fn create_account(
         &self,

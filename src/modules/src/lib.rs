@@ -25,6 +25,7 @@
 //! | [`xep0114_components`] | external components in discovery | `components` |
 //! | [`xep0115_caps`] | entity capabilities | `caps` |
 //! | [`xep0163_pep`] | personal nodes | `pep` |
+//! | [`xep0175_anonymous`] | guests' accounts | none: `authentication.providers` enables it |
 //! | [`xep0215_external_services`] | STUN and TURN servers | `external_services` |
 //! | [`xep0292_vcard4`] | vCard4 requests | `vcard4` |
 //! | [`xep0355_delegation`] | namespaces that components answer | `delegation` |
@@ -37,6 +38,7 @@
 //! | [`xep0402_bookmarks`] | bookmarks in their old and new forms | `bookmarks` |
 //! | [`xep0433_channel_search`] | room search | `channel_search` |
 //! | [`xep0490_displayed`] | read state across devices | `displayed` |
+//! | [`xep0494_client_access`] | users list and revoke their devices | `client_access` |
 //! | [`groups`] | groups shown in rosters | `groups` |
 //! | [`shared_state`] | values and leases that connection managers share | `shared_state` |
 //! | [`announcements`] | the message of the day, and the welcome message | `announcements` |
@@ -75,6 +77,7 @@ pub mod xep0115_caps;
 pub mod xep0157_contact_addresses;
 pub mod xep0160_offline;
 pub mod xep0163_pep;
+pub mod xep0175_anonymous;
 pub mod xep0191_blocking;
 pub mod xep0199_ping;
 pub mod xep0202_time;
@@ -92,6 +95,7 @@ pub mod xep0401_invitations;
 pub mod xep0402_bookmarks;
 pub mod xep0433_channel_search;
 pub mod xep0490_displayed;
+pub mod xep0494_client_access;
 
 use std::sync::Arc;
 
@@ -170,6 +174,11 @@ pub struct Config {
     pub channel_search: xep0433_channel_search::Config,
     /// XEP-0490: synchronisation of the read state.
     pub displayed: xep0490_displayed::Config,
+    /// XEP-0494: users list and revoke their devices.
+    pub client_access: Switch,
+    /// Whether the host's users are guests (XEP-0175). It follows from `authentication.providers`.
+    #[serde(skip)]
+    pub anonymous: bool,
     /// Groups shown in rosters.
     pub groups: groups::Config,
     /// Values and leases that connection managers share. `[acme]` needs it, and so does the deletion of expired files.
@@ -267,6 +276,8 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
         (config.components.enabled, Arc::new(xep0114_components::Components(config.components.external.clone()))),
         (config.privilege.enabled, Arc::new(xep0356_privilege::Privilege(config.components.external.clone()))),
         (config.delegation.enabled, Arc::new(xep0355_delegation::Delegation::new(config.components.external.clone()))),
+        (config.client_access.enabled, Arc::new(xep0494_client_access::ClientAccess)),
+        (config.anonymous, Arc::new(xep0175_anonymous::Guests)),
         // Last, because it hashes the features that the others have added.
         (config.caps.enabled, caps),
     ]

@@ -69,6 +69,7 @@ impl Module for Carbons {
         for switch in [Switch::Enable, Switch::Disable] {
             hooks.iq_set(ns::CARBONS, switch.name(), Scope::OwnAccount, Arc::new(Turn(switch)));
         }
+        hooks.bind_features.push((ns::CARBONS, ENABLED));
         hooks.outbound_message(Order::Copies, self.clone());
         hooks.message_delivered(Order::Copies, self.clone());
         hooks.message_sent(Order::Copies, self);

@@ -17,6 +17,7 @@ pub mod config;
 pub mod inspection;
 mod leftovers;
 mod links;
+mod login;
 pub mod meta;
 pub mod metrics;
 pub mod raft;

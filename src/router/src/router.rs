@@ -96,7 +96,7 @@ pub struct Router {
     pub readiness: Readiness,
     /// The ways to the leaders of all shards.
     pub lanes: Arc<Lanes>,
-    asked: Arc<Semaphore>,
+    pub(crate) asked: Arc<Semaphore>,
     asking: Arc<Semaphore>,
 }
 

@@ -30,6 +30,11 @@ impl Store for SqlStore {
         Ok(self.reader.row(sql, &[Value::Text(account.as_str())]).await?.is_some())
     }
 
+    async fn is_locked(&self, account: &BareJid) -> Result<bool, StoreError> {
+        let sql = "SELECT account FROM account_locks WHERE account = $1";
+        Ok(self.reader.row(sql, &[Value::Text(account.as_str())]).await?.is_some())
+    }
+
     async fn create_account(
         &self,
         fence: Fence,

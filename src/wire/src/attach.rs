@@ -31,6 +31,7 @@ use std::sync::Arc;
 use vesta_telemetry::Trace;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::management::Refusal;
+use vesta_xmpp::sasl::login::{Attempt, Verdict};
 use vesta_xmpp::sasl::{Answer, Question};
 use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaError, StreamError};
 
@@ -43,13 +44,25 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | version | what came with it |
 /// |---|---|
 /// | 5 | release 0.1.0 |
-/// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests, call services and hold peers' streams |
+/// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests, call services and hold peers' streams; logins with any credential |
 pub const VERSION: u32 = 6;
 /// The oldest version that can still be talked to: that of the release before. Who says an older one is refused.
 pub const OLDEST: u32 = 5;
 
 /// The first version with [`ToRouter::Relay`].
 pub const RELAY_VERSION: u32 = 6;
+
+/// The first version with [`ToRouter::Login`] and [`StreamDetails`].
+pub const LOGIN_VERSION: u32 = 6;
+
+/// What a stream adds to the session that it binds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StreamDetails {
+    /// The SASL mechanism, TLS version, key exchange and device id, separated by spaces.
+    pub login: bytes::Bytes,
+    /// The slots to set, for the features that the client has enabled inline.
+    pub flags: Vec<u16>,
+}
 
 /// Number of a request within its link, chosen by the manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -74,6 +87,15 @@ pub enum ToRouter {
         /// The login's trace.
         trace: Trace,
     },
+    /// A login with any credential. Answered by [`ToManager::Verdict`] or [`ToManager::NotLeader`].
+    Login {
+        /// To be repeated in the answer.
+        request: RequestId,
+        /// The attempt.
+        attempt: Box<Attempt>,
+        /// The login's trace.
+        trace: Trace,
+    },
     /// Binds a resource (RFC 6120 §7) for a stream that has authenticated. Answered by [`ToManager::Bound`] or
     /// [`ToManager::NotLeader`].
     Bind {
@@ -85,6 +107,8 @@ pub enum ToRouter {
         resource: Option<String>,
         /// The stream, for the session's record.
         stream: StreamId,
+        /// What the stream adds to that record.
+        details: StreamDetails,
         /// The login's trace.
         trace: Trace,
     },
@@ -102,6 +126,8 @@ pub enum ToRouter {
         handled: u32,
         /// The stream, for the session's record.
         stream: StreamId,
+        /// As [`StreamDetails::login`].
+        login: bytes::Bytes,
     },
     /// In-band registration before authentication (XEP-0077), or the manager's own request to a service's entity. Answered by
     /// [`ToManager::Registered`].
@@ -353,6 +379,13 @@ pub enum ToManager {
         request: RequestId,
         /// The answer.
         answer: Answer,
+    },
+    /// To [`ToRouter::Login`].
+    Verdict {
+        /// The request's number.
+        request: RequestId,
+        /// The verdict.
+        verdict: Box<Verdict>,
     },
     /// To [`ToRouter::Bind`].
     Bound {

@@ -84,6 +84,11 @@ pub struct Resumable {
 
 /// Appends `<enabled/>`: the stream is managed; without `resumable` it can't be resumed.
 pub fn write_enabled(out: &mut Vec<u8>, resumable: Option<&Resumable>) {
+    enabled(resumable).write(out, ns::CLIENT);
+}
+
+/// The element that [`write_enabled`] writes.
+pub fn enabled(resumable: Option<&Resumable>) -> Element {
     let mut enabled = Element::new(ns::STREAM_MANAGEMENT, "enabled");
     if let Some(Resumable { id, max, location }) = resumable {
         enabled = enabled.with("resume", "true").with("id", id.as_str()).with("max", max.to_string());
@@ -91,24 +96,32 @@ pub fn write_enabled(out: &mut Vec<u8>, resumable: Option<&Resumable>) {
             enabled = enabled.with("location", location.as_str());
         }
     }
-    enabled.write(out, ns::CLIENT);
+    enabled
 }
 
 /// Appends `<resumed/>` (§5): the stream `previous` goes on, and so many of the client's stanzas are handled.
 pub fn write_resumed(out: &mut Vec<u8>, previous: &str, handled: u32) {
-    let resumed = Element::new(ns::STREAM_MANAGEMENT, "resumed").with("previd", previous);
-    resumed.with("h", handled.to_string()).write(out, ns::CLIENT);
+    resumed(previous, handled).write(out, ns::CLIENT);
+}
+
+pub(crate) fn resumed(previous: &str, handled: u32) -> Element {
+    Element::new(ns::STREAM_MANAGEMENT, "resumed").with("previd", previous).with("h", handled.to_string())
 }
 
 /// Appends `<failed/>`: what was asked for is not done (§3, §5). `handled`: how many of the stanzas on a stream that can't be
 /// resumed were handled, where that is still known.
 pub fn write_failed(out: &mut Vec<u8>, condition: Condition, handled: Option<u32>) {
+    failed(condition, handled).write(out, ns::CLIENT);
+}
+
+/// The element that [`write_failed`] writes.
+pub fn failed(condition: Condition, handled: Option<u32>) -> Element {
     let condition = Element::new(ns::STANZA_ERRORS, condition.name());
     let mut failed = Element::new(ns::STREAM_MANAGEMENT, "failed");
     if let Some(handled) = handled {
         failed = failed.with("h", handled.to_string());
     }
-    failed.with_child(condition).write(out, ns::CLIENT);
+    failed.with_child(condition)
 }
 
 /// Appends `<r/>`.

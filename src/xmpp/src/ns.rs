@@ -166,3 +166,15 @@ pub const HTTP_BIND: &str = "http://jabber.org/protocol/httpbind";
 pub const XBOSH: &str = "urn:xmpp:xbosh";
 /// XEP-0363: HTTP file upload.
 pub const HTTP_UPLOAD: &str = "urn:xmpp:http:upload:0";
+/// XEP-0388: the extensible SASL profile.
+pub const SASL2: &str = "urn:xmpp:sasl:2";
+/// XEP-0386: Bind 2.
+pub const BIND2: &str = "urn:xmpp:bind:0";
+/// XEP-0484: FAST tokens.
+pub const FAST: &str = "urn:xmpp:fast:0";
+/// XEP-0480: SASL upgrade tasks.
+pub const SASL_UPGRADE: &str = "urn:xmpp:sasl:upgrade:0";
+/// XEP-0480 §3: the data of a SCRAM upgrade.
+pub const SCRAM_UPGRADE: &str = "urn:xmpp:scram-upgrade:0";
+/// XEP-0494: client access management.
+pub const CLIENT_ACCESS: &str = "urn:xmpp:cam:0";

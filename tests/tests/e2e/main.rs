@@ -12,6 +12,7 @@ mod federation;
 mod hosting;
 mod kubernetes;
 mod ledger;
+mod login;
 mod machines;
 mod managers;
 mod membership;

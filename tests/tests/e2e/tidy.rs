@@ -6,10 +6,12 @@ use serde_json::Value;
 
 /// Each crate with all that it may use of the workspace; what only its tests use is in brackets.
 const EDGES: &[(&str, &str)] = &[
-    ("vesta-admin", "vesta-engine vesta-modules vesta-router vesta-storage vesta-wire vesta-xmpp"),
+    ("vesta-admin", "vesta-engine vesta-identity vesta-modules vesta-router vesta-storage vesta-wire vesta-xmpp"),
     ("vesta-client", "vesta-xmpp"),
-    ("vesta-connection-manager", "vesta-telemetry vesta-wire vesta-xmpp [vesta-client]"),
+    ("vesta-common", ""),
+    ("vesta-connection-manager", "vesta-common vesta-telemetry vesta-wire vesta-xmpp [vesta-client]"),
     ("vesta-engine", "vesta-xmpp"),
+    ("vesta-identity", "vesta-common vesta-engine vesta-xmpp"),
     ("vesta-loadtest", "vesta-client vesta-xmpp"),
     ("vesta-modules", "vesta-engine vesta-xmpp"),
     (
@@ -18,7 +20,7 @@ const EDGES: &[(&str, &str)] = &[
     ),
     (
         "vesta-server",
-        "vesta-admin vesta-client vesta-connection-manager vesta-engine vesta-modules vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
+        "vesta-admin vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-modules vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
     ),
     ("vesta-storage", "vesta-engine vesta-telemetry vesta-xmpp"),
     ("vesta-telemetry", ""),

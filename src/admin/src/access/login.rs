@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use vesta_engine::login::{Identity, Outcome};
 use vesta_engine::store::Verifier;
 use vesta_engine::{Store, verify_password};
 use vesta_xmpp::sasl::Hash;
@@ -62,7 +63,27 @@ impl Admin {
         Ok(())
     }
 
+    /// Asks the host's providers, as a login over XMPP does.
     async fn verify(&self, account: &BareJid, password: Secret) -> Result<bool> {
+        let (engine, internal) = (self.router.engine().clone(), self.verify_stored(account, password.clone()).await?);
+        let Some(policy) = engine.login_policy(account.domain()) else { return Ok(false) };
+        match policy.check_password(account, &password, internal).await {
+            Outcome::Accepted(None) => Ok(true),
+            Outcome::Accepted(Some(identity)) => self.admit(&identity).await,
+            Outcome::Rejected | Outcome::Unknown => Ok(false),
+            Outcome::Unavailable => {
+                Err(ErrorKind::Unavailable.because("the identity provider is unavailable; try again later"))
+            }
+        }
+    }
+
+    /// Creates or updates an external user's account. `false`: it is locked.
+    pub(crate) async fn admit(&self, identity: &Identity) -> Result<bool> {
+        self.ask(&identity.account, true, identity.to_request()).await?;
+        Ok(!self.store.is_locked(&identity.account).await?)
+    }
+
+    async fn verify_stored(&self, account: &BareJid, password: Secret) -> Result<Outcome> {
         let verifier = self.store.verifier(account, Hash::Sha256).await?;
         let (exists, iterations) = (verifier.is_some(), self.router.engine().settings().scram_iterations);
         // A decoy takes as long.
@@ -76,11 +97,19 @@ impl Admin {
         };
         let verifier = verifier.unwrap_or_else(decoy);
         let is_right = tokio::task::spawn_blocking(move || verify_password(verifier, password)).await;
-        Ok(exists && is_right.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?)
+        Ok(match is_right.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))? {
+            _ if !exists => Outcome::Unknown,
+            true => Outcome::Accepted(None),
+            false => Outcome::Rejected,
+        })
     }
 
     /// Changes with the account's password. `None` if the account is missing or locked.
     pub(super) async fn password_fingerprint(&self, account: &BareJid) -> Result<Option<String>> {
-        Ok(self.store.verifier(account, Hash::Sha256).await?.map(|verifier| digest(&verifier.salt)))
+        if let Some(verifier) = self.store.verifier(account, Hash::Sha256).await? {
+            return Ok(Some(digest(&verifier.salt)));
+        }
+        Ok((self.store.account_exists(account).await? && !self.store.is_locked(account).await?)
+            .then(|| "external".into()))
     }
 }

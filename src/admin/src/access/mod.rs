@@ -88,6 +88,11 @@ impl Admin {
         self.store.query(sql, &[account.as_str().into()]).await?.first().map(Grant::read).transpose()
     }
 
+    /// The domain that the roles from a host's providers are limited to. Those of the first host apply to all.
+    pub(crate) fn role_scope<'a>(&self, host: &'a str) -> Option<&'a str> {
+        Some(host).filter(|host| *host != self.config.default_domain)
+    }
+
     /// An authenticated account as a caller, if it has a role.
     pub(crate) async fn caller(&self, account: &BareJid, via: &'static str) -> Result<Option<Caller>> {
         let caller = |grant| Caller { name: account.to_string(), account: Some(account.clone()), grant, via };

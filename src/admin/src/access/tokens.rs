@@ -9,6 +9,8 @@ use crate::Admin;
 use crate::error::{ErrorKind, Result};
 use crate::types::{DAY_MS, now};
 
+/// Precedes the name of a session that carries its own role.
+const EXTERNAL_ROLE: &str = "sso ";
 const SESSION_MS: u64 = DAY_MS / 2;
 const SESSION_IDLE_MS: u64 = 30 * 60 * 1000;
 /// `used_at` is updated at most this often.
@@ -17,6 +19,12 @@ const TOUCH_MS: u64 = 60 * 1000;
 /// The SHA-256, in hexadecimal.
 pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
     Hash::Sha256.of(bytes.as_ref()).iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+pub(crate) fn random_secret() -> Result<String> {
+    let mut random = [0; 32];
+    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.because("no randomness is available"))?;
+    Ok(format!("vesta_{}", digest(random)))
 }
 
 fn expired() -> crate::Error {
@@ -37,9 +45,7 @@ impl Admin {
         grant: &Grant,
         lifetime_ms: u64,
     ) -> Result<String> {
-        let mut random = [0; 32];
-        aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.because("no randomness is available"))?;
-        let secret = format!("vesta_{}", digest(random));
+        let secret = random_secret()?;
         let (hash, now) = (digest(&secret), now());
         let sql = "INSERT INTO admin_tokens (hash, kind, name, account, role, domain, expires_at, used_at) \
                    VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
@@ -93,23 +99,39 @@ impl Admin {
         Ok(Caller { name: format!("token {:?}{owner}", row.text("name")?), account, grant, via })
     }
 
-    pub(crate) async fn begin_session(&self, caller: &Caller) -> Result<String> {
+    /// A session whose role comes from an OpenID provider keeps that role until it ends.
+    pub(crate) async fn begin_session(&self, caller: &Caller, is_role_external: bool) -> Result<String> {
         let account = caller.account.as_ref().ok_or_else(expired)?;
         let fingerprint = self.password_fingerprint(account).await?.ok_or_else(expired)?;
-        self.issue("session", &fingerprint, Some(account), &caller.grant, SESSION_MS).await
+        self.issue(
+            "session",
+            &[if is_role_external { EXTERNAL_ROLE } else { "" }, &fingerprint].concat(),
+            Some(account),
+            &caller.grant,
+            SESSION_MS,
+        )
+        .await
     }
 
     /// A session has its account's current role, and ends with a change of the password. Only a person's action keeps it alive.
     pub(crate) async fn session_caller(&self, secret: &str, is_action: bool) -> Result<Caller> {
         let row = self.find("session", secret).await?;
-        let account = account_of(&row)?.ok_or_else(expired)?;
+        let (account, name) = (account_of(&row)?.ok_or_else(expired)?, row.text("name")?);
         if row.number("used_at")? + SESSION_IDLE_MS < now()
-            || self.password_fingerprint(&account).await? != Some(row.text("name")?)
+            || self.password_fingerprint(&account).await?.as_deref() != Some(name.trim_start_matches(EXTERNAL_ROLE))
         {
             return Err(expired());
         }
         if is_action {
             self.touch(&row).await?;
+        }
+        if name.starts_with(EXTERNAL_ROLE) {
+            return Ok(Caller {
+                name: account.to_string(),
+                account: Some(account),
+                grant: Grant::read(&row)?,
+                via: "console",
+            });
         }
         self.caller(&account, "console").await?.ok_or_else(expired)
     }

@@ -100,7 +100,7 @@ async fn grant(call: Call, NewRole { account, role, domain }: NewRole) -> Result
     check_changeable(&call, &account)?;
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     let sql = "INSERT INTO admin_roles (account, role, domain) VALUES ($1, $2, $3) \
-               ON CONFLICT (account) DO UPDATE SET role = excluded.role, domain = excluded.domain";
+               ON CONFLICT (account) DO UPDATE SET source = '', role = excluded.role, domain = excluded.domain";
     call.store.query(sql, &[account.as_str().into(), role.name().into(), or_empty(&domain).into()]).await?;
     done(format!("{account} has the role {}.", role.name()))
 }

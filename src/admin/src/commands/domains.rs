@@ -88,6 +88,7 @@ async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     }
     for sql in [
         "DELETE FROM admin_roles WHERE domain = $1",
+        "DELETE FROM directory_state WHERE domain = $1",
         "DELETE FROM admin_tokens WHERE domain = $1",
         "DELETE FROM runtime_settings WHERE scope = $1 AND key <> 'ban'",
     ] {
@@ -97,7 +98,7 @@ async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     done(format!("Removed {name}."))
 }
 
-async fn describe(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
+pub(super) async fn describe(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     let domain = domain.as_ref().map(|domain| domain.as_str());
     let described = call.configuration.describe(&call.entries().await?, domain);
@@ -125,6 +126,9 @@ async fn settings(call: Call, Settings { domain, search, paging }: Settings) -> 
 pub(super) async fn change(call: &Call, domain: &Option<Domain>, key: &str, value: Option<&str>) -> Result<()> {
     let setting = describe(call, domain).await?.into_iter().find(|setting| setting.key == key);
     let setting = setting.ok_or_else(|| missing(format!("setting {key:?} that can change at run time")))?;
+    if key.starts_with("authentication.") {
+        super::identity::require_all_domains(call)?;
+    }
     if setting.source == Source::File && value.is_some() {
         return Err(ErrorKind::Conflict.because(format!("the configuration file sets {key}, and the file wins")));
     }

@@ -98,11 +98,21 @@ struct Test {
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Step {
+pub(super) struct Step {
     step: usize,
     /// `done`, or `failed`.
     outcome: &'static str,
     description: String,
+}
+
+impl Step {
+    pub(super) fn new((step, outcome): (usize, std::result::Result<String, String>)) -> Self {
+        Self {
+            step,
+            outcome: if outcome.is_ok() { "done" } else { "failed" },
+            description: outcome.unwrap_or_else(|cause| cause),
+        }
+    }
 }
 
 async fn test(call: Call, Test { peer, local }: Test) -> Result<Page<Step>> {
@@ -123,11 +133,9 @@ async fn test(call: Call, Test { peer, local }: Test) -> Result<Page<Step>> {
         tokio::time::sleep(POLLS.0).await;
         let is_settled = |it: &Peer| it.peer == peer && it.local.as_ref() == Some(&local) && it.status != "connecting";
         if let Some((_, steps)) = all_peers(&call, None).await?.into_iter().find(|(it, _)| is_settled(it)) {
-            let step = |(step, line): (usize, &str)| match line.strip_prefix("failed: ") {
-                Some(cause) => Step { step, outcome: "failed", description: cause.into() },
-                None => Step { step, outcome: "done", description: line.into() },
-            };
-            return Ok((1..).zip(steps.lines()).map(step).collect());
+            let outcome =
+                |line: &str| line.strip_prefix("failed: ").map_or_else(|| Ok(line.into()), |cause| Err(cause.into()));
+            return Ok((1..).zip(steps.lines().map(outcome)).map(Step::new).collect());
         }
     }
     Err(ErrorKind::Unavailable

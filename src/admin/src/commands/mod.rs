@@ -4,10 +4,12 @@ mod access;
 mod analytics;
 pub(crate) mod archive;
 mod cluster;
+mod devices;
 mod domains;
 pub(crate) mod federation;
 mod forms;
 mod groups;
+mod identity;
 mod moderation;
 mod profiles;
 mod pubsub;
@@ -27,6 +29,7 @@ pub(crate) fn all() -> Registry {
     for register in [
         users::register,
         profiles::register,
+        devices::register,
         groups::register,
         sessions::register,
         rooms::register,
@@ -37,6 +40,7 @@ pub(crate) fn all() -> Registry {
         cluster::register,
         federation::register,
         domains::register,
+        identity::register,
         access::register,
     ] {
         register(&mut registry);

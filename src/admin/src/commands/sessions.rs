@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Session;
+use vesta_engine::login::SessionLogin;
 use vesta_router::inspection::SessionView;
 use vesta_wire::administration::AccountAction;
 use vesta_xmpp::{Element, ns};
@@ -80,6 +81,11 @@ pub(crate) struct Row {
     client: String,
     manager: String,
     since: Time,
+    /// The SASL mechanism of its current stream.
+    mechanism: String,
+    /// Empty without TLS, over BOSH, and behind a proxy that terminates TLS.
+    key_exchange: String,
+    tls_version: String,
     priority: Option<i8>,
     shard: u32,
     resumable: bool,
@@ -136,6 +142,9 @@ pub(crate) fn local_page(admin: &Admin, filter: &Filter, from: &str, limit: usiz
         client: crate::statistics::client_of(&session),
         manager,
         since: Time(session.bound_at.0),
+        mechanism: SessionLogin::of(&session).mechanism.into(),
+        key_exchange: SessionLogin::of(&session).key_exchange.into(),
+        tls_version: SessionLogin::of(&session).tls.into(),
         priority: session.priority(),
         shard,
         resumable,

@@ -183,6 +183,7 @@ async fn lock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     call.store
         .query("INSERT INTO account_locks (account) VALUES ($1) ON CONFLICT DO NOTHING", &[account.as_str().into()])
         .await?;
+    call.ask(&account, true, vesta_xmpp::Element::new(vesta_engine::admin_requests::NAMESPACE, "revoke")).await?;
     call.act(&account, AccountAction::CloseSessions { resource: None }).await?;
     done(format!("Locked {account}."))
 }

@@ -39,11 +39,11 @@ pub(super) struct Visit {
     pub(super) notice: String,
 }
 
-fn find<'a>(pairs: &'a [(String, String)], name: &str) -> &'a str {
+pub(super) fn find<'a>(pairs: &'a [(String, String)], name: &str) -> &'a str {
     pairs.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value)
 }
 
-fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
+pub(super) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
     header_text(headers, header::COOKIE)
         .split(';')
         .find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
@@ -83,7 +83,7 @@ impl FromRequest<Arc<Admin>> for Visit {
             let text = if error.kind == ErrorKind::Unauthenticated { String::new() } else { sentence(&error.detail) };
             let next =
                 if head.method == Method::GET && head.uri.path() != "/login" { here.clone() } else { "/".into() };
-            render(error.kind.status(), &LoginView { next, error: text, ..LoginView::default() })
+            render(error.kind.status(), &LoginView { next, error: text, ..LoginView::new(admin) })
         })?;
         let notice = percent_decode_str(cookie(&head.headers, NOTICE)).decode_utf8_lossy().into_owned();
         let parameters = pairs(head.uri.query().unwrap_or_default().as_bytes());
@@ -135,20 +135,28 @@ pub(super) fn redirect_with_notice(path: &str, notice: &str) -> Response {
 
 #[derive(Default, Template)]
 #[template(path = "login.html")]
-struct LoginView {
+pub(super) struct LoginView {
     /// The set-up token, or empty for a normal login.
     token: String,
     account: String,
     next: String,
     error: String,
+    /// The hosts that offer single sign-on.
+    providers: Vec<String>,
 }
 
-fn refusal(error: &Error, view: LoginView) -> Response {
+impl LoginView {
+    pub(super) fn new(admin: &Admin) -> Self {
+        Self { providers: admin.hosts_with(vesta_identity::oidc::NAME), ..Self::default() }
+    }
+}
+
+pub(super) fn refusal(error: &Error, view: LoginView) -> Response {
     render(error.kind.status(), &LoginView { error: sentence(&error.detail), ..view })
 }
 
 /// The cookie is `Secure` unless the browser uses loopback, or the plain URL that the operator has configured.
-fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str> {
+pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str> {
     let (origin, host) = (header_text(headers, header::ORIGIN), header_text(headers, header::HOST));
     let name = host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(host, |(name, _)| name);
     let is_plain_allowed =
@@ -165,17 +173,29 @@ fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str>
 async fn begin(admin: &Admin, head: &Parts, Client(client): Client, form: &[(String, String)]) -> Result<Response> {
     let attributes = cookie_attributes(admin, &head.headers)?;
     let caller = admin.log_in(find(form, "account"), find(form, "password"), client, "console").await?;
-    let cookie = format!("{SESSION}={}; {attributes}", admin.begin_session(&caller).await?);
+    let cookie = start_session(admin, &caller, false, client, attributes).await?;
+    Ok(([(header::SET_COOKIE, cookie)], Redirect::to(local(find(form, "next")))).into_response())
+}
+
+/// Returns the cookie to set.
+pub(super) async fn start_session(
+    admin: &Admin,
+    caller: &Caller,
+    is_role_external: bool,
+    client: std::net::IpAddr,
+    attributes: &str,
+) -> Result<String> {
+    let cookie = format!("{SESSION}={}; {attributes}", admin.begin_session(caller, is_role_external).await?);
     audit::record(
         admin,
-        &caller,
+        caller,
         "console.login",
         caller.grant.domain.as_deref().unwrap_or_default(),
         &json!({ "address": client }),
         None,
     )
     .await;
-    Ok(([(header::SET_COOKIE, cookie)], Redirect::to(local(find(form, "next")))).into_response())
+    Ok(cookie)
 }
 
 pub(super) async fn log_in(
@@ -191,11 +211,11 @@ pub(super) async fn log_in(
                 LoginView {
                     account: find(&form, "account").into(),
                     next: find(&form, "next").into(),
-                    ..LoginView::default()
+                    ..LoginView::new(&admin)
                 },
             )
         }),
-        Err(error) => refusal(&error, LoginView::default()),
+        Err(error) => refusal(&error, LoginView::new(&admin)),
     }
 }
 
@@ -216,10 +236,10 @@ pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query):
     match admin.check_setup(&token).await {
         Ok(()) => render(
             StatusCode::OK,
-            &LoginView { token, account: format!("admin@{}", admin.config.default_domain), ..LoginView::default() },
+            &LoginView { token, account: format!("admin@{}", admin.config.default_domain), ..LoginView::new(&admin) },
         ),
-        Err(error) if error.kind == ErrorKind::Unauthenticated => refusal(&used_link(), LoginView::default()),
-        Err(error) => refusal(&error, LoginView::default()),
+        Err(error) if error.kind == ErrorKind::Unauthenticated => refusal(&used_link(), LoginView::new(&admin)),
+        Err(error) => refusal(&error, LoginView::new(&admin)),
     }
 }
 
@@ -231,7 +251,7 @@ pub(super) async fn set_up(
     let (head, content) = request.into_parts();
     let form = match own_form(&admin, &head, content).await {
         Ok(form) => form,
-        Err(error) => return refusal(&error, LoginView::default()),
+        Err(error) => return refusal(&error, LoginView::new(&admin)),
     };
     let [token, account, password, repeated] =
         ["token", "account", "password", "repeated"].map(|name| find(&form, name));
@@ -254,7 +274,7 @@ pub(super) async fn set_up(
         begin(&admin, &head, client, &form).await
     };
     outcome.await.unwrap_or_else(|error| {
-        refusal(&error, LoginView { token: token.into(), account: account.into(), ..LoginView::default() })
+        refusal(&error, LoginView { token: token.into(), account: account.into(), ..LoginView::new(&admin) })
     })
 }
 

@@ -6,6 +6,7 @@
 //! | `panel`, `cell`, `chart` | a command's output as a table, facts or charts |
 //! | `form` | a command's input as a form, and its submission |
 //! | `login` | the cookie, the check of each request, and the first administrator |
+//! | `sso` | the login through an OpenID provider |
 //! | `export` | CSV |
 //!
 //! Every page works without scripts. `console.js` adds dialogs and live updates.
@@ -17,6 +18,7 @@ mod form;
 mod login;
 mod pages;
 mod panel;
+mod sso;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -33,11 +35,12 @@ use futures_util::{Stream, StreamExt, stream};
 use self::login::Visit;
 use self::pages::{PAGES, Page, Scope};
 use self::panel::PanelView;
+pub(crate) use self::sso::redirect_uri;
 use crate::error::missing;
 use crate::nodes::REPORT_INTERVAL;
 use crate::{Admin, Error, ErrorKind};
 
-/// Every handler but the first four takes a [`Visit`], which only a logged-in request has (T44).
+/// Every handler but those of the assets and the login takes a [`Visit`], which only a logged-in request has (T44).
 pub(crate) fn routes() -> Router<Arc<Admin>> {
     let asset = |kind: &'static str, text: &'static str| get(async move || ([(header::CONTENT_TYPE, kind)], text));
     let assets = Router::new()
@@ -47,6 +50,8 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
     let routes = Router::new()
         .nest("/assets", assets)
         .route("/login", post(login::log_in))
+        .route("/login/oidc", get(sso::begin))
+        .route(sso::CALLBACK, get(sso::finish))
         .route("/setup", get(login::show_setup).post(login::set_up))
         .route("/logout", post(login::log_out))
         .route("/run/{command}", get(form::show).post(form::submit))

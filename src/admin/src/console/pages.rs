@@ -97,8 +97,11 @@ impl Page {
 
 const PAGE: Page =
     Page { path: "", title: "", section: "", icon: "", parent: None, scope: Scope::None, actions: &[], panels: &[] };
-const SESSIONS: Panel =
-    Panel { hidden: &["priority", "shard", "resumable"], row_actions: &["session.close"], ..live("session.list") };
+const SESSIONS: Panel = Panel {
+    hidden: &["tls_version", "priority", "shard", "resumable"],
+    row_actions: &["session.close"],
+    ..live("session.list")
+};
 
 #[rustfmt::skip]
 pub(super) static PAGES: &[Page] = &[
@@ -146,6 +149,7 @@ pub(super) static PAGES: &[Page] = &[
             Panel { actions: &["user.set-contact"], row_actions: &["user.set-contact", "user.remove-contact"], ..searchable("user.roster") },
             Panel { link: Some("/group"), ..half("user.groups") },
             half("user.devices"),
+            Panel { row_actions: &["user.revoke"], ..panel("user.clients") },
             Panel { row_actions: &["user.remove-node"], ..half("user.nodes") },
             Panel { actions: &["user.set-properties"], ..half("user.properties") },
             Panel { actions: &["stanzas.trace"], ..live("stanzas.list") },
@@ -248,6 +252,19 @@ pub(super) static PAGES: &[Page] = &[
         path: "/domains", title: "Domains", section: "Server", icon: "M3 12a9 9 0 1 0 18 0 9 9 0 1 0-18 0h18M12 3c-5 5-5 13 0 18 5-5 5-13 0-18",
         actions: &["domain.add"],
         panels: &[Panel { row_actions: &["domain.remove"], ..panel("domain.list") }, live("cluster.certificates")],
+        ..PAGE
+    },
+    Page {
+        path: "/ldap", title: "LDAP", section: "Server", icon: "M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4", scope: Scope::OneDomain,
+        panels: &[
+            Panel { actions: &["ldap.configure", "ldap.test"], ..panel("ldap.show") },
+            Panel { actions: &["ldap.sync"], ..panel("ldap.status") },
+        ],
+        ..PAGE
+    },
+    Page {
+        path: "/oidc", title: "Single sign-on", section: "Server", icon: "M14 4h6v16h-6M3 12h12l-4-4M15 12l-4 4", scope: Scope::OneDomain,
+        panels: &[Panel { actions: &["oidc.configure", "oidc.test"], ..panel("oidc.show") }],
         ..PAGE
     },
     Page {

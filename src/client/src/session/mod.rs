@@ -85,7 +85,15 @@ impl<'a> Session<'a> {
     fn begin(&mut self, beginning: Beginning) -> Result<(), Error> {
         match beginning {
             Beginning::Resumed { handled, features } => {
-                self.know(features);
+                // SASL2 sends no features with a resumption.
+                let earlier = self
+                    .connection
+                    .session
+                    .borrow()
+                    .as_ref()
+                    .filter(|_| features.nodes().is_empty())
+                    .map(|it| it.features.clone());
+                self.know(earlier.unwrap_or(features));
                 self.tell(Event::Resumed);
                 self.step_management(Input::Resumed(handled))
             }

@@ -59,6 +59,8 @@ pub(crate) struct Shared {
     offer: ArcSwap<Offer>,
     pub(crate) certificates: Arc<Certificates>,
     host_offers: ArcSwap<BTreeMap<String, HostOffer>>,
+    client_cas: ArcSwap<BTreeMap<String, crate::ClientCa>>,
+    bind_flags: ArcSwap<BTreeMap<String, u16>>,
     pub(crate) uplink: Arc<Uplink>,
     pub(crate) peers: crate::peers::Peers,
     pub(crate) metrics: Metrics,
@@ -86,6 +88,8 @@ impl Shared {
         Arc::new(Self {
             offer: ArcSwap::from_pointee(offer(config)),
             host_offers: ArcSwap::from_pointee(config.host_offers.clone()),
+            client_cas: ArcSwap::from_pointee(config.client_cas.clone()),
+            bind_flags: ArcSwap::from_pointee(config.bind_flags.clone()),
             trusted_proxies: config.trusted_proxies.clone(),
             certificates,
             uplink,
@@ -112,6 +116,8 @@ impl Shared {
     /// Takes the hosts and their features from `config`, for new streams.
     pub(crate) fn set_hosts(&self, config: &Config) {
         self.host_offers.store(Arc::new(config.host_offers.clone()));
+        self.client_cas.store(Arc::new(config.client_cas.clone()));
+        self.bind_flags.store(Arc::new(config.bind_flags.clone()));
         self.peers.configure(config);
         self.offer.store(Arc::new(offer(config)));
     }

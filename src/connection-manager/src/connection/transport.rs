@@ -51,6 +51,15 @@ impl Transport {
         }
     }
 
+    /// The TLS session, if this process terminates it and it carries only this stream.
+    pub(super) fn tls(&self) -> Option<&rustls::ServerConnection> {
+        match self {
+            Transport::Tls(stream) => Some(stream.get_ref().1),
+            Transport::WebSocket(stream) => stream.inner().tls(),
+            Transport::Tcp(_) | Transport::Memory(_) => None,
+        }
+    }
+
     /// Tells a framing that buffers whole elements how large they may be.
     pub(super) fn set_element_limit(&mut self, bytes: usize) {
         if let Transport::WebSocket(stream) = self {

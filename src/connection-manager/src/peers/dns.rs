@@ -9,6 +9,7 @@ use hickory_resolver::TokioResolver;
 use hickory_resolver::proto::rr::RData;
 use ipnet::IpNet;
 use tokio::net::TcpStream;
+use vesta_common::address::is_public;
 
 use super::Route;
 use super::xml::Broken;
@@ -17,22 +18,6 @@ const RECORDS_MAX: usize = 8;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 /// The delay between attempts at one host's addresses.
 const STAGGER: Duration = Duration::from_millis(250);
-const RESERVED: [&str; 14] = [
-    "0.0.0.0/8",
-    "10.0.0.0/8",
-    "100.64.0.0/10",
-    "127.0.0.0/8",
-    "169.254.0.0/16",
-    "172.16.0.0/12",
-    "192.0.0.0/24",
-    "192.168.0.0/16",
-    "198.18.0.0/15",
-    "224.0.0.0/3",
-    "::/96",
-    "64:ff9b:1::/48",
-    "fc00::/7",
-    "fe00::/7",
-];
 
 /// The system's DNS resolver, with a cache.
 #[derive(Debug)]
@@ -42,15 +27,6 @@ pub struct Resolver(TokioResolver);
 pub fn ascii(domain: &str) -> String {
     let bare = domain.trim_start_matches('[').trim_end_matches(']');
     idna::domain_to_ascii(bare).unwrap_or_else(|_| bare.to_owned())
-}
-
-fn is_public(address: IpAddr) -> bool {
-    let address = match address.to_canonical() {
-        // NAT64 reaches the IPv4 address in the last 32 bits.
-        IpAddr::V6(v6) if v6.segments()[..6] == [0x64, 0xff9b, 0, 0, 0, 0] => IpAddr::V4((v6.to_bits() as u32).into()),
-        other => other,
-    };
-    !RESERVED.iter().any(|range| range.parse::<IpNet>().is_ok_and(|range| range.contains(&address)))
 }
 
 impl Resolver {

@@ -14,10 +14,13 @@ use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::Ticketer;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::CertifiedKey;
+use rustls::server::NoClientAuth;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_util::sync::CancellationToken;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
+use super::deferred::Deferred;
 use super::{ALPN, TlsError, self_signed};
 use crate::config::{HostCertificate, TlsConfig};
 
@@ -29,6 +32,8 @@ const EXPIRES_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
 pub(crate) struct HostTls {
     /// The host's certificate and our policy.
     pub(crate) config: Arc<ServerConfig>,
+    /// The same, with a request for a client certificate.
+    pub(crate) mutual: Arc<ServerConfig>,
     /// The same for HTTPS.
     pub(crate) web: Arc<ServerConfig>,
     /// The chain and key, for streams with other servers.
@@ -206,22 +211,24 @@ fn parse(
         key: files.key.clone(),
         reason: error.to_string(),
     };
-    let identity = Arc::new(CertifiedKey::from_der(chain.clone(), key.clone_key(), provider).map_err(pair)?);
-    let mut config = ServerConfig::builder_with_provider(provider.clone())
-        .with_safe_default_protocol_versions()
-        .map_err(pair)?
-        .with_no_client_auth()
-        .with_single_cert(chain, key)
-        .map_err(pair)?;
-    config.alpn_protocols = vec![ALPN.to_vec()];
-    // Tickets that hold their session themselves (RFC 8446 §4.6.1): nothing is kept here, and a client that comes back to the
-    // same virtual host is spared half the handshake.
-    config.ticketer = Ticketer::new().map_err(pair)?;
-    // One is enough: a client comes back over one connection, and is given the next ticket there.
-    config.send_tls13_tickets = 1;
+    let identity = Arc::new(CertifiedKey::from_der(chain, key, provider).map_err(pair)?);
+    let build = |verifier: Arc<dyn ClientCertVerifier>| -> Result<ServerConfig, rustls::Error> {
+        let mut config = ServerConfig::builder_with_provider(provider.clone())
+            .with_safe_default_protocol_versions()?
+            .with_client_cert_verifier(verifier)
+            .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.clone())));
+        config.alpn_protocols = vec![ALPN.to_vec()];
+        // Stateless tickets (RFC 8446 §4.6.1) save a returning client half the handshake. It needs only one, because it gets the
+        // next one on that connection.
+        config.ticketer = Ticketer::new()?;
+        config.send_tls13_tickets = 1;
+        Ok(config)
+    };
+    let config = build(Arc::new(NoClientAuth)).map_err(pair)?;
+    let mutual = Arc::new(build(Arc::new(Deferred(provider.clone()))).map_err(pair)?);
     let mut web = config.clone();
     web.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(HostTls { config: Arc::new(config), web: Arc::new(web), identity, end_point, expires_at })
+    Ok(HostTls { config: Arc::new(config), mutual, web: Arc::new(web), identity, end_point, expires_at })
 }
 
 fn parse_chain(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {

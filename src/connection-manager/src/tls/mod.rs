@@ -5,6 +5,8 @@
 //! connection and the very certificate, so a reload in between does no harm.
 
 pub(crate) mod certificates;
+pub(crate) mod client_certificates;
+pub(crate) mod deferred;
 pub(crate) mod self_signed;
 
 use std::io;
@@ -78,9 +80,11 @@ pub(crate) async fn hello(stream: TcpStream) -> io::Result<Box<StartHandshake<Tc
 pub(crate) async fn accept(
     certificates: &Certificates,
     started: Box<StartHandshake<TcpStream>>,
+    asks_for_certificate: bool,
 ) -> io::Result<(Box<TlsStream<TcpStream>>, ChannelBindings)> {
     let host = certificates.for_server_name(started.client_hello().server_name());
-    let mut stream = Box::new(started.into_stream(host.config.clone()).await?);
+    let config = if asks_for_certificate { &host.mutual } else { &host.config };
+    let mut stream = Box::new(started.into_stream(config.clone()).await?);
     let connection = stream.get_mut().1;
     connection.set_buffer_limit(Some(BUFFER_BYTES));
     let bindings =

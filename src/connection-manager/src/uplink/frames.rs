@@ -28,6 +28,7 @@ impl Uplink {
                 leaders.iter().filter(|it| it.node == Some(link.node)).for_each(|it| self.settle(it.shard));
             }
             ToManager::Answered { request, .. }
+            | ToManager::Verdict { request, .. }
             | ToManager::Registered { request, .. }
             | ToManager::PeerReply { request, .. } => {
                 if let Some(reply) = link.take_pending(request) {

@@ -40,6 +40,8 @@ pub(super) struct Management {
     /// Sweeps that have found a backlog since the client last acknowledged a stanza.
     stalled_sweeps: u8,
     resumption: Resumption,
+    /// Whether `<enabled/>` goes into SASL2's `<success/>`, so that it must not be written again.
+    pub(super) is_inline: bool,
     /// What is to be given back to a router: everything up to here.
     restoring: Option<Sequence>,
 }
@@ -65,7 +67,18 @@ impl Management {
     pub(super) fn counting(counters: Counters, resumption: Resumption) -> Self {
         let asked = counters.acknowledged();
         let (owes, awaits, twin, restoring) = (false, false, VecDeque::new(), None);
-        Self { counters, owes, awaits, asked, twin, unacked_bytes: 0, stalled_sweeps: 0, resumption, restoring }
+        Self {
+            counters,
+            owes,
+            awaits,
+            asked,
+            twin,
+            unacked_bytes: 0,
+            stalled_sweeps: 0,
+            is_inline: false,
+            resumption,
+            restoring,
+        }
     }
 
     /// The client asks. What to answer, if everything up to `accepted` is done, and more has come where it `is_behind`.

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use vesta_telemetry::Trace;
 use vesta_wire::StreamId;
-use vesta_wire::attach::{RequestId, ToManager, ToRouter};
+use vesta_wire::attach::{LOGIN_VERSION, RequestId, StreamDetails, ToManager, ToRouter};
 use vesta_wire::peers::{PEERS_VERSION, PeerCall, PeerReply};
 use vesta_xmpp::management::{Counters, Refusal};
-use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
+use vesta_xmpp::sasl::SaslCondition;
+use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, ns};
 
@@ -27,15 +28,51 @@ const RETRY_MAX: Duration = Duration::from_secs(1);
 const GIVEN_UP_PATIENCE: Duration = Duration::from_secs(2);
 
 impl Uplink {
-    /// Has a step of SASL answered. Where no router does in time: `temporary-auth-failure` (RFC 6120 §6.5.11).
-    pub(crate) async fn ask(&self, question: Question, trace: Trace) -> Answer {
-        let account = question.account().clone();
-        let patience = if self.is_given_up(&account) { GIVEN_UP_PATIENCE } else { self.request_timeout };
-        let ask = |request| ToRouter::Ask { request, question: question.clone(), trace };
-        match self.request_within(patience, &account, ask).await.map(|reply| reply.frame) {
-            Some(ToManager::Answered { answer, .. }) => answer,
-            _ => Answer::Denied(SaslCondition::TemporaryAuthFailure),
+    /// Has an attempt verified. If no router answers in time, the verdict is `temporary-auth-failure` (RFC 6120 §6.5.11).
+    /// `is_internal` says that the host's passwords are all stored ones.
+    pub(crate) async fn verify(&self, mut attempt: Box<Attempt>, is_internal: bool, trace: Trace) -> Verdict {
+        match self.verify_once(&attempt, is_internal, trace).await {
+            Verdict::Redirect(account) => {
+                attempt.account = account;
+                self.verify_once(&attempt, is_internal, trace).await
+            }
+            verdict => verdict,
         }
+    }
+
+    async fn verify_once(&self, attempt: &Attempt, is_internal: bool, trace: Trace) -> Verdict {
+        let (account, unavailable) = (&attempt.account, Verdict::Denied(SaslCondition::TemporaryAuthFailure));
+        let timeout = if self.is_given_up(account) { GIVEN_UP_PATIENCE } else { self.request_timeout };
+        let is_simple = attempt.agent.is_none() && attempt.upgrades.is_empty();
+        let reply = match &attempt.credential {
+            Credential::Question(question) if is_internal && (is_simple || !self.supports_login_frames()) => {
+                self.request_within(timeout, account, |request| ToRouter::Ask {
+                    request,
+                    question: question.clone(),
+                    trace,
+                })
+                .await
+            }
+            _ if !self.supports_login_frames() => return unavailable,
+            _ => {
+                self.request_within(timeout, account, |request| ToRouter::Login {
+                    request,
+                    attempt: Box::new(attempt.clone()),
+                    trace,
+                })
+                .await
+            }
+        };
+        match reply.map(|reply| reply.frame) {
+            Some(ToManager::Answered { answer, .. }) => Verdict::from_answer(account, answer),
+            Some(ToManager::Verdict { verdict, .. }) => *verdict,
+            _ => unavailable,
+        }
+    }
+
+    /// `false` during a rolling upgrade from release 0.1.0.
+    pub(crate) fn supports_login_frames(&self) -> bool {
+        self.routes.read().links().iter().all(|link| link.version >= LOGIN_VERSION)
     }
 
     /// Binds a resource (RFC 6120 §7). The session lives from the router's answer on, until the handle is dropped.
@@ -47,6 +84,7 @@ impl Uplink {
         account: BareJid,
         resource: Option<String>,
         stream: StreamId,
+        details: StreamDetails,
         trace: Trace,
     ) -> Result<BoundHandle, StanzaError> {
         let reply = self
@@ -55,6 +93,7 @@ impl Uplink {
                 account: account.clone(),
                 resource: resource.clone(),
                 stream,
+                details: details.clone(),
                 trace,
             })
             .await;
@@ -78,6 +117,7 @@ impl Uplink {
         previous: &str,
         handled: u32,
         stream: StreamId,
+        login: bytes::Bytes,
     ) -> Result<(BoundHandle, u32), Refusal> {
         let failed = |condition, reason| {
             self.metrics.resumption_refused(&account, reason);
@@ -85,7 +125,15 @@ impl Uplink {
         };
         let (session, digest) =
             resumption::read(previous).ok_or_else(|| failed(Condition::ItemNotFound, "malformed_id"))?;
-        let ask = |request| ToRouter::Resume { request, account: account.clone(), session, digest, handled, stream };
+        let ask = |request| ToRouter::Resume {
+            request,
+            account: account.clone(),
+            session,
+            digest,
+            handled,
+            stream,
+            login: login.clone(),
+        };
         match self.request(&account, ask).await {
             Some(Reply { bound: Some(handle), frame: ToManager::Resumed { result: Ok(resumed), .. } }) => {
                 handle.session().set_stream(stream);

@@ -35,6 +35,8 @@ pub struct Context<'a> {
     pub session: Option<&'a Arc<Session>>,
     /// The engine's settings.
     pub settings: &'a Settings,
+    /// The owners of all domains.
+    pub routes: &'a Arc<crate::RouteTable>,
     /// The services of all virtual hosts, by domain.
     pub(crate) services: &'a BTreeMap<String, Served>,
     /// The logins that are under way.
@@ -54,7 +56,7 @@ pub enum AccountError {
     NotFound,
     /// The password can't be used: what is wrong with it.
     #[error("the password can't be used: {0}")]
-    Password(&'static str),
+    Password(String),
     /// Durable data can't be reached.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -87,6 +89,11 @@ impl<'a> Context<'a> {
     /// Who owns a domain, if there is a route to it.
     pub fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
         self.ports.domain_kind(domain)
+    }
+
+    /// The virtual host's rules for logins.
+    pub fn login_policy(&self) -> &'a crate::login::Policy {
+        self.settings.login_policy(&self.host.domain)
     }
 
     /// The store, for reading. Writes go through [`Context::write`].

@@ -45,6 +45,12 @@ impl Disco {
         self
     }
 
+    /// Replaces the identities of a category.
+    pub fn replace_identity(&mut self, category: &'static str, kind: &'static str) {
+        self.identities.retain(|identity| identity.category != category);
+        self.identity(category, kind, None);
+    }
+
     /// Adds a feature. Adding it twice is the same as once.
     pub fn feature(&mut self, feature: &'static str) -> &mut Self {
         self.features.insert(feature);

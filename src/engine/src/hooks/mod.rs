@@ -219,6 +219,8 @@ pub struct Hooks {
     pub roster_observers: Vec<vesta_xmpp::Jid>,
     /// Offered each IQ request to the server before the handlers.
     pub deferred: Vec<Arc<dyn DeferredIq>>,
+    /// The namespaces whose `<enable/>` sets a session's slot when a client sends it with Bind 2 (XEP-0386).
+    pub bind_features: Vec<(&'static str, crate::Slot)>,
     stream_features: Vec<Element>,
     iq: HashMap<&'static str, Vec<IqEntry>>,
     registration: Option<Arc<dyn RegistrationHandler>>,

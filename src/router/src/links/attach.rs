@@ -150,18 +150,30 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
                 router.authenticate(leading, handle.clone(), request, question, trace);
             }
         }
-        ToRouter::Bind { request, account, resource, stream, trace } => {
+        ToRouter::Login { request, attempt, trace } => {
+            if let Some(leading) = leader_of(router, handle, request, &attempt.account) {
+                router.log_in(leading, handle.clone(), request, attempt, trace);
+            }
+        }
+        ToRouter::Bind { request, account, resource, stream, details, trace } => {
             if let Some(leading) = leader_of(router, handle, request, &account) {
                 leading.submit_or_refuse(
                     &account,
-                    Work::Bind { manager: handle.clone(), request, resource, stream, trace },
+                    Work::Bind {
+                        manager: handle.clone(),
+                        request,
+                        resource,
+                        stream,
+                        details: Box::new(details),
+                        trace,
+                    },
                 );
             }
         }
-        ToRouter::Resume { request, account, session, digest, handled, stream } => {
+        ToRouter::Resume { request, account, session, digest, handled, stream, login } => {
             if let Some(leading) = leader_of(router, handle, request, &account) {
                 let (manager, attempt) = (handle.clone(), leading.failover.next_attempt());
-                let resume = Resume { attempt, manager, request, number: session, digest, handled, stream };
+                let resume = Resume { attempt, manager, request, number: session, digest, handled, stream, login };
                 leading.failover.resume_when_settled(account, resume);
             }
         }

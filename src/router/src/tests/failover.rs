@@ -194,6 +194,7 @@ async fn without_a_majority_everything_waits_and_goes_on_when_it_is_back() {
     .await;
 
     let bind = |request| ToRouter::Bind {
+        details: Default::default(),
         request,
         account: sender.clone(),
         resource: None,

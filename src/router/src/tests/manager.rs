@@ -301,6 +301,7 @@ impl Manager {
     ) -> SessionId {
         let resource = resource.map(str::to_owned);
         let bind = |request| ToRouter::Bind {
+            details: Default::default(),
             request,
             account: account.clone(),
             resource: resource.clone(),
@@ -360,7 +361,7 @@ impl Manager {
         let account = account.clone();
         let ask = |request| {
             let account = account.clone();
-            ToRouter::Resume { request, account, session, digest, handled, stream }
+            ToRouter::Resume { login: Default::default(), request, account, session, digest, handled, stream }
         };
         let reply = self.ask(&account.clone(), ask).await;
         let ToManager::Resumed { result, .. } = reply else { panic!("neither resumed nor refused: {reply:?}") };

@@ -37,6 +37,8 @@ impl ConfigAction {
                 secrets::storage(&settings)?;
                 secrets::redis(&settings)?;
                 secrets::openfire(&settings)?;
+                crate::compose::authentication::policies(&settings)?;
+                crate::compose::authentication::client_cas(&settings)?;
                 if settings.components.external.iter().any(|it| it.secret.is_some() || it.secret_file.is_some()) {
                     secrets::components(&settings)?;
                 } else if !settings.components.external.is_empty() {

@@ -23,7 +23,9 @@ const MARKER: &str = "generated-command";
 const OLDER_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
 
-const SUBJECTS: [(&str, &str); 11] = [
+const SUBJECTS: [(&str, &str); 13] = [
+    ("ldap", "Set up, test and synchronize a directory"),
+    ("oidc", "Set up and test single sign-on"),
     ("federation", "Inspect and test the streams to other servers and components"),
     ("message", "Send messages and announcements to users"),
     ("archive", "Search the message archives"),
@@ -48,6 +50,9 @@ fn argument(field: &Field) -> Arg {
     let argument = argument.value_name(field.name.to_uppercase()).required(field.is_required);
     let argument = if field.is_required { argument } else { argument.long(field.name.replace('_', "-")) };
     match field.kind {
+        _ if field.format == "password" => argument
+            .action(ArgAction::SetTrue)
+            .help(format!("{} It is read from the terminal or from standard input", field.description)),
         Kind::Flag => argument.num_args(0..=1).require_equals(true).default_missing_value("true"),
         Kind::List => argument.action(ArgAction::Append),
         _ if !field.choices.is_empty() => argument.value_parser(field.choices.clone()),
@@ -63,7 +68,7 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
         let (subject, verb) = command.name.split_once('.').expect("a command's name has two words");
         ctl.mut_subcommand(subject, |subject| {
             // A password is read from the terminal or from standard input.
-            let fields = command.inputs.iter().filter(|field| field.format != "password");
+            let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
             let Some(older) = subject.find_subcommand(verb) else {
                 let about = format!("{}. {}", command.title, command.details);
                 let marker = Arg::new(MARKER).long(MARKER).hide(true).action(ArgAction::SetTrue);
@@ -127,7 +132,9 @@ impl Call {
 pub(super) async fn run(options: &Options, command: &Command, mut input: Input) -> Result<(), Failure> {
     let server = options.connect().await?;
     for field in command.inputs.iter().filter(|field| field.format == "password") {
-        input.insert(field.name.clone(), String::from_utf8_lossy(ask_password()?.expose()).into());
+        if field.is_required || input.contains_key(&field.name) {
+            input.insert(field.name.clone(), String::from_utf8_lossy(ask_password()?.expose()).into());
+        }
     }
     let wants_all = !input.contains_key("limit");
     if wants_all && command.input("limit").is_some() {
@@ -158,9 +165,9 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
     } else {
         print(command, &result)
     }
-    let has_failed = |step: &Value| command.name == "federation.test" && step["outcome"] == "failed";
+    let has_failed = |step: &Value| command.name.ends_with(".test") && step["outcome"] == "failed";
     match result["items"].as_array().is_some_and(|steps| steps.iter().any(has_failed)) {
-        true => Err(Failure::Unreachable("the connection has failed".into())),
+        true => Err(Failure::Unreachable("the test has failed".into())),
         false => Ok(()),
     }
 }

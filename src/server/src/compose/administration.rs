@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
-use vesta_admin::settings::{Configuration, Entry, Setting};
+use vesta_admin::settings::{Configuration, Entry, IdentitySettings, Setting};
 use vesta_admin::{Admin, Config, Parts};
 use vesta_router::Router;
 use vesta_xmpp::BareJid;
@@ -13,6 +13,7 @@ use vesta_xmpp::BareJid;
 use super::engine::EngineBuilder;
 use super::router::RouterParts;
 use super::{ComposeError, Roles};
+use crate::config::authentication::Authentication;
 use crate::config::{LiveSettings, Settings, runtime, secrets};
 
 const DEFAULT_PORT: u16 = 9090;
@@ -97,6 +98,12 @@ impl Configuration for RouterConfiguration {
             }
         };
         runtime::describe(&self.file, &effective, entries, domain)
+    }
+
+    fn identity(&self, host: &str) -> Option<IdentitySettings> {
+        let effective = self.applied.lock().1.clone();
+        let config = Authentication::of(&effective, effective.hosts.iter().find(|it| it.domain == host)?).ok()?;
+        Some(IdentitySettings { ldap: config.ldap, oidc: config.oidc })
     }
 
     fn apply(&self, entries: &[Entry]) -> Result<(), String> {

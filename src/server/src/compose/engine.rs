@@ -6,6 +6,7 @@ use vesta_admin::xep0133::ServiceAdministration;
 use vesta_engine::{Engine, Host, Timestamp};
 
 use super::{ComposeError, Roles};
+use crate::config::authentication::{Authentication, Provider};
 use crate::config::{Settings, load, secrets};
 
 /// What all engines of a process have in common.
@@ -35,6 +36,7 @@ impl EngineBuilder {
             if self.roles != Roles::ConnectionManager {
                 secrets::complete_modules(&mut config)?;
             }
+            config.anonymous = Authentication::of(settings, host)?.has(Provider::Anonymous);
             config.archive.is_searchable = settings.storage.search_index;
             config.components.external = super::peers::components_of(settings, &host.domain);
             let mut modules = vesta_modules::all(&config, self.started_at);
@@ -45,6 +47,10 @@ impl EngineBuilder {
         let engine = vesta_engine::engine::Settings {
             roster_items_max: settings.limits.roster_items,
             scram_iterations: settings.authentication.scram_iterations,
+            logins: match self.roles {
+                Roles::ConnectionManager => Default::default(),
+                _ => super::authentication::policies(settings)?,
+            },
             peers: super::peers::engine_settings(settings, self.roles)?,
         };
         Ok(Arc::new(Engine::new(engine, hosts)))

@@ -33,6 +33,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
         offer.features = engine.stream_features(&host.domain);
         offer.invitations = engine.takes_invitations(&host.domain);
     }
+    super::authentication::configure_manager(&mut config, settings, engine)?;
     config.tls = TlsConfig { certificates: host_certificates(settings), ..config.tls };
     config.tls.reload_every = clients.certificate_reload_interval.0.max(Duration::from_secs(1));
     config.limits = limits(settings);

@@ -48,6 +48,7 @@ impl MetricSources {
         if roles != Roles::ConnectionManager {
             self.router.register(&mut registry);
             vesta_storage::metrics::register(&mut registry);
+            vesta_identity::metrics::register(&mut registry);
         }
         registry.register_collector(Box::new(self.expiry.clone()));
         registry.register_collector(Box::new(Queues(queues(roles))));

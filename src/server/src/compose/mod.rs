@@ -1,6 +1,7 @@
 //! Composition: the one place that names concrete stores and transports, and puts the roles together from the configuration.
 
 mod administration;
+pub mod authentication;
 mod engine;
 mod expiry;
 mod identity;

@@ -221,6 +221,9 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
             super::web::base_url("modules.upload.url", &upload.url)?;
         }
     }
+    for host in &settings.hosts {
+        super::authentication::Authentication::of(&settings, host)?.validate(&host.domain)?;
+    }
     super::web::validate(&mut settings)?;
     super::peers::validate(&mut settings)?;
     let is_account = |text: &String| vesta_xmpp::BareJid::parse(text).is_ok_and(|jid| jid.local().is_some());
@@ -270,12 +273,22 @@ pub fn modules_of(
     common: &vesta_modules::Config,
     host: &super::settings::Host,
 ) -> Result<vesta_modules::Config, ConfigError> {
-    let Some(own) = &host.modules else { return Ok(common.clone()) };
-    let wrong = |reason: String| ConfigError::Value { origin: format!("hosts.modules of {}", host.domain), reason };
-    let mut merged = toml::Table::try_from(common).map_err(|error| wrong(error.to_string()))?;
-    if let Some((module, _)) = own.iter().find(|(_, keys)| !keys.is_table()) {
-        return Err(wrong(format!("{module} must be a table")));
+    let origin = || format!("hosts.modules of {}", host.domain);
+    if let Some((module, _)) = host.modules.iter().flatten().find(|(_, keys)| !keys.is_table()) {
+        return Err(ConfigError::Value { origin: origin(), reason: format!("{module} must be a table") });
     }
+    overridden(common, host.modules.as_ref(), origin)
+}
+
+/// A table with a host's own keys laid over it.
+pub(super) fn overridden<T: Clone + serde::Serialize + serde::de::DeserializeOwned>(
+    common: &T,
+    own: Option<&toml::Table>,
+    origin: impl Fn() -> String,
+) -> Result<T, ConfigError> {
+    let Some(own) = own else { return Ok(common.clone()) };
+    let wrong = |reason: String| ConfigError::Value { origin: origin(), reason };
+    let mut merged = toml::Table::try_from(common).map_err(|error| wrong(error.to_string()))?;
     merge(&mut merged, own);
     toml::Value::Table(merged).try_into().map_err(|error: toml::de::Error| wrong(error.to_string()))
 }

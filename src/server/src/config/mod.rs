@@ -4,13 +4,13 @@
 //! unknown key is compared with ([`mod@load`]).
 
 pub mod address;
+pub mod authentication;
 pub mod document;
 pub mod headers;
 pub mod live;
 pub mod load;
 mod normalize;
 pub mod peers;
-pub mod quantity;
 pub mod renamed;
 pub mod runtime;
 pub mod secrets;
@@ -22,3 +22,4 @@ pub use live::LiveSettings;
 pub use load::{ConfigError, load};
 pub use settings::Settings;
 pub use variables::environment;
+pub use vesta_common::quantity;

@@ -10,8 +10,8 @@ use super::quantity::Size;
 pub(super) fn normalize(table: &mut toml::Table, node: Node) {
     let root = Node { root: node.root, schema: node.root };
     for (key, value) in table.iter_mut() {
-        // A host's `modules` table has the keys of the top-level one.
-        let parent = if key == "modules" { root } else { node };
+        // A host's own tables have the keys of the top-level ones.
+        let parent = if key == "modules" || key == "authentication" { root } else { node };
         if let Some(field) = parent.field(key) {
             normalize_value(key, value, field);
         }
@@ -22,7 +22,12 @@ fn normalize_value(key: &str, value: &mut Value, field: Node) {
     if field.has_type("array") && !value.is_array() {
         *value = Value::Array(match &*value {
             Value::String(text) => {
-                text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(Value::from).collect()
+                // Lines allow items that contain commas, such as DNs.
+                text.split(if text.contains('\n') { '\n' } else { ',' })
+                    .map(str::trim)
+                    .filter(|item| !item.is_empty())
+                    .map(Value::from)
+                    .collect()
             }
             single => vec![single.clone()],
         });
@@ -42,6 +47,7 @@ fn normalize_value(key: &str, value: &mut Value, field: Node) {
             }
         }
         Value::Integer(number) if field.has_type("string") => *value = Value::String(number.to_string()),
+        Value::Float(number) if !field.variants().is_empty() => *value = Value::String(number.to_string()),
         Value::String(text) => {
             if let Some(converted) = from_text(key, text.trim(), field) {
                 *value = converted;

@@ -4,14 +4,15 @@ use std::sync::LazyLock;
 
 use toml::{Table, Value};
 use vesta_admin::registry::text_of;
-use vesta_admin::settings::{Entry, HOST, Setting, Source};
+use vesta_admin::settings::{Entry, HOST, SECRETS, Setting, Source};
 
 use super::Settings;
+use super::authentication::Authentication;
 use super::document::{Node, schema};
 use super::load::{modules_of, paths, validate};
 use super::normalize::normalize;
 
-/// The keys outside `modules` that can change. They apply to all domains.
+/// The keys that can change only for all domains at once.
 const GLOBAL_KEYS: [&str; 8] = [
     "federation.allow",
     "federation.deny",
@@ -22,8 +23,13 @@ const GLOBAL_KEYS: [&str; 8] = [
     "authentication.scram_iterations",
     "telemetry.log",
 ];
-/// Parts of module keys that only the file may set: secrets, and what stored data depends on.
+/// Parts of keys that only the file may set: secrets, and what stored data depends on.
 const FILE_ONLY: [&str; 4] = ["secret", "_file", "subdomain", "shared_state"];
+
+/// Whether a domain can have its own value of a key.
+fn is_per_host(key: &str) -> bool {
+    (key.starts_with("modules.") || key.starts_with("authentication.")) && !GLOBAL_KEYS.contains(&key)
+}
 
 static SCHEMA: LazyLock<serde_json::Value> = LazyLock::new(schema);
 
@@ -32,7 +38,8 @@ static KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let describe = |path: Vec<String>| {
         let (key, node) = (path.join("."), path.iter().try_fold(root(), |node, name| node.field(name))?);
         let is_plain = !node.has_type("object") && node.items().is_none_or(|item| item.properties().is_none());
-        let is_open = key.starts_with("modules.") && !FILE_ONLY.iter().any(|part| key.contains(part));
+        let is_open =
+            SECRETS.contains(&key.as_str()) || (is_per_host(&key) && !FILE_ONLY.iter().any(|part| key.contains(part)));
         (is_plain && (is_open || GLOBAL_KEYS.contains(&key.as_str())))
             .then(|| (key, node.description().unwrap_or_default().replace('\n', " ")))
     };
@@ -102,8 +109,7 @@ pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
     let host = |domain: &String| {
         let mut table = host_table(file, domain).cloned().unwrap_or_default();
         table.insert("domain".into(), domain.as_str().into());
-        for entry in changes(domain).iter().filter(|it| it.key.starts_with("modules.") && !file.explicit.sets(&it.key))
-        {
+        for entry in changes(domain).iter().filter(|it| is_per_host(&it.key) && !file.explicit.sets(&it.key)) {
             set_if_missing(&mut table, &entry.key, &entry.value);
         }
         Value::Table(table)
@@ -136,9 +142,12 @@ pub fn describe(
         "federation": effective.federation, "telemetry": { "log": effective.telemetry.log },
     });
     if let Some(host) = effective.hosts.iter().find(|host| Some(host.domain.as_str()) == domain) {
+        values["authentication"] =
+            serde_json::json!(Authentication::of(effective, host).map_err(|error| error.to_string())?);
         values["modules"] = serde_json::json!(modules_of(&effective.modules, host).map_err(|error| error.to_string())?);
     }
     let value = |key: &str| match key.split('.').fold(&values, |value, name| &value[name]) {
+        serde_json::Value::String(_) if SECRETS.contains(&key) => "(hidden)".into(),
         list @ serde_json::Value::Array(_) => text_of(list).replace('\n', ", "),
         other => text_of(other),
     };
@@ -159,12 +168,7 @@ pub fn describe(
         source: Source::File,
         description: "The service's subdomain. Only the configuration file can change it.".into(),
     });
-    Ok(KEYS
-        .iter()
-        .filter(|(key, _)| domain.is_none() || key.starts_with("modules."))
-        .map(setting)
-        .chain(fixed)
-        .collect())
+    Ok(KEYS.iter().filter(|(key, _)| domain.is_none() || is_per_host(key)).map(setting).chain(fixed).collect())
 }
 
 #[cfg(test)]

@@ -1,13 +1,9 @@
 //! Secrets that the configuration holds itself or names a file for. No error shows a secret.
 
-use std::io::Read;
 use std::path::Path;
 
 use super::headers::Headers;
 use super::{ConfigError, Settings};
-
-/// The largest file that is accepted as a secret.
-const BYTES_MAX: u64 = 64 * 1024;
 
 /// A server's URL and the password that replaces the one in it. Not `Debug`, so that it cannot be logged.
 #[derive(Clone, PartialEq, Eq)]
@@ -115,20 +111,7 @@ pub fn complete_modules(modules: &mut vesta_modules::Config) -> Result<(), Confi
 
 /// A file's text without a byte order mark and without line breaks at its end.
 fn read(key: &'static str, path: Option<&Path>) -> Result<Option<String>, ConfigError> {
-    let Some(path) = path else { return Ok(None) };
-    let invalid =
-        |reason: &dyn std::fmt::Display| ConfigError::Invalid { key, reason: format!("{}: {reason}", path.display()) };
-    let mut bytes = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| invalid(&error))? as u64 > BYTES_MAX {
-        return Err(invalid(&"the file is larger than 64 KiB"));
-    }
-    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    let text = text.ok_or_else(|| invalid(&"the file is not UTF-8 text"))?;
-    match text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']) {
-        "" => Err(invalid(&"the file is empty")),
-        secret => Ok(Some(secret.to_owned())),
-    }
+    path.map(vesta_common::secret::read).transpose().map_err(|reason| ConfigError::Invalid { key, reason })
 }
 
 #[cfg(test)]

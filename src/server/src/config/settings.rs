@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::address::{self, IpRange};
+use super::authentication::Authentication;
 use super::headers::Headers;
 use super::peers::{Components, Federation};
 use super::quantity::{Period, Size};
@@ -43,7 +44,7 @@ pub struct Settings {
     pub components: Components,
     /// Limits on clients. An address is an IPv4 address or an IPv6 /64 network.
     pub limits: Limits,
-    /// Passwords.
+    /// How users log in. A virtual host can override each key in its own `authentication` table.
     pub authentication: Authentication,
     /// How the nodes of a cluster find and authenticate each other.
     pub cluster: Cluster,
@@ -99,6 +100,9 @@ pub struct Host {
     pub certificate: Option<PathBuf>,
     /// PEM file with the certificate's private key.
     pub key: Option<PathBuf>,
+    /// Overrides keys of `[authentication]` for this host.
+    #[schemars(with = "Option<BTreeMap<String, String>>")]
+    pub authentication: Option<toml::Table>,
     /// Overrides keys of `[modules]` for this host.
     #[schemars(with = "Option<BTreeMap<String, BTreeMap<String, String>>>")]
     pub modules: Option<toml::Table>,
@@ -106,7 +110,7 @@ pub struct Host {
 
 impl Default for Host {
     fn default() -> Self {
-        Self { domain: "localhost".into(), certificate: None, key: None, modules: None }
+        Self { domain: "localhost".into(), certificate: None, key: None, authentication: None, modules: None }
     }
 }
 
@@ -297,20 +301,6 @@ impl Default for Limits {
             send_buffer: Size(4 * 1024 * 1024),
             roster_items: 3_000,
         }
-    }
-}
-
-/// Passwords.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub struct Authentication {
-    /// SCRAM iterations for new passwords, at least 10000. Clients compute them at each login.
-    pub scram_iterations: u32,
-}
-
-impl Default for Authentication {
-    fn default() -> Self {
-        Self { scram_iterations: 10_000 }
     }
 }
 

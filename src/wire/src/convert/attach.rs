@@ -11,8 +11,8 @@ use vesta_xmpp::{BareJid, Secret};
 
 use super::{Malformed, bare_jid, full_jid, required, trace};
 use crate::attach::{
-    Announced, BoundSession, Digest, EndReason, Inbound, RequestId, Resumable, ResumedSession, Target, ToManager,
-    ToRouter,
+    Announced, BoundSession, Digest, EndReason, Inbound, RequestId, Resumable, ResumedSession, StreamDetails, Target,
+    ToManager, ToRouter,
 };
 use crate::heard::Entries;
 use crate::proto::{to_manager, to_router};
@@ -45,7 +45,13 @@ impl From<ToRouter> for proto::ToRouter {
                 account: question.account().to_string(),
                 question: Some(question.into()),
             }),
-            ToRouter::Bind { request, account, resource, stream, trace } => Frame::Bind(to_router::Bind {
+            ToRouter::Login { request, attempt, trace } => Frame::Login(Box::new(to_router::Login {
+                attempt: Some(super::login::attempt_to_proto(request, *attempt)),
+                trace: trace::encode(trace),
+            })),
+            ToRouter::Bind { request, account, resource, stream, details, trace } => Frame::Bind(to_router::Bind {
+                login: details.login,
+                flags: details.flags.into_iter().map(u32::from).collect(),
                 trace: trace::encode(trace),
                 request: request.0,
                 account: account.to_string(),
@@ -97,8 +103,9 @@ impl From<ToRouter> for proto::ToRouter {
                 epoch: epoch.0,
                 sequence: sequence.0,
             }),
-            ToRouter::Resume { request, account, session, digest, handled, stream } => {
+            ToRouter::Resume { request, account, session, digest, handled, stream, login } => {
                 Frame::Resume(to_router::Resume {
+                    login,
                     request: request.0,
                     account: account.to_string(),
                     session,
@@ -148,7 +155,15 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 question: question(bare_jid(&ask.account, "ask.account")?, ask.question)?,
                 trace: trace::decode(ask.trace),
             },
+            Frame::Login(login) => {
+                let (request, attempt) = super::login::attempt_from_proto(login.attempt)?;
+                ToRouter::Login { request, attempt, trace: trace::decode(login.trace) }
+            }
             Frame::Bind(bind) => ToRouter::Bind {
+                details: StreamDetails {
+                    login: bind.login,
+                    flags: bind.flags.into_iter().filter_map(|flag| flag.try_into().ok()).collect(),
+                },
                 request: RequestId(bind.request),
                 account: bare_jid(&bind.account, "bind.account")?,
                 resource: bind.resource,
@@ -196,6 +211,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 digest: digest(&resume.digest, "resume.digest")?,
                 handled: resume.handled,
                 stream: StreamId(resume.stream),
+                login: resume.login,
             },
             Frame::Restore(restore) => ToRouter::Restore {
                 session: required(restore.session, "restore.session")?,
@@ -343,6 +359,9 @@ impl From<ToManager> for proto::ToManager {
             ToManager::Leaders(leaders) => {
                 Frame::Leaders(to_manager::Leaders { leaders: leaders.into_iter().map(Into::into).collect() })
             }
+            ToManager::Verdict { request, verdict } => {
+                Frame::Verdict(Box::new(super::login::verdict_to_proto(request, *verdict)))
+            }
             ToManager::Answered { request, answer } => {
                 Frame::Answered(to_manager::Answered { request: request.0, answer: Some(answer.into()) })
             }
@@ -417,6 +436,7 @@ impl TryFrom<proto::ToManager> for ToManager {
                 leaders: welcome.leaders.into_iter().map(Into::into).collect(),
             },
             Frame::Leaders(news) => ToManager::Leaders(news.leaders.into_iter().map(Into::into).collect()),
+            Frame::Verdict(verdict) => super::login::verdict_from_proto(*verdict)?,
             Frame::Answered(answered) => ToManager::Answered {
                 request: RequestId(answered.request),
                 answer: answered.answer.map(Into::into).ok_or(Malformed("answered.answer"))?,

@@ -105,13 +105,21 @@ fn what_managers_say_to_routers_is_read_as_it_was_meant() {
     let stanza = Arc::new(Envelope::new(StanzaType::Iq(IqType::Set)));
     frames.push(ToRouter::Register { request, account: account(), stanza });
     frames.push(ToRouter::Bind {
+        details: Default::default(),
         request,
         account: account(),
         resource: Some("balcony".into()),
         stream,
         trace: Trace::NONE,
     });
-    frames.push(ToRouter::Bind { request, account: account(), resource: None, stream, trace: Trace::NONE });
+    frames.push(ToRouter::Bind {
+        details: Default::default(),
+        request,
+        account: account(),
+        resource: None,
+        stream,
+        trace: Trace::NONE,
+    });
     frames.extend((1..).zip(events).map(inbound));
     frames.extend([
         ToRouter::Delivered { session: SESSION, epoch, sequence: Sequence(6) },
@@ -135,7 +143,15 @@ fn what_managers_say_to_routers_is_read_as_it_was_meant() {
             heard: Heard(vec![BroadcastEntry { source: 0x0123_4567, logged: 10 }]),
         },
         ToRouter::Restore { session: SESSION, epoch, last: Sequence(7), stanzas: vec![Arc::new(message())] },
-        ToRouter::Resume { request, account: account(), session: SESSION.number, digest: DIGEST, handled: 5, stream },
+        ToRouter::Resume {
+            login: Default::default(),
+            request,
+            account: account(),
+            session: SESSION.number,
+            digest: DIGEST,
+            handled: 5,
+            stream,
+        },
         ToRouter::Ping,
     ]);
     check::<_, proto::ToRouter>("to-router", frames);

@@ -9,6 +9,7 @@ mod common;
 #[cfg(test)]
 mod formats;
 mod forward;
+mod login;
 mod peers;
 mod raft;
 mod relay;

@@ -183,7 +183,14 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
             trace
         }),
         (request(), bare(), option::of("[a-z]{1,8}"), any::<u64>()).prop_map(|(request, account, resource, stream)| {
-            ToRouter::Bind { request, account, resource, stream: StreamId(stream), trace: Trace::NONE }
+            ToRouter::Bind {
+                details: Default::default(),
+                request,
+                account,
+                resource,
+                stream: StreamId(stream),
+                trace: Trace::NONE,
+            }
         }),
         (request(), bare(), envelope()).prop_map(|(request, account, stanza)| ToRouter::Register {
             request,
@@ -220,6 +227,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
         session().prop_map(|(session, epoch, sequence)| ToRouter::Delivered { session, epoch, sequence }),
         (request(), bare(), digest(), any::<(u64, u32, u64)>()).prop_map(
             |(request, account, digest, (session, handled, stream))| ToRouter::Resume {
+                login: Default::default(),
                 request,
                 account,
                 session,

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 
 use crate::sasl::encode_base64;
-use crate::{escape_into, ns};
+use crate::{Element, escape_into, ns};
 
 /// The attributes of a header that we send.
 #[derive(Clone, Copy, Debug, Default)]
@@ -59,6 +59,12 @@ pub(super) fn token(random: &mut dyn FnMut(&mut [u8])) -> String {
 pub(super) fn sasl_element(name: &str, data: &[u8]) -> Bytes {
     let data = if data.is_empty() { String::new() } else { encode_base64(data) };
     format!("<{name} xmlns='{}'>{data}</{name}>", ns::SASL).into()
+}
+
+/// An element of SASL2 whose content is base64 data.
+pub(super) fn sasl2_element(name: &str, data: &[u8]) -> Element {
+    let element = Element::new(ns::SASL2, name);
+    if data.is_empty() { element } else { element.with_text(encode_base64(data)) }
 }
 
 #[cfg(test)]

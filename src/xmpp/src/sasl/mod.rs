@@ -2,9 +2,13 @@
 //!
 //! The server side never holds a verifier. It asks [`Question`]s of whoever does, the session-routing tier, and goes on
 //! with the [`Answer`]s: the connection manager, which faces the Internet, learns neither StoredKey nor ServerKey.
+//! [`login`] extends those questions to [`bearer`] tokens, [`fast`] tokens, certificates and guests.
 
+pub mod bearer;
 pub mod client;
 pub mod failure;
+pub mod fast;
+pub mod login;
 mod message;
 pub mod scram;
 pub mod server;

@@ -53,6 +53,8 @@ pub enum Step {
 pub struct Exchange {
     mechanism: Mechanism,
     context: Context,
+    /// Offered mechanisms that [`Mechanism`] has no variant for.
+    others: Vec<&'static str>,
     state: State,
 }
 
@@ -96,7 +98,13 @@ struct Challenged {
 impl Exchange {
     /// An exchange by a mechanism that was offered.
     pub fn new(mechanism: Mechanism, context: Context) -> Self {
-        Self { mechanism, context, state: State::First }
+        Self { mechanism, context, others: Vec::new(), state: State::First }
+    }
+
+    /// Names the offered mechanisms that are not in [`Context::offered`]. XEP-0474 covers them too.
+    #[must_use]
+    pub fn with_other_mechanisms(self, others: Vec<&'static str>) -> Self {
+        Self { others, ..self }
     }
 
     /// Takes a message of the client, decoded. `None`: `<auth/>` without initial response, which is answered with an empty
@@ -211,7 +219,7 @@ impl Exchange {
     /// XEP-0474: what has been offered on this stream, for the client to compare.
     fn offer_hash(&self) -> String {
         let Mechanism::Scram { hash, .. } = self.mechanism else { return String::new() };
-        let mechanisms = self.context.offered.iter().map(|it| it.name());
+        let mechanisms = self.context.offered.iter().map(|it| it.name()).chain(self.others.iter().copied());
         let binding_types = self.context.bindings.types().map(|it| it.name());
         encode_base64(&hash.of(offered_text(mechanisms, binding_types).as_bytes()))
     }
@@ -246,7 +254,7 @@ impl Exchange {
     }
 }
 
-fn with_local(local: &str, domain: &str) -> Result<BareJid, JidError> {
+pub(crate) fn with_local(local: &str, domain: &str) -> Result<BareJid, JidError> {
     Jid::from_parts(Some(local), domain, None).map(|jid| jid.to_bare())
 }
 

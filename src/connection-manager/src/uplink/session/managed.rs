@@ -1,12 +1,13 @@
 //! XEP-0198 on a session: counting, and what makes it resumable.
 
 use std::sync::Arc;
+use std::task::Poll;
 
 use vesta_wire::Sequence;
 use vesta_wire::attach::{self, EndReason, Inbound};
 use vesta_xmpp::management::{self, Command, Resumable};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, StreamError};
+use vesta_xmpp::{Element, Envelope, StreamError};
 
 use super::{Phase, Session, State};
 use crate::uplink::management::{Management, Resumption};
@@ -19,6 +20,13 @@ pub(crate) struct ResumptionConfig {
     pub(crate) seconds: u32,
     /// Where clients should come back to, if that matters.
     pub(crate) location: Option<String>,
+}
+
+impl ResumptionConfig {
+    /// For how many seconds a client with this request may resume.
+    fn grant(&self, resume: bool, max: Option<u32>) -> Option<u32> {
+        Some(max.map_or(self.seconds, |max| max.min(self.seconds))).filter(|seconds| resume && *seconds > 0)
+    }
 }
 
 /// How long a detached session is kept beyond its time where no router says that it is over, in seconds.
@@ -36,8 +44,9 @@ impl Session {
         let (accepted, is_behind) = (state.window.accepted(), state.window.len() > 0);
         match (command, &mut state.management) {
             (Command::Enable { resume, max }, None) => {
-                let seconds = max.map_or(config.seconds, |max| max.min(config.seconds));
-                state.enable(self, (*resume && seconds > 0).then_some(seconds), config);
+                if state.enable(self, config.grant(*resume, *max), config).is_none() {
+                    state.outgoing.push(|out| management::write_enabled(out, None));
+                }
             }
             (Command::Request, Some(management)) => {
                 let handled = management.requested(accepted, is_behind);
@@ -54,6 +63,34 @@ impl Session {
             }
         }
         Ok(())
+    }
+
+    /// Enables stream management within Bind 2, and returns the response once the router has recorded it. The client counts from
+    /// `<success/>` on, so this fails if a stanza has already arrived uncounted. The client can then ask again.
+    pub(crate) async fn enable_inline(
+        self: &Arc<Self>,
+        resume: bool,
+        max: Option<u32>,
+        config: &ResumptionConfig,
+    ) -> Element {
+        let resumable = {
+            let mut state = self.state.lock();
+            if state.received != Sequence(0) || state.management.is_some() {
+                return management::failed(Condition::UnexpectedRequest, None);
+            }
+            let resumable = state.enable(self, config.grant(resume, max), config);
+            state.management.iter_mut().for_each(|management| management.is_inline = true);
+            resumable
+        };
+        std::future::poll_fn(|cx| {
+            self.register(cx);
+            let state = self.state.lock();
+            let is_waiting =
+                state.writes() && state.management.as_ref().is_some_and(|management| management.is_enabling());
+            if is_waiting { Poll::Pending } else { Poll::Ready(()) }
+        })
+        .await;
+        management::enabled(resumable.as_ref())
     }
 
     /// Appends how many of the client's stanzas are handled, as the last word to a client that counts them.
@@ -94,21 +131,27 @@ impl Session {
 impl State {
     /// The client counts from here on. One that may resume is told so when the router knows of it; until then nothing else is
     /// written, so that both sides count from the same place.
-    fn enable(&mut self, session: &Arc<Session>, resumable_for: Option<u32>, config: &ResumptionConfig) {
+    fn enable(
+        &mut self,
+        session: &Arc<Session>,
+        resumable_for: Option<u32>,
+        config: &ResumptionConfig,
+    ) -> Option<Resumable> {
         let place = self.window.last();
         let Some(max) = resumable_for else {
             self.management = Some(Box::new(Management::new(place, self.received, Resumption::Never)));
-            return self.outgoing.push(|out| management::write_enabled(out, None));
+            return None;
         };
         let (id, digest) = resumption::issue(session.id);
-        let resumable = Box::new(Resumable { id, max, location: config.location.clone() });
+        let resumable = Resumable { id, max, location: config.location.clone() };
         // The frame that says so has the next place.
         let place = Sequence(place.0 + 1);
-        let resumption = Resumption::Asked(place, resumable);
+        let resumption = Resumption::Asked(place, Box::new(resumable.clone()));
         self.management = Some(Box::new(Management::new(place, self.received, resumption)));
         self.outgoing.hold();
         self.window.push(Inbound::Resumable(attach::Resumable { digest, seconds: max, sent_before: self.received }));
         self.pump(session);
+        Some(resumable)
     }
 
     /// More from the client is done with: tells it what it waits for.
@@ -124,7 +167,12 @@ impl State {
             return;
         }
         if let Some(resumable) = granted {
-            self.outgoing.release(|out| management::write_enabled(out, Some(&resumable)));
+            let is_inline = management.is_inline;
+            self.outgoing.release(|out| {
+                if !is_inline {
+                    management::write_enabled(out, Some(&resumable))
+                }
+            });
         }
         if let Some(handled) = handled {
             self.outgoing.push(|out| management::write_answer(out, handled));

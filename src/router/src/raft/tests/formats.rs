@@ -29,6 +29,7 @@ fn shard_commands() -> Vec<Command> {
     let next = SessionKey { number: 2, epoch: 1 };
     let manager = |name: &str| ManagerName { name: name.into(), incarnation: 0x0123_4567_89ab_cdef };
     let bind = |stream| Command::Bind {
+        login: Default::default(),
         jid: FullJid::parse("juliet@example.com/balcony").expect("a full JID"),
         manager: manager("cm-1"),
         stream: StreamId(stream),
@@ -77,6 +78,7 @@ fn shard_commands() -> Vec<Command> {
             checkpoints: vec![Checkpoint { key, frames: vec![Bytes::from_static(b"frames of a link")] }],
         },
         Command::Resume {
+            login: Default::default(),
             key,
             manager: manager("cm-2"),
             stream: StreamId(6),

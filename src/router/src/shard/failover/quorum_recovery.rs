@@ -131,6 +131,7 @@ mod tests {
         let mut last = None;
         for stream in 0..2 * AT_ONCE as u64 + 1 {
             let bound = left.apply(Command::Bind {
+                login: Default::default(),
                 jid: FullJid::parse(&format!("user{stream}@example.com/phone")).expect("a full JID"),
                 manager: ManagerName { name: "cm-1".into(), incarnation: 7 },
                 stream: StreamId(stream),

@@ -55,6 +55,8 @@ pub struct Resume {
     pub handled: u32,
     /// The new stream.
     pub stream: StreamId,
+    /// How it has logged in.
+    pub login: bytes::Bytes,
 }
 
 /// Why a resumption is refused.
@@ -266,8 +268,14 @@ impl Failover {
         }
         let pending_entries = self.entries_to_redeliver(key, delivered);
         let from = self.resumption_checkpoint(&before, settled.accepted, delivered);
-        let command =
-            Command::Resume { key, manager: resume.manager.name.clone(), stream: resume.stream, pending_entries, from };
+        let command = Command::Resume {
+            key,
+            manager: resume.manager.name.clone(),
+            stream: resume.stream,
+            pending_entries,
+            from,
+            login: self.router.replicable(resume.login.clone()),
+        };
         match self.state.propose(command).await {
             Ok(Outcome::Resumed { session }) => {
                 self.take_over(session, &resumption, &resume, (settled, delivered));

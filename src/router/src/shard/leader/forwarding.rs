@@ -33,7 +33,9 @@ impl ShardLeader {
             Work::Failover(_) | Work::Unknown { .. } => {}
             // The next leader looks for offline messages itself. Timers end with the leadership.
             Work::FlushOffline | Work::Timer(_) => {}
-            Work::Bind { manager, request, .. } | Work::Register { manager, request, .. } => {
+            Work::Admit { manager, request, .. }
+            | Work::Bind { manager, request, .. }
+            | Work::Register { manager, request, .. } => {
                 self.router.redirect(self.shard, &manager, request);
             }
             // The next leader finds the session departed and tells its contacts. Shared messages stay with the other
@@ -71,6 +73,10 @@ impl ShardLeader {
             Work::Bind { manager, request, .. } => {
                 manager.send(ToManager::Bound { request, result: Err(overloaded()) });
                 "bind"
+            }
+            Work::Admit { manager, request, .. } => {
+                self.router.send_verdict(&manager, request, crate::login::UNAVAILABLE);
+                "login"
             }
             Work::Register { manager, request, stanza } => {
                 if let Some(stanza) = stanza.error(&overloaded()) {

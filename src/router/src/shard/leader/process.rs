@@ -5,9 +5,9 @@ use std::sync::Arc;
 use vesta_engine::engine::Undelivered;
 use vesta_engine::ports::{RoutingPorts, SessionPorts, Undecided};
 use vesta_engine::recent::Name;
-use vesta_engine::{Account, DomainKind, Session, SessionKey};
+use vesta_engine::{Account, DomainKind, Session, SessionChange, SessionKey, Slot};
 use vesta_telemetry::{Span, Value};
-use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, ToManager};
+use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, StreamDetails, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::stanza_error::Condition;
@@ -45,9 +45,17 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
         }
         // The manager has asked again over another link, and may have its answer.
         Work::Bind { manager, .. } if !leader.router.managers.is_newest(&manager) => {}
-        Work::Bind { manager, request, resource, stream, trace } => {
+        Work::Admit { manager, request, verified } => {
+            let ports = ShardPorts::new(leader);
+            let verdict = engine.admit(account, *verified, &ports).await;
+            match ports.finish() {
+                true => leader.router.send_verdict(&manager, request, verdict),
+                false => leader.router.redirect(leader.shard, &manager, request),
+            }
+        }
+        Work::Bind { manager, request, resource, stream, details, trace } => {
             let span = Span::child_of(trace);
-            let bound = bind(leader, account, &manager, resource, stream).await;
+            let bound = bind(leader, account, &manager, resource, stream, *details).await;
             if let Ok(Some(_)) = bound {
                 leader.router.inspection.usage.logged_in(leader.shard, &account.jid);
             }
@@ -233,13 +241,21 @@ async fn bind(
     manager: &Arc<ManagerHandle>,
     resource: Option<String>,
     stream: StreamId,
+    details: StreamDetails,
 ) -> Result<Option<BoundSession>, StanzaError> {
     let refused = |condition: Condition, text: &str| StanzaError::new(condition).with_text(text);
     let resource = resource.unwrap_or_else(clock::random_id);
     let jid = account.jid.with_resource(&resource);
     let jid = jid.map_err(|error| refused(Condition::BadRequest, &error.to_string()))?;
     let (manager_name, at, after) = (manager.name.clone(), clock::now(), leader.state.sessions_before());
-    let command = Command::Bind { jid: jid.clone(), manager: manager_name, stream, at, after };
+    let command = Command::Bind {
+        jid: jid.clone(),
+        manager: manager_name,
+        stream,
+        at,
+        after,
+        login: leader.router.replicable(details.login),
+    };
     match leader.state.propose(command).await {
         Ok(Outcome::Bound { session: key, replaced }) => {
             leader.delivery.bound(key, manager.clone());
@@ -247,6 +263,12 @@ async fn bind(
                 leader.depart(replaced, None);
             }
             leader.router.metrics.bound();
+            for flag in details.flags {
+                let change = SessionChange::Slot(Slot(flag), Some(Default::default()));
+                if ShardPorts::new(leader).change(&account.jid, key, change).await.is_err() {
+                    return Ok(None);
+                }
+            }
             let session = SessionId { shard: leader.shard, number: key.number };
             // A stream that was bound already keeps its JID.
             let jid = leader.state.session(key).map_or(jid, |session| session.jid.clone());

@@ -46,7 +46,14 @@ pub enum Work {
         /// Prepared already.
         resource: Option<String>,
         stream: StreamId,
+        details: Box<vesta_wire::attach::StreamDetails>,
         trace: Trace,
+    },
+    /// The second step of a login.
+    Admit {
+        manager: Arc<ManagerHandle>,
+        request: RequestId,
+        verified: Box<vesta_engine::login::Verified>,
     },
     /// A client enables resumption.
     MakeResumable {
@@ -99,7 +106,11 @@ impl Work {
     /// events by their causes.
     pub fn may_be_refused(&self) -> bool {
         match self {
-            Work::Inbound(_) | Work::Bind { .. } | Work::Administer { .. } | Work::Register { .. } => true,
+            Work::Inbound(_)
+            | Work::Admit { .. }
+            | Work::Bind { .. }
+            | Work::Administer { .. }
+            | Work::Register { .. } => true,
             Work::StreamEnded { said_by, .. } => said_by.is_none(),
             // The client can retry, and activity events are best effort.
             Work::Failover(Event::Resume { .. } | Event::Activity(..)) => true,

@@ -20,6 +20,8 @@ pub enum Command {
         at: Timestamp,
         /// The new number is above this one, which earlier generations may have used.
         after: u64,
+        /// The session's login slot. Empty leaves it unset.
+        login: Bytes,
     },
     MakeResumable {
         key: SessionKey,
@@ -55,6 +57,8 @@ pub enum Command {
         pending_entries: Vec<LogId>,
         /// See [`Resumption::resumed_from`].
         from: Bytes,
+        /// The session's login slot. Empty leaves it as it is.
+        login: Bytes,
     },
     /// Ends a session, which is then departed.
     End {

@@ -101,12 +101,19 @@ pub struct ShardState {
     window_start: WindowStart,
 }
 
+/// The value is copied, so that it does not keep a log entry's buffer alive.
+fn set_login(session: &mut Session, login: &[u8]) {
+    if !login.is_empty() {
+        session.slots.set(vesta_engine::Slot::LOGIN, Some(Bytes::copy_from_slice(login)));
+    }
+}
+
 impl ShardState {
     pub fn apply(&mut self, command: Command) -> Outcome {
         match command {
-            Command::Bind { jid, manager, stream, at, after } => {
+            Command::Bind { jid, manager, stream, at, after, login } => {
                 self.last_session = self.last_session.max(after);
-                self.bind(jid, manager, stream, at)
+                self.bind(jid, (manager, stream), at, &login)
             }
             Command::MakeResumable { key, mut resumption } => self.change(key, |record| {
                 // Pending redeliveries may have been added since this was proposed.
@@ -140,8 +147,8 @@ impl ShardState {
                 }
                 Outcome::Changed
             }
-            Command::Resume { key, manager, stream, pending_entries, from } => {
-                self.resume(key, (manager, stream), pending_entries, from)
+            Command::Resume { key, manager, stream, pending_entries, from, login } => {
+                self.resume(key, (manager, stream), pending_entries, from, &login)
             }
             Command::End { key } => self.end(key),
             Command::Forget { keys } => {
@@ -218,6 +225,7 @@ impl ShardState {
         (manager, stream): (ManagerName, StreamId),
         pending_entries: Vec<LogId>,
         from: Bytes,
+        login: &[u8],
     ) -> Outcome {
         let Some(record) = self.sessions.get_mut(&key.number) else { return Outcome::Unknown };
         if record.manager == manager && record.stream == stream {
@@ -232,6 +240,7 @@ impl ShardState {
         resumption.checkpoint = Vec::new();
         let session = Arc::make_mut(&mut record.session);
         session.key.epoch += 1;
+        set_login(session, login);
         let resumed = session.key;
         record.stream = stream;
         let before = std::mem::replace(&mut record.manager, manager.clone());
@@ -249,7 +258,13 @@ impl ShardState {
         }
     }
 
-    fn bind(&mut self, jid: FullJid, manager: ManagerName, stream: StreamId, at: Timestamp) -> Outcome {
+    fn bind(
+        &mut self,
+        jid: FullJid,
+        (manager, stream): (ManagerName, StreamId),
+        at: Timestamp,
+        login: &[u8],
+    ) -> Outcome {
         let account = jid.to_bare();
         if let Some(record) = self.records(&account).find(|it| it.manager == manager && it.stream == stream) {
             return Outcome::Bound { session: record.session.key, replaced: None };
@@ -263,7 +278,8 @@ impl ShardState {
         }
         self.last_session += 1;
         let key = SessionKey { number: self.last_session, epoch: 1 };
-        let session = Session::new(key, jid, at);
+        let mut session = Session::new(key, jid, at);
+        set_login(&mut session, login);
         self.insert(Record { session: Arc::new(session), manager, stream, resumption: None });
         Outcome::Bound { session: key, replaced }
     }

@@ -4,6 +4,7 @@ use super::*;
 
 fn bind(state: &mut ShardState, jid: &str, stream: u64) -> Outcome {
     state.apply(Command::Bind {
+        login: Default::default(),
         jid: FullJid::parse(jid).expect("a full JID"),
         manager: ManagerName { name: "cm-1".into(), incarnation: 7 },
         stream: StreamId(stream),
@@ -60,6 +61,7 @@ fn resumption() -> Resumption {
 
 fn resume(state: &mut ShardState, key: SessionKey, by: &str, stream: u64) -> Outcome {
     state.apply(Command::Resume {
+        login: Default::default(),
         key,
         manager: manager(by),
         stream: StreamId(stream),

@@ -76,6 +76,7 @@ impl Manager {
             Some(
                 ToManager::Pong
                 | ToManager::Relay(_)
+                | ToManager::Verdict { .. }
                 | ToManager::PeerReply { .. }
                 | ToManager::Dial(_)
                 | ToManager::TraceAccount { .. },

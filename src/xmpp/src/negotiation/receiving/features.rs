@@ -2,79 +2,97 @@
 //!
 //! | stream | features |
 //! |---|---|
-//! | in clear | STARTTLS, required where SASL is only offered inside TLS; otherwise also SCRAM, never PLAIN |
-//! | inside TLS | SASL, channel bindings (XEP-0440) where a `-PLUS` mechanism is offered, registration (XEP-0077) |
-//! | authenticated | resource binding, the no-op session of RFC 3921, stream management (XEP-0198), client state (XEP-0352), what modules add |
+//! | plaintext | STARTTLS, required where SASL is only offered inside TLS; otherwise also SCRAM, never PLAIN |
+//! | inside TLS | SASL, SASL2 (XEP-0388), channel bindings (XEP-0440), registration (XEP-0077) |
+//! | authenticated | resource binding, the no-op session of RFC 3921, stream management (XEP-0198), client state (XEP-0352), the modules' features |
 //!
-//! Limits (XEP-0478) stand in each, with the values that hold there. Stream compression never does (T4).
+//! Each list has the limits (XEP-0478) that apply at that point. Stream compression is never offered (T4).
 
-use super::Offer;
-use crate::sasl::{ChannelBindings, Mechanism};
+use super::Receiving;
+use super::inline::UPGRADES;
+use super::policy::Method;
+use crate::sasl::ChannelBindings;
+use crate::sasl::login::upgrade_name;
 use crate::{Element, client_state, management, ns};
 
-impl Offer {
-    /// The mechanisms offered on a channel; `None` is one in clear.
-    pub(super) fn mechanisms(&self, tls: Option<&ChannelBindings>) -> Vec<Mechanism> {
-        let offered = |mechanism: &Mechanism| match (tls, mechanism) {
-            (None, Mechanism::Plain) => false,
-            (None, Mechanism::Scram { plus, .. }) => !self.require_tls && !plus,
-            (Some(bindings), mechanism) => !mechanism.is_plus() || !bindings.is_empty(),
-        };
-        Mechanism::ALL.iter().copied().filter(offered).collect()
-    }
-
-    /// Whether an unauthenticated stream on this channel may register an account.
-    pub(super) fn registers(&self, tls: Option<&ChannelBindings>) -> bool {
-        self.registration && (tls.is_some() || !self.require_tls)
-    }
-
-    /// Whether there is a way to go on at all.
-    pub(super) fn leads_on(&self, tls: Option<&ChannelBindings>) -> bool {
-        tls.is_some() || self.starttls || !self.require_tls
+impl Receiving {
+    /// Whether an unauthenticated stream may register an account.
+    pub(super) fn offers_registration(&self) -> bool {
+        self.offer.registration && (self.tls.is_some() || !self.offer.require_tls)
     }
 
     /// Appends the features of a stream before authentication.
-    pub(super) fn write_unauthenticated(&self, out: &mut Vec<u8>, tls: Option<&ChannelBindings>, invitations: bool) {
+    pub(super) fn write_unauthenticated(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(b"<stream:features>");
-        if tls.is_none() && self.starttls {
-            let starttls = Element::new(ns::TLS, "starttls");
-            let required = self.require_tls.then(|| Element::new(ns::TLS, "required"));
-            starttls.with_children(required).write(out, ns::CLIENT);
+        if self.tls.is_none() && self.offer.starttls {
+            let required = self.offer.require_tls.then(|| Element::new(ns::TLS, "required"));
+            Element::new(ns::TLS, "starttls").with_children(required).write(out, ns::CLIENT);
         }
-        let mechanisms = self.mechanisms(tls);
-        if !mechanisms.is_empty() {
-            mechanism_list(&mechanisms).write(out, ns::CLIENT);
+        let methods = self.methods();
+        if !methods.is_empty() {
+            Element::new(ns::SASL, "mechanisms").with_children(mechanisms(ns::SASL, &methods)).write(out, ns::CLIENT);
         }
-        if let Some(bindings) = tls.filter(|bindings| !bindings.is_empty()) {
+        if self.offers_sasl2() {
+            self.sasl2_feature(&methods).write(out, ns::CLIENT);
+        }
+        if let Some(bindings) = self.tls.as_ref().filter(|bindings| !bindings.is_empty()) {
             binding_list(bindings).write(out, ns::CLIENT);
         }
-        if self.registers(tls) {
+        if self.offers_registration() {
             Element::new(ns::REGISTER_FEATURE, "register").write(out, ns::CLIENT);
-            if invitations {
+            if self.takes_invitations() {
                 Element::new(ns::REGISTER_TOKEN_FEATURE, "register").write(out, ns::CLIENT);
             }
         }
-        limits(self.stanza_bytes.0, None).write(out, ns::CLIENT);
+        limits(self.offer.stanza_bytes.0, None).write(out, ns::CLIENT);
         out.extend_from_slice(b"</stream:features>");
     }
 
-    /// Appends the features of an authenticated stream.
-    pub(super) fn write_authenticated(&self, out: &mut Vec<u8>, of_host: &[u8]) {
+    fn sasl2_feature(&self, methods: &[Method]) -> Element {
+        let policy = self.policy();
+        let features = [ns::STREAM_MANAGEMENT, ns::CLIENT_STATE]
+            .into_iter()
+            .chain(policy.bind_features.iter().map(String::as_str));
+        let features = features.map(|name| Element::new(ns::BIND2, "feature").with("var", name));
+        let bind =
+            Element::new(ns::BIND2, "bind").with_child(Element::new(ns::BIND2, "inline").with_children(features));
+        let tokens: Vec<_> = self.token_mechanisms().into_iter().map(Method::Token).collect();
+        let fast =
+            (!tokens.is_empty()).then(|| Element::new(ns::FAST, "fast").with_children(mechanisms(ns::FAST, &tokens)));
+        let upgrades = UPGRADES.into_iter().filter(|_| policy.scram);
+        Element::new(ns::SASL2, "authentication")
+            .with_children(mechanisms(ns::SASL2, methods))
+            .with_children(upgrades.map(|hash| Element::new(ns::SASL_UPGRADE, "upgrade").with_text(upgrade_name(hash))))
+            .with_child(
+                Element::new(ns::SASL2, "inline")
+                    .with_child(management::feature())
+                    .with_child(bind)
+                    .with_children(fast),
+            )
+    }
+
+    /// Appends the features of an authenticated stream, without those that it has negotiated inline.
+    pub(super) fn write_authenticated(&self, out: &mut Vec<u8>, is_bound: bool, is_managed: bool) {
         out.extend_from_slice(b"<stream:features>");
-        Element::new(ns::BIND, "bind").write(out, ns::CLIENT);
-        Element::new(ns::SESSION, "session").with_child(Element::new(ns::SESSION, "optional")).write(out, ns::CLIENT);
-        limits(self.stanza_bytes.1, self.idle_seconds).write(out, ns::CLIENT);
-        management::feature().write(out, ns::CLIENT);
+        if !is_bound {
+            Element::new(ns::BIND, "bind").write(out, ns::CLIENT);
+            Element::new(ns::SESSION, "session")
+                .with_child(Element::new(ns::SESSION, "optional"))
+                .write(out, ns::CLIENT);
+        }
+        limits(self.offer.stanza_bytes.1, self.offer.idle_seconds).write(out, ns::CLIENT);
+        if !is_managed {
+            management::feature().write(out, ns::CLIENT);
+        }
         client_state::feature().write(out, ns::CLIENT);
-        out.extend_from_slice(&self.features);
-        out.extend_from_slice(of_host);
+        out.extend_from_slice(&self.offer.features);
+        out.extend_from_slice(self.host_offer().map_or(&[], |offer| &offer.features));
         out.extend_from_slice(b"</stream:features>");
     }
 }
 
-fn mechanism_list(mechanisms: &[Mechanism]) -> Element {
-    let children = mechanisms.iter().map(|it| Element::new(ns::SASL, "mechanism").with_text(it.name()));
-    Element::new(ns::SASL, "mechanisms").with_children(children)
+fn mechanisms(namespace: &str, methods: &[Method]) -> impl Iterator<Item = Element> {
+    methods.iter().map(move |method| Element::new(namespace, "mechanism").with_text(method.name()))
 }
 
 fn binding_list(bindings: &ChannelBindings) -> Element {

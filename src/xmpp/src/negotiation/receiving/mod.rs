@@ -4,22 +4,29 @@
 //! header → features(starttls) → TLS → header → features(mechanisms) → SASL → header → features(bind) → bound
 //! ```
 //!
-//! With direct TLS the first step is left out. Whatever comes out of this order ends the stream with `not-authorized`
+//! With direct TLS the first step is left out. With SASL2 (XEP-0388), one exchange authenticates and binds or resumes.
+//! Whatever comes out of this order ends the stream with `not-authorized`
 //! (RFC 6120 §4.9.3.12): no stanza is looked at before a resource is bound, but for in-band registration where it is offered.
 
+mod authentication;
 mod features;
+mod inline;
+mod policy;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::header::{Header, sasl_element, token, version_is_supported};
+use self::authentication::Login;
+use self::inline::Inline;
+pub use self::policy::{Channel, LoginPolicy};
+use super::header::{Header, token, version_is_supported};
 use crate::jid::{prepare_domain, prepare_resource};
 use crate::management::{self, Command, Refusal};
 use crate::payload::bind;
-use crate::sasl::server::{Context, Exchange, Step};
-use crate::sasl::{Answer, ChannelBindings, Mechanism, Question, SaslCondition, SaslFailure, decode_base64};
+use crate::sasl::login::{Attempt, Credential, Verdict};
+use crate::sasl::{Answer, ChannelBindings, Question};
 use crate::scan::{Item, StreamHeader};
 use crate::stanza_error::Condition;
 use crate::stream_error::StreamCondition;
@@ -93,6 +100,42 @@ pub enum Action {
     Close,
 }
 
+/// What [`Receiving::step`] is told.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Input {
+    /// An event.
+    Event(Event),
+    /// The answer to [`Output::Verify`].
+    Verdict(Verdict),
+    /// The outcome of [`Output::Bind`]: the address, and the responses to the inline requests.
+    Bound(Result<(FullJid, Vec<Element>), StanzaError>),
+}
+
+/// What [`Receiving::step`] wants done.
+#[derive(Debug)]
+pub enum Output {
+    /// An action.
+    Action(Action),
+    /// Verify a login, then [`Input::Verdict`].
+    Verify(Box<Attempt>),
+    /// Bind a resource and enable features (XEP-0386), then [`Input::Bound`].
+    Bind {
+        /// The authenticated account.
+        account: BareJid,
+        /// The resource, prepared.
+        resource: String,
+        /// The client's inline requests.
+        requests: Vec<Element>,
+    },
+}
+
+impl From<Action> for Output {
+    fn from(action: Action) -> Self {
+        Output::Action(action)
+    }
+}
+
 /// What is offered, and to whom.
 #[derive(Clone, Debug)]
 pub struct Offer {
@@ -122,6 +165,8 @@ pub struct HostOffer {
     pub features: Bytes,
     /// Whether an account can be registered with an invitation (XEP-0445). Needs [`Offer::registration`].
     pub invitations: bool,
+    /// How its users log in.
+    pub login: LoginPolicy,
 }
 
 /// The machine. See the module's documentation.
@@ -133,6 +178,11 @@ pub struct Receiving {
     host: Option<BareJid>,
     /// What the channel can be bound by; `None` in clear.
     tls: Option<ChannelBindings>,
+    channel: Channel,
+    allows_sasl2: bool,
+    mechanism: &'static str,
+    device: Option<String>,
+    random_suffix: String,
     /// Authentications that failed on this connection.
     failures: u32,
     state: State,
@@ -147,9 +197,11 @@ enum State {
     /// Waits for the end of the TLS handshake.
     Handshake,
     /// Waits for the client's next message of SASL.
-    Responding(Box<Exchange>),
-    /// Waits for an answer about SASL.
-    Asking(Box<Exchange>),
+    Responding(Box<Login>),
+    /// Waits for a verdict.
+    Verifying(Box<Login>),
+    /// Waits for a step between SASL2's authentication and its `<success/>`.
+    Inline(Box<Inline>),
     /// Waits for an answer about registration.
     Registering,
     /// Waits for the request to bind a resource.
@@ -165,7 +217,20 @@ enum State {
 impl Receiving {
     /// A machine at the start of a connection in clear. With direct TLS, [`Event::TlsEstablished`] comes first.
     pub fn new(offer: Arc<Offer>) -> Self {
-        Self { offer, host_offers: None, host: None, tls: None, failures: 0, state: State::Header { account: None } }
+        let (host_offers, host, tls, channel, mechanism, device, random_suffix) = Default::default();
+        Self {
+            offer,
+            host_offers,
+            host,
+            tls,
+            channel,
+            allows_sasl2: true,
+            mechanism,
+            device,
+            random_suffix,
+            failures: 0,
+            state: State::Header { account: None },
+        }
     }
 
     /// Adds what each virtual host offers, by domain.
@@ -182,24 +247,78 @@ impl Receiving {
         self.host_offer().is_some_and(|offer| offer.invitations)
     }
 
+    /// The virtual host that the client has addressed.
+    pub fn host(&self) -> Option<&BareJid> {
+        self.host.as_ref()
+    }
+
+    /// That host's rules for logins.
+    pub fn policy(&self) -> &LoginPolicy {
+        self.host_offer().map_or(&policy::DEFAULT_POLICY, |offer| &offer.login)
+    }
+
+    /// Keeps SASL2 from being offered on this connection.
+    pub fn disable_sasl2(&mut self) {
+        self.allows_sasl2 = false;
+    }
+
+    /// Describes the TLS connection. Call it before [`Event::TlsEstablished`].
+    pub fn set_channel(&mut self, channel: Channel) {
+        self.channel = channel;
+    }
+
+    /// The last mechanism that the client has tried. Empty before the first.
+    pub fn mechanism(&self) -> &'static str {
+        self.mechanism
+    }
+
+    /// The [public id](crate::sasl::login::UserAgent::public_id) of the authenticated client, if it has one.
+    pub fn device(&self) -> Option<&str> {
+        self.device.as_deref()
+    }
+
     /// Takes a step. `random` fills a slice with unpredictable bytes (stream ids, nonces).
+    ///
+    /// This supports only the default [`LoginPolicy`]. Use [`Receiving::step`] for others.
     pub fn handle(&mut self, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
-        match (std::mem::replace(&mut self.state, State::Over), event) {
+        let action = |output| match output {
+            Output::Action(action) => action,
+            Output::Verify(attempt) if let Credential::Question(question) = attempt.credential.clone() => {
+                Action::Ask(question)
+            }
+            _ => Action::Fail(StreamCondition::InternalServerError.into()),
+        };
+        self.step(Input::Event(event), random).into_iter().map(action).collect()
+    }
+
+    /// Takes a step, with any [`LoginPolicy`]. It yields [`Output::Verify`] instead of [`Action::Ask`].
+    pub fn step(&mut self, input: Input, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
+        match (std::mem::replace(&mut self.state, State::Over), input) {
+            (state, Input::Event(event)) => self.on_event(state, event, random),
+            (State::Verifying(login), Input::Verdict(verdict)) => self.take_verdict(login, verdict),
+            (State::Inline(inline), Input::Verdict(verdict)) => self.upgraded(inline, &verdict),
+            (State::Inline(inline), Input::Bound(outcome)) => self.bound_inline(inline, outcome),
+            _ => fail(StreamCondition::InternalServerError),
+        }
+    }
+
+    fn on_event(&mut self, state: State, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
+        match (state, event) {
             (State::Over | State::Handshake, Event::Failed(_)) | (State::Over, _) => Vec::new(),
             (State::Header { .. }, Event::Failed(error)) => self.fail_before_header(error, random),
-            (_, Event::Failed(error)) => vec![Action::Fail(error)],
-            (_, Event::Item(Item::Close)) => vec![Action::Close],
-            // RFC 6120 §4.9.1.1: it is over on the client's side; an error is not answered with another one.
-            (_, Event::Item(Item::Element(error))) if error.is(ns::STREAM, "error") => vec![Action::Close],
+            (_, Event::Failed(error)) => fail(error),
+            (_, Event::Item(Item::Close)) => vec![Action::Close.into()],
+            // RFC 6120 §4.9.1.1: a stream error is not answered with another one.
+            (_, Event::Item(Item::Element(error))) if error.is(ns::STREAM, "error") => vec![Action::Close.into()],
             (State::Header { account }, Event::Item(Item::Open(header))) => self.open(&header, account, random),
             (State::Unauthenticated, Event::Item(item)) => self.negotiate(item, random),
-            (State::Responding(exchange), Event::Item(item)) => self.respond(exchange, &item),
+            (State::Responding(login), Event::Item(item)) => self.respond(login, &item),
+            (State::Inline(inline), Event::Item(item)) => self.continue_task(inline, &item),
             (State::Authenticated { account }, Event::Item(item)) => self.bind(account, item),
             (State::Handshake, Event::TlsEstablished(bindings)) => self.secured(bindings),
             (State::Header { account: None }, Event::TlsEstablished(bindings)) => self.secured(bindings),
-            (State::Asking(mut exchange), Event::Answered(answer)) => {
-                let step = exchange.answer(answer);
-                self.advance(exchange, step)
+            (State::Verifying(login), Event::Answered(answer)) if let Some(account) = login.account.clone() => {
+                self.take_verdict(login, Verdict::from_answer(&account, answer))
             }
             (State::Registering, Event::Registered(answer)) => {
                 self.state = State::Unauthenticated;
@@ -209,13 +328,14 @@ impl Receiving {
             (State::Resuming { account, previous }, Event::Resumed(outcome)) => {
                 self.resumed(account, &previous, outcome)
             }
-            // The driver told us something that was not asked for: its fault, hence ours.
-            _ => vec![Action::Fail(StreamCondition::InternalServerError.into())],
+            (State::Inline(inline), Event::Resumed(outcome)) => self.resumed_inline(inline, outcome),
+            // The driver has reported something that was not asked for.
+            _ => fail(StreamCondition::InternalServerError),
         }
     }
 
     /// A stream inside TLS begins. Nothing that was said in clear counts any more but the host (T6, T22).
-    fn secured(&mut self, bindings: ChannelBindings) -> Vec<Action> {
+    fn secured(&mut self, bindings: ChannelBindings) -> Vec<Output> {
         self.tls = Some(bindings);
         self.state = State::Header { account: None };
         Vec::new()
@@ -227,7 +347,7 @@ impl Receiving {
         header: &StreamHeader,
         account: Option<BareJid>,
         random: &mut dyn FnMut(&mut [u8]),
-    ) -> Vec<Action> {
+    ) -> Vec<Output> {
         let host = match self.check(header, account.as_ref()) {
             Ok(host) => host,
             Err(error) => return self.fail_before_header(error, random),
@@ -237,17 +357,23 @@ impl Receiving {
         Header { from: Some(host.as_str()), to: peer.as_ref().map(Jid::as_str), id: Some(&token(random)) }
             .write(&mut out);
         self.host = Some(host);
+        if let Some(reason) = self.tls.as_ref().and_then(|bindings| self.policy().refusal(&self.channel, bindings)) {
+            return vec![
+                send(out),
+                Action::Fail(StreamError::new(StreamCondition::PolicyViolation).with_text(reason)).into(),
+            ];
+        }
         self.state = match account {
             Some(account) => {
-                self.offer.write_authenticated(&mut out, self.host_offer().map_or(&[], |offer| &offer.features));
+                self.write_authenticated(&mut out, false, false);
                 State::Authenticated { account }
             }
             None => {
-                self.offer.write_unauthenticated(&mut out, self.tls.as_ref(), self.takes_invitations());
+                self.write_unauthenticated(&mut out);
                 State::Unauthenticated
             }
         };
-        vec![Action::Send(out.into())]
+        vec![send(out)]
     }
 
     /// Checks a header (RFC 6120 §4.7) and gives the virtual host that it addresses.
@@ -269,7 +395,7 @@ impl Receiving {
         {
             return Err(StreamCondition::InvalidFrom.into());
         }
-        if !self.offer.leads_on(self.tls.as_ref()) {
+        if self.tls.is_none() && !self.offer.starttls && self.offer.require_tls {
             return Err(StreamError::new(StreamCondition::PolicyViolation).with_text("only inside TLS"));
         }
         Ok(host)
@@ -281,18 +407,22 @@ impl Receiving {
         BareJid::parse(host).ok()
     }
 
-    fn fail_before_header(&self, error: StreamError, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
+    fn fail_before_header(&self, error: StreamError, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         let host = self.host.as_ref().map(|host| host.as_str()).or(self.offer.hosts.first().map(String::as_str));
         let mut out = Vec::with_capacity(256);
         Header { from: host, to: None, id: Some(&token(random)) }.write(&mut out);
-        vec![Action::Send(out.into()), Action::Fail(error)]
+        vec![send(out), Action::Fail(error).into()]
     }
 
     /// RFC 6120 §5 and §6, XEP-0077: what may come before authentication.
-    fn negotiate(&mut self, item: Item, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
+    fn negotiate(&mut self, item: Item, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         match item {
             Item::Element(element) if element.is(ns::TLS, "starttls") => self.start_tls(),
             Item::Element(element) if element.is(ns::SASL, "auth") => self.authenticate(&element, random),
+            Item::Element(element) if element.is(ns::SASL2, "authenticate") && self.offers_sasl2() => {
+                self.draw_suffix(random);
+                self.authenticate(&element, random)
+            }
             // XEP-0198 §3: too early, and told so in the extension's own words.
             Item::Element(element) if element.namespace() == ns::STREAM_MANAGEMENT => {
                 self.state = State::Unauthenticated;
@@ -300,19 +430,19 @@ impl Receiving {
             }
             Item::Stanza(stanza) if self.is_registration(&stanza) => {
                 self.state = State::Registering;
-                vec![Action::Register(stanza)]
+                vec![Action::Register(stanza).into()]
             }
             _ => not_authorized(),
         }
     }
 
-    fn start_tls(&mut self) -> Vec<Action> {
+    fn start_tls(&mut self) -> Vec<Output> {
         if self.tls.is_some() || !self.offer.starttls {
             // RFC 6120 §5.4.2.2
-            return vec![send(Element::new(ns::TLS, "failure").to_bytes(ns::CLIENT)), Action::Close];
+            return vec![send(Element::new(ns::TLS, "failure").to_bytes(ns::CLIENT)), Action::Close.into()];
         }
         self.state = State::Handshake;
-        vec![send(Element::new(ns::TLS, "proceed").to_bytes(ns::CLIENT)), Action::StartTls]
+        vec![send(Element::new(ns::TLS, "proceed").to_bytes(ns::CLIENT)), Action::StartTls.into()]
     }
 
     fn is_registration(&self, stanza: &Envelope) -> bool {
@@ -322,81 +452,11 @@ impl Receiving {
             && stanza.payload.as_ref().is_some_and(|payload| {
                 payload.is(ns::REGISTER, "query") || (payload.is(ns::PREAUTH, "preauth") && self.takes_invitations())
             })
-            && self.offer.registers(self.tls.as_ref())
-    }
-
-    fn authenticate(&mut self, auth: &Element, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
-        let offered = self.offer.mechanisms(self.tls.as_ref());
-        let named = auth.attribute("mechanism").and_then(Mechanism::from_name);
-        let Some(mechanism) = named.filter(|mechanism| offered.contains(mechanism)) else {
-            // A mechanism that we know but do not offer in clear is offered inside TLS.
-            let in_clear = named.is_some() && self.tls.is_none();
-            return self.refuse(match in_clear {
-                true => SaslCondition::EncryptionRequired.into(),
-                false => SaslCondition::InvalidMechanism.into(),
-            });
-        };
-        let message = match sasl_text(auth).as_str() {
-            "" => None,
-            text => match decode_base64(text) {
-                Ok(message) => Some(message),
-                Err(condition) => return self.refuse(condition.into()),
-            },
-        };
-        let Some(host) = self.host.clone() else { return not_authorized() };
-        let context = Context { host, bindings: self.tls.clone().unwrap_or_default(), offered, nonce: token(random) };
-        let mut exchange = Box::new(Exchange::new(mechanism, context));
-        let step = exchange.respond(message.as_deref());
-        self.advance(exchange, step)
-    }
-
-    fn respond(&mut self, mut exchange: Box<Exchange>, item: &Item) -> Vec<Action> {
-        match item {
-            Item::Element(element) if element.is(ns::SASL, "response") => match decode_base64(&sasl_text(element)) {
-                Ok(message) => {
-                    let step = exchange.respond(Some(&message));
-                    self.advance(exchange, step)
-                }
-                Err(condition) => self.refuse(condition.into()),
-            },
-            Item::Element(element) if element.is(ns::SASL, "abort") => self.refuse(SaslCondition::Aborted.into()),
-            _ => not_authorized(),
-        }
-    }
-
-    fn advance(&mut self, exchange: Box<Exchange>, step: Step) -> Vec<Action> {
-        match step {
-            Step::Challenge(challenge) => {
-                self.state = State::Responding(exchange);
-                vec![send(sasl_element("challenge", &challenge))]
-            }
-            Step::Ask(question) => {
-                self.state = State::Asking(exchange);
-                vec![Action::Ask(question)]
-            }
-            Step::Success { account, data } => {
-                self.state = State::Header { account: Some(account) };
-                vec![send(sasl_element("success", &data)), Action::Restart]
-            }
-            Step::Failure(failure) => self.refuse(failure),
-        }
-    }
-
-    /// Tells of a failed authentication. After too many the stream ends (RFC 6120 §6.4.5).
-    fn refuse(&mut self, failure: SaslFailure) -> Vec<Action> {
-        let mut out = Vec::new();
-        failure.write(&mut out);
-        self.failures += 1;
-        if self.failures >= self.offer.attempts_max {
-            let error = StreamError::new(StreamCondition::PolicyViolation).with_text("too many failed authentications");
-            return vec![send(out), Action::Fail(error)];
-        }
-        self.state = State::Unauthenticated;
-        vec![send(out)]
+            && self.offers_registration()
     }
 
     /// RFC 6120 §7: nothing but a request to bind may come now, or to resume a stream (XEP-0198 §5).
-    fn bind(&mut self, account: BareJid, item: Item) -> Vec<Action> {
+    fn bind(&mut self, account: BareJid, item: Item) -> Vec<Output> {
         let mut request = match item {
             Item::Stanza(request) => request,
             Item::Element(element) if element.namespace() == ns::STREAM_MANAGEMENT => {
@@ -413,17 +473,17 @@ impl Receiving {
         match wanted_resource(&request) {
             Ok(resource) => {
                 self.state = State::Binding { account: account.clone(), request };
-                vec![Action::Bind { account, resource }]
+                vec![Action::Bind { account, resource }.into()]
             }
             Err(error) => self.bound(account, &request, Err(error)),
         }
     }
 
-    fn manage(&mut self, account: BareJid, element: &Element) -> Vec<Action> {
+    fn manage(&mut self, account: BareJid, element: &Element) -> Vec<Output> {
         match Command::read(element) {
             Ok(Some(Command::Resume { previous, handled })) => {
                 self.state = State::Resuming { account: account.clone(), previous: previous.clone() };
-                vec![Action::Resume { account, previous, handled }]
+                vec![Action::Resume { account, previous, handled }.into()]
             }
             Ok(_) => self.resume_failed(account, Condition::UnexpectedRequest, None),
             // Without a word on which stream, or up to where: it can't be resumed.
@@ -431,30 +491,30 @@ impl Receiving {
         }
     }
 
-    fn resumed(&mut self, account: BareJid, previous: &str, outcome: Result<Resumed, Refusal>) -> Vec<Action> {
+    fn resumed(&mut self, account: BareJid, previous: &str, outcome: Result<Resumed, Refusal>) -> Vec<Output> {
         match outcome {
             Ok(Resumed { jid, handled }) => {
                 let mut out = Vec::new();
                 management::write_resumed(&mut out, previous, handled);
-                vec![send(out), Action::Established(jid)]
+                vec![send(out), Action::Established(jid).into()]
             }
             Err(Refusal::Failed { condition, handled }) => self.resume_failed(account, condition, handled),
-            Err(Refusal::TooMany(error)) => vec![Action::Fail(error.into())],
+            Err(Refusal::TooMany(error)) => fail(error),
         }
     }
 
     /// The client may bind a resource now (XEP-0198 §5).
-    fn resume_failed(&mut self, account: BareJid, condition: Condition, handled: Option<u32>) -> Vec<Action> {
+    fn resume_failed(&mut self, account: BareJid, condition: Condition, handled: Option<u32>) -> Vec<Output> {
         self.state = State::Authenticated { account };
         vec![management_failed(condition, handled)]
     }
 
     /// Answers the request. A client that got an error may ask again (RFC 6120 §7.7.2).
-    fn bound(&mut self, account: BareJid, request: &Envelope, outcome: Result<FullJid, StanzaError>) -> Vec<Action> {
+    fn bound(&mut self, account: BareJid, request: &Envelope, outcome: Result<FullJid, StanzaError>) -> Vec<Output> {
         match outcome {
             Ok(jid) => {
                 let answer = request.result(Some(&bind::Bound { jid: jid.clone() }.to_element()));
-                vec![send_stanza(&answer), Action::Established(jid)]
+                vec![send_stanza(&answer), Action::Established(jid).into()]
             }
             Err(error) => {
                 self.state = State::Authenticated { account };
@@ -473,28 +533,25 @@ fn wanted_resource(request: &Envelope) -> Result<Option<String>, StanzaError> {
     prepared.transpose().map_err(|error| bad_request().with_text(error.to_string()))
 }
 
-/// The base64 text of a SASL element. Some encoders wrap lines or end with a line feed.
-fn sasl_text(element: &Element) -> String {
-    let mut text = element.text();
-    text.retain(|character| !character.is_ascii_whitespace());
-    text
+fn not_authorized() -> Vec<Output> {
+    fail(StreamCondition::NotAuthorized)
 }
 
-fn not_authorized() -> Vec<Action> {
-    vec![Action::Fail(StreamCondition::NotAuthorized.into())]
+fn fail(error: impl Into<StreamError>) -> Vec<Output> {
+    vec![Action::Fail(error.into()).into()]
 }
 
-fn management_failed(condition: Condition, handled: Option<u32>) -> Action {
+fn management_failed(condition: Condition, handled: Option<u32>) -> Output {
     let mut out = Vec::new();
     management::write_failed(&mut out, condition, handled);
     send(out)
 }
 
-fn send(bytes: impl Into<Bytes>) -> Action {
-    Action::Send(bytes.into())
+fn send(bytes: impl Into<Bytes>) -> Output {
+    Action::Send(bytes.into()).into()
 }
 
-fn send_stanza(stanza: &Envelope) -> Action {
+fn send_stanza(stanza: &Envelope) -> Output {
     let mut out = Vec::with_capacity(256);
     stanza.write(&mut out, None);
     send(out)

@@ -153,6 +153,8 @@ pub(super) struct ResumeMessage {
     pub(super) pending_entries: Vec<u64>,
     #[prost(bytes = "bytes", tag = "6")]
     pub(super) from: Bytes,
+    #[prost(bytes = "bytes", tag = "7")]
+    pub(super) login: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -261,6 +263,8 @@ pub(super) struct BindMessage {
     pub(super) at_ms: u64,
     #[prost(uint64, tag = "5")]
     pub(super) after: u64,
+    #[prost(bytes = "bytes", tag = "6")]
+    pub(super) login: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]

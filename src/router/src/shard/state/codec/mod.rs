@@ -41,12 +41,13 @@ impl From<prost::DecodeError> for CodecError {
 impl Command {
     pub fn encode(&self) -> Bytes {
         let kind = match self {
-            Command::Bind { jid, manager, stream, at, after } => CommandKind::Bind(BindMessage {
+            Command::Bind { jid, manager, stream, at, after, login } => CommandKind::Bind(BindMessage {
                 jid: jid.to_string(),
                 manager: Some(manager.into()),
                 stream: stream.0,
                 at_ms: at.0,
                 after: *after,
+                login: login.clone(),
             }),
             Command::MakeResumable { key, resumption } => CommandKind::MakeResumable(MakeResumableMessage {
                 key: Some((*key).into()),
@@ -63,13 +64,16 @@ impl Command {
                     redeliveries: redeliveries.iter().map(message).collect(),
                 })
             }
-            Command::Resume { key, manager, stream, pending_entries, from } => CommandKind::Resume(ResumeMessage {
-                key: Some((*key).into()),
-                manager: Some(manager.into()),
-                stream: stream.0,
-                pending_entries: numbers(pending_entries),
-                from: from.clone(),
-            }),
+            Command::Resume { key, manager, stream, pending_entries, from, login } => {
+                CommandKind::Resume(ResumeMessage {
+                    key: Some((*key).into()),
+                    manager: Some(manager.into()),
+                    stream: stream.0,
+                    pending_entries: numbers(pending_entries),
+                    from: from.clone(),
+                    login: login.clone(),
+                })
+            }
             Command::End { key } => CommandKind::End((*key).into()),
             Command::DropUnacked { keys } => {
                 CommandKind::DropUnacked(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
@@ -115,6 +119,7 @@ impl Command {
                 stream: StreamId(bind.stream),
                 at: Timestamp(bind.at_ms),
                 after: bind.after,
+                login: bind.login,
             }),
             CommandKind::MakeResumable(message) => Ok(Command::MakeResumable {
                 key: key(message.key)?,
@@ -141,6 +146,7 @@ impl Command {
                 stream: StreamId(message.stream),
                 pending_entries: entries(message.pending_entries),
                 from: message.from,
+                login: message.login,
             }),
             CommandKind::End(key) => Ok(Command::End { key: key.into() }),
             CommandKind::DropUnacked(message) => {
@@ -303,6 +309,7 @@ mod tests {
         let change = |change| Command::Change { key, change };
         vec![
             Command::Bind {
+                login: Bytes::from_static(b"PLAIN"),
                 jid: FullJid::parse("juliet@example.com/balcony").expect("a full JID"),
                 manager: ManagerName { name: "cm-1".into(), incarnation: u64::MAX },
                 stream: StreamId(5),
@@ -329,6 +336,7 @@ mod tests {
                 redeliveries: vec![Redelivery { key, more: vec![LogId(9)], got: vec![LogId(6), LogId(7)] }],
             },
             Command::Resume {
+                login: Bytes::from_static(b"PLAIN"),
                 key,
                 manager: ManagerName { name: "cm-2".into(), incarnation: 1 },
                 stream: StreamId(u64::MAX),
@@ -373,7 +381,7 @@ mod tests {
         let mut state = ShardState::default();
         let mut outcomes: Vec<_> = commands().into_iter().map(|command| state.apply(command)).collect();
         let Command::Bind { jid, manager, at, .. } = commands().remove(0) else { panic!("the first one binds") };
-        let again = Command::Bind { jid, manager, stream: StreamId(6), at, after: 0 };
+        let again = Command::Bind { login: Bytes::new(), jid, manager, stream: StreamId(6), at, after: 0 };
         outcomes.push(state.apply(again));
         outcomes.push(state.apply(Command::End { key: SessionKey { number: 2, epoch: 1 } }));
         outcomes.push(Outcome::TooMany);

@@ -6,15 +6,19 @@
 //!                                                                               resume → resumed
 //! ```
 
+mod authentication;
+
 use bytes::Bytes;
 
-use super::header::{Header, sasl_element, token, version_is_supported};
+use self::authentication::Login;
+pub use self::authentication::{Options, SavedToken};
+use super::header::{Header, token, version_is_supported};
 use crate::jid::prepare_domain;
 use crate::management::{Command, Failed, Notice};
 use crate::payload::bind;
-use crate::sasl::client::{ClientError, Credentials, Exchange, Terms, choose};
+use crate::sasl::client::ClientError;
 use crate::sasl::scram::Salted;
-use crate::sasl::{ChannelBindings, Mechanism, SaslFailure, decode_base64, encode_base64, prepare_password};
+use crate::sasl::{ChannelBindings, Mechanism, SaslFailure};
 use crate::scan::{Item, StreamHeader};
 use crate::{BareJid, Element, Envelope, FullJid, IqType, Secret, StanzaError, StanzaType, StreamError, ns};
 
@@ -75,7 +79,7 @@ pub enum Action {
     Resumed {
         /// How many of the stanzas that we sent on it are handled.
         handled: u32,
-        /// The features of the authenticated stream.
+        /// The features of the authenticated stream. There are none after SASL2.
         features: Element,
     },
     /// The earlier stream does not go on. A resource is bound instead: [`Action::Established`] will follow.
@@ -150,6 +154,12 @@ pub struct Initiating {
     salted: Option<Salted>,
     /// What the channel can be bound by; `None` in clear.
     tls: Option<ChannelBindings>,
+    options: Options,
+    mechanism: &'static str,
+    /// A login that was sent with the header.
+    early_login: Option<Box<Login>>,
+    /// Kept in case that login is refused.
+    unauthenticated_features: Option<Element>,
     state: State,
 }
 
@@ -166,7 +176,9 @@ enum State {
     /// Waits for the end of the TLS handshake.
     Handshake,
     /// Waits for the server's next message of SASL.
-    Exchange(Box<Exchange>),
+    Exchange(Box<Login>),
+    /// Waits for the features that follow Bind 2.
+    Bound(FullJid),
     /// Waits for the earlier stream to go on.
     Resuming { features: Element },
     /// Waits for a resource to be bound by the IQ with this id.
@@ -184,7 +196,34 @@ enum Phase {
 impl Initiating {
     /// A machine that waits for [`Event::Connected`] or [`Event::TlsEstablished`].
     pub fn new(config: Config) -> Self {
-        Self { config, resumption: None, salted: None, tls: None, state: State::Start }
+        let (resumption, salted, tls, options, mechanism, early_login, unauthenticated_features) = Default::default();
+        Self {
+            config,
+            resumption,
+            salted,
+            tls,
+            options,
+            mechanism,
+            early_login,
+            unauthenticated_features,
+            state: State::Start,
+        }
+    }
+
+    /// Adds ways to log in.
+    #[must_use]
+    pub fn with_options(self, options: Options) -> Self {
+        Self { options, ..self }
+    }
+
+    /// The FAST token for the next login: a new one, the one that was given, or none if that was refused.
+    pub fn token(&self) -> Option<&SavedToken> {
+        self.options.token.as_ref()
+    }
+
+    /// The name of the last mechanism that was tried.
+    pub fn mechanism(&self) -> &'static str {
+        self.mechanism
     }
 
     /// The machine tries to go on with an earlier stream before it binds a resource.
@@ -226,7 +265,13 @@ impl Initiating {
             (State::Start, Event::Connected) => self.open(Phase::Unauthenticated),
             (State::Start | State::Handshake, Event::TlsEstablished(bindings)) => {
                 self.tls = Some(bindings);
-                self.open(Phase::Unauthenticated)
+                let (state, mut actions) = self.open(Phase::Unauthenticated)?;
+                if let Some((login, element)) = self.authenticate_with_token() {
+                    self.mechanism = self.options.token.as_ref().map_or("", |saved| saved.mechanism.name());
+                    self.early_login = Some(login);
+                    actions.push(send(element));
+                }
+                Ok((state, actions))
             }
             (state, Event::Item(item)) => self.read(state, item, random),
             _ => Err(Failure::Protocol("an event out of order")),
@@ -251,8 +296,9 @@ impl Initiating {
                 Ok((State::Handshake, vec![Action::StartTls]))
             }
             (State::Proceed, Item::Element(element)) if element.is(ns::TLS, "failure") => Err(Failure::TlsRefused),
-            (State::Exchange(exchange), Item::Element(element)) if element.namespace() == ns::SASL => {
-                self.go_on(exchange, &element)
+            (State::Exchange(login), Item::Element(element)) => self.continue_login(login, &element, random),
+            (State::Bound(jid), Item::Element(features)) if features.is(ns::STREAM, "features") => {
+                Ok((State::Over, vec![Action::Established { jid, features }]))
             }
             (State::Resuming { features }, Item::Element(element)) => self.resumed(features, &element, random),
             (State::Binding { id, features }, Item::Stanza(stanza)) if stanza.id.as_deref() == Some(&*id) => {
@@ -264,7 +310,8 @@ impl Initiating {
 
     /// Sends a header. It tells who we are only where nobody else reads it (RFC 6120 §4.7.1).
     fn open(&self, phase: Phase) -> Step {
-        let from = self.tls.is_some().then(|| self.config.account.as_str());
+        let from = (self.tls.is_some() && self.config.account.local().is_some() && !self.options.anonymous)
+            .then(|| self.config.account.as_str());
         let mut out = Vec::with_capacity(256);
         Header { from, to: Some(self.config.account.domain()), id: None }.write(&mut out);
         Ok((State::Header(phase), vec![Action::Send(out.into())]))
@@ -288,6 +335,15 @@ impl Initiating {
 
     /// TLS comes first, wherever it is offered; without it the machine goes on only where the configuration lets it (T7).
     fn secure_or_authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
+        if let Some(login) = self.early_login.take() {
+            if features.child(ns::SASL2, "authentication").is_none() {
+                // The server ends this stream, because it no longer has SASL2. The next one does without the token.
+                self.options.token = None;
+                return Err(Failure::Closed);
+            }
+            self.unauthenticated_features = Some(features.clone());
+            return Ok((State::Exchange(login), Vec::new()));
+        }
         if self.tls.is_some() {
             return self.authenticate(features, random);
         }
@@ -298,57 +354,6 @@ impl Initiating {
             return Err(Failure::TlsNotOffered);
         }
         self.authenticate(features, random)
-    }
-
-    fn authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
-        let mechanisms: Vec<String> = features
-            .child(ns::SASL, "mechanisms")
-            .map(|list| list.children().filter(|it| it.is(ns::SASL, "mechanism")).map(Element::text).collect())
-            .unwrap_or_default();
-        let binding_types: Option<Vec<String>> = features
-            .child(ns::SASL_CHANNEL_BINDING, "sasl-channel-binding")
-            .map(|list| list.children().filter_map(|it| it.attribute("type")).map(str::to_owned).collect());
-        let bindings = self.tls.clone().unwrap_or_default();
-        let mut allowed = self.config.mechanisms.clone();
-        allowed.retain(|mechanism| self.tls.is_some() || *mechanism != Mechanism::Plain);
-        let choice = choose(&Terms {
-            mechanisms: &mechanisms,
-            binding_types: binding_types.as_deref(),
-            bindings: &bindings,
-            allowed: &allowed,
-        })
-        .ok_or_else(|| Failure::NoMechanism(mechanisms.join(" ")))?;
-        let credentials = Credentials {
-            username: self.config.account.local().unwrap_or_default().to_owned(),
-            password: prepare_password(&self.config.password).ok_or(Failure::Password)?,
-        };
-        let (exchange, response) = Exchange::start(&choice, &credentials, &bindings, token(random));
-        let exchange = exchange.knowing(self.salted.take());
-        let auth = Element::new(ns::SASL, "auth")
-            .with("mechanism", choice.mechanism.name())
-            .with_text(encode_base64(&response));
-        Ok((State::Exchange(Box::new(exchange)), vec![send(auth)]))
-    }
-
-    fn go_on(&mut self, mut exchange: Box<Exchange>, element: &Element) -> Step {
-        let data = || {
-            decode_base64(&element.text()).map_err(|_| Failure::Challenge(ClientError::Malformed("it is not base64")))
-        };
-        match element.name() {
-            "challenge" => {
-                let response = exchange.challenge(&data()?)?;
-                Ok((State::Exchange(exchange), vec![Action::Send(sasl_element("response", &response))]))
-            }
-            "success" => {
-                exchange.success(&data()?)?;
-                self.salted = exchange.salted().cloned();
-                let (state, mut actions) = self.open(Phase::Authenticated)?;
-                actions.insert(0, Action::Restart);
-                Ok((state, actions))
-            }
-            "failure" => Err(SaslFailure::from_element(element).into()),
-            _ => Err(Failure::Protocol("an element of SASL that is not defined")),
-        }
     }
 
     fn resume_or_bind(&mut self, features: Element, random: &mut dyn FnMut(&mut [u8])) -> Step {

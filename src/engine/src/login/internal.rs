@@ -7,6 +7,7 @@ use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::{BareJid, Secret};
 
+use super::Outcome;
 use crate::accounts::{SALT_BYTES, deployment_secret, hmac, run_blocking};
 use crate::logins::Found;
 use crate::store::{StoreError, Verifier};
@@ -16,12 +17,35 @@ use crate::{Engine, Ports, passwords};
 const PLAIN_HASH: Hash = Hash::Sha256;
 
 pub(crate) async fn answer(engine: &Engine, question: Question, ports: &dyn Ports) -> Answer {
-    match try_answer(engine, question, ports).await {
-        Ok(answer) => answer,
-        Err(error) => {
-            tracing::warn!(%error, "credential lookup failed, so the login fails temporarily; check the database");
-            Answer::Denied(SaslCondition::TemporaryAuthFailure)
-        }
+    if engine.login_policy(question.account().domain()).is_some_and(|policy| !policy.allows_scram()) {
+        return Answer::Denied(SaslCondition::NotAuthorized);
+    }
+    try_answer(engine, question, ports).await.unwrap_or_else(|error| {
+        report(&error);
+        Answer::Denied(SaslCondition::TemporaryAuthFailure)
+    })
+}
+
+fn report(error: &StoreError) {
+    tracing::warn!(%error, "credential lookup failed, so the login fails temporarily; check the database");
+}
+
+/// The stored verifiers' answer about a password.
+pub(super) async fn check_password(
+    engine: &Engine,
+    account: &BareJid,
+    password: &Secret,
+    ports: &dyn Ports,
+) -> Outcome {
+    let Ok(Found { verifier, genuine }) = find(engine, account, PLAIN_HASH, ports).await.inspect_err(report) else {
+        return Outcome::Unavailable;
+    };
+    let password = password.clone();
+    match run_blocking(ports, move || verify_password(verifier, password)).await {
+        Ok(_) if !genuine => Outcome::Unknown,
+        Ok(true) => Outcome::Accepted(None),
+        Ok(false) => Outcome::Rejected,
+        Err(_) => Outcome::Unavailable,
     }
 }
 
@@ -42,13 +66,11 @@ async fn try_answer(engine: &Engine, question: Question, ports: &dyn Ports) -> R
             let signature = verifier.into_keys().iter().find_map(|keys| keys.verify_proof(hash, &auth_message, &proof));
             verdict(signature.filter(|_| genuine))
         }
-        Question::Password { account, password } => {
-            let Found { verifier, genuine } = find(engine, &account, PLAIN_HASH, ports).await?;
-            match run_blocking(ports, move || verify_password(verifier, password)).await {
-                Ok(right) => verdict((right && genuine).then(Vec::new)),
-                Err(_) => Answer::Denied(SaslCondition::TemporaryAuthFailure),
-            }
-        }
+        Question::Password { account, password } => match check_password(engine, &account, &password, ports).await {
+            Outcome::Accepted(_) => verdict(Some(Vec::new())),
+            Outcome::Rejected | Outcome::Unknown => verdict(None),
+            Outcome::Unavailable => Answer::Denied(SaslCondition::TemporaryAuthFailure),
+        },
     })
 }
 

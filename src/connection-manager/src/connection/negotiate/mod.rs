@@ -3,6 +3,8 @@
 //! All of this is dropped when the session is established. A client must be done within [`authentication_timeout`](crate::config::LimitsConfig::authentication_timeout), whatever
 //! arrives (T10); while it waits for us, its time stands still.
 
+mod login;
+
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,17 +13,16 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep};
 use tokio_rustls::StartHandshake;
-use vesta_telemetry::{Sampling, Span, Trace};
 use vesta_wire::StreamId;
-use vesta_xmpp::management::Refusal;
-use vesta_xmpp::negotiation::receiving::{Action, Event, Receiving, Resumed};
+use vesta_xmpp::negotiation::receiving::{Action, Event, Input, Output, Receiving};
 use vesta_xmpp::payload::register::Register;
-use vesta_xmpp::sasl::{Answer, ChannelBindings, Mechanism, Question, SaslCondition};
+use vesta_xmpp::sasl::ChannelBindings;
 use vesta_xmpp::scan::{Item, Scanner};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, StreamError, ns};
 
+use self::login::Login;
 use super::Shared;
 use super::close::{self, END_TAG};
 use super::established::Established;
@@ -69,17 +70,6 @@ pub(super) struct Negotiation {
     invitation: Option<Box<Element>>,
 }
 
-/// The telemetry of a login, from the client's first SASL element to its session.
-#[derive(Debug, Default)]
-struct Login {
-    trace: Trace,
-    /// The last mechanism that the client tried.
-    mechanism: &'static str,
-    /// Why the last authentication failed.
-    denied: Option<SaslCondition>,
-    is_resumed: bool,
-}
-
 /// How far a step has come.
 enum Progress {
     /// Another item is wanted.
@@ -106,11 +96,15 @@ impl From<io::Error> for Over {
 
 impl Negotiation {
     pub(super) fn new(shared: Arc<Shared>, transport: Transport, admitted: Admitted) -> Self {
+        let mut machine = Receiving::new(shared.offer()).with_host_offers(shared.host_offers.load_full());
+        if !shared.uplink.supports_login_frames() {
+            machine.disable_sasl2();
+        }
         Self {
             admitted,
             transport: Some(transport),
             scanner: Scanner::new(shared.limits_before()),
-            machine: Receiving::new(shared.offer()).with_host_offers(shared.host_offers.load_full()),
+            machine,
             invitation: None,
             input: Vec::new(),
             taken: 0,
@@ -154,7 +148,10 @@ impl Negotiation {
         let bindings = match encryption {
             Encryption::Starttls => None,
             Encryption::Direct => Some(self.direct_tls().await?),
-            Encryption::External => Some(ChannelBindings::default()),
+            Encryption::External => {
+                self.set_channel(Vec::new());
+                Some(ChannelBindings::default())
+            }
         };
         if let Some(bindings) = bindings {
             self.step(Event::TlsEstablished(bindings)).await?;
@@ -171,7 +168,9 @@ impl Negotiation {
     }
 
     fn establish(self) -> Option<Established> {
-        let (transport, bound) = (self.transport?, self.bound?);
+        let (mut transport, bound) = (self.transport?, self.bound?);
+        // SASL2 has no restart that would raise the limits.
+        transport.set_element_limit(self.shared.limits.stanza_bytes_after);
         let mut scanner = self.scanner;
         scanner.set_limits(self.shared.limits_after());
         let leftover = self.input[self.taken..].to_vec();
@@ -242,19 +241,35 @@ impl Negotiation {
     /// Hands an event to the machine and does what it wants, until it wants another item.
     async fn step(&mut self, event: Event) -> Result<Progress, Over> {
         self.trace_login(&event);
-        let mut next = Some(event);
-        while let Some(event) = next.take() {
-            for action in self.machine.handle(event, &mut crate::random::fill) {
+        let mut next = Some(Input::Event(event));
+        while let Some(input) = next.take() {
+            for output in self.machine.step(input, &mut crate::random::fill) {
+                let action = match output {
+                    Output::Action(action) => action,
+                    Output::Verify(attempt) => {
+                        next = Some(Input::Verdict(self.verify(attempt).await?));
+                        continue;
+                    }
+                    Output::Bind { account, resource, requests } => {
+                        next = Some(self.bind_inline(account, resource, &requests).await?);
+                        continue;
+                    }
+                };
                 match action {
                     Action::Send(bytes) => self.output.extend_from_slice(&bytes),
-                    Action::StartTls => next = Some(Event::TlsEstablished(self.start_tls().await?)),
+                    Action::StartTls => next = Some(Input::Event(Event::TlsEstablished(self.start_tls().await?))),
                     Action::Restart => self.restart(),
-                    Action::Ask(question) => next = Some(Event::Answered(self.ask(question).await?)),
-                    Action::Bind { account, resource } => next = Some(self.bind(account, resource).await?),
-                    Action::Resume { account, previous, handled } => {
-                        next = Some(self.resume(account, &previous, handled).await?);
+                    // `step` yields `Output::Verify` instead.
+                    Action::Ask(_) => return Err(Over::Failed(StreamCondition::InternalServerError.into())),
+                    Action::Bind { account, resource } => {
+                        next = Some(Input::Event(Event::Bound(self.bind(account, resource, Vec::new()).await?)))
                     }
-                    Action::Register(stanza) => next = Some(Event::Registered(self.register(stanza).await?)),
+                    Action::Resume { account, previous, handled } => {
+                        next = Some(Input::Event(self.resume(account, &previous, handled).await?));
+                    }
+                    Action::Register(stanza) => {
+                        next = Some(Input::Event(Event::Registered(self.register(stanza).await?)))
+                    }
                     Action::Established(_) => {
                         self.flush().await?;
                         return Ok(Progress::Established);
@@ -358,123 +373,30 @@ impl Negotiation {
     }
 
     async fn accept(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, Over> {
-        let (stream, bindings) = in_time(&self.shared, tls::accept(&self.shared.certificates, hello)).await?;
+        let client_ca = self.client_ca(hello.client_hello().server_name());
+        let (stream, bindings) =
+            in_time(&self.shared, tls::accept(&self.shared.certificates, hello, client_ca.is_some())).await?;
         self.shared.metrics.handshake(ResultLabel::Success);
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        let certified = client_ca.map(|(host, ca)| ca.accounts(chain, &host)).unwrap_or_default();
         self.transport = Some(Transport::Tls(stream));
+        self.set_channel(certified);
         Ok(bindings)
     }
 
-    async fn ask(&mut self, question: Question) -> Result<Answer, Over> {
-        self.flush().await?;
-        let account = question.account().clone();
-        if !matches!(question, Question::Salt { .. }) {
-            // Before the question, so that right and wrong guesses wait alike (T11).
-            let delay = self.admitted.delay(&account).await;
-            if !delay.is_zero() {
-                sleep(delay).await;
-            }
-        }
-        if self.login.trace.sampling != Sampling::OnDemand {
-            self.login.trace = self.login.trace.involving(account.as_str());
-        }
-        let answer = match self.enter(Step::Authenticate).await {
-            Ok(()) => {
-                self.shared.turns.work(Step::Authenticate, self.shared.uplink.ask(question, self.login.trace)).await
-            }
-            Err(crowded) => Err(crowded),
+    /// The virtual host of a handshake with its CA, if it accepts client certificates.
+    fn client_ca(&self, server_name: Option<&str>) -> Option<(String, crate::ClientCa)> {
+        let is_meant = |host: &str| match (self.machine.host(), server_name) {
+            (Some(addressed), _) => addressed.as_str() == host,
+            (None, Some(name)) => tls::certificates::server_name(host).eq_ignore_ascii_case(name),
+            (None, None) => self.shared.offer().hosts.first().is_some_and(|first| first == host),
         };
-        let answer = answer.unwrap_or(Answer::Denied(SaslCondition::TemporaryAuthFailure));
-        self.login.denied = if let Answer::Denied(condition) = answer { Some(condition) } else { None };
-        let result = match &answer {
-            Answer::Salt { .. } => return Ok(answer),
-            Answer::Accepted { .. } => {
-                self.authenticated = true;
-                self.admitted.succeeded(&account).await;
-                ResultLabel::Success
-            }
-            Answer::Denied(SaslCondition::TemporaryAuthFailure) => ResultLabel::Unavailable,
-            Answer::Denied(_) => {
-                self.admitted.failed(&account).await;
-                ResultLabel::Failure
-            }
-        };
-        self.shared.metrics.authentication(result);
-        Ok(answer)
-    }
-
-    async fn bind(&mut self, account: BareJid, resource: Option<String>) -> Result<Event, Over> {
-        self.flush().await?;
-        let bound = self.shared.uplink.bind(account, resource, self.stream, self.login.trace);
-        let bound = self.unless_gone(self.shared.turns.work(Step::Bind, bound)).await?;
-        let bound = bound.map_err(|Crowded| Over::Failed(crowded()))?;
-        Ok(Event::Bound(bound.map(|handle| {
-            let jid = handle.session().jid.clone();
-            self.bound = Some(handle);
-            jid
-        })))
-    }
-
-    async fn resume(&mut self, account: BareJid, previous: &str, handled: u32) -> Result<Event, Over> {
-        self.flush().await?;
-        let span = Span::child_of(self.login.trace);
-        let resumed = self.shared.uplink.resume(account.clone(), previous, handled, self.stream);
-        let resumed = self.unless_gone(self.shared.turns.work(Step::Resume, resumed)).await?;
-        self.login.is_resumed = matches!(resumed, Ok(Ok(_)));
-        span.end("resume", (!self.login.is_resumed).then_some("refused"), &[]);
-        // Told by `<failed/>`, the client would give its session up.
-        let resumed = match resumed {
-            Err(Crowded) => {
-                self.shared.metrics.resumption_refused(&account, "overloaded");
-                return Err(Over::Failed(crowded()));
-            }
-            Ok(Err(Refusal::Failed { condition: Condition::ResourceConstraint, .. })) => {
-                let text = "This session can't be resumed just now. Try again soon.";
-                return Err(Over::Failed(StreamError::new(StreamCondition::ResourceConstraint).with_text(text)));
-            }
-            Ok(resumed) => resumed,
-        };
-        Ok(Event::Resumed(resumed.map(|(handle, handled)| {
-            let jid = handle.session().jid.clone();
-            self.bound = Some(handle);
-            Resumed { jid, handled }
-        })))
-    }
-
-    /// Waits for a session, unless the client goes meanwhile: it may have one over another stream by now, which this one would end.
-    async fn unless_gone<T>(&self, session: impl Future<Output = T>) -> Result<T, Over> {
-        let transport = self.transport.as_ref().ok_or(Over::Lost)?;
-        tokio::select! {
-            biased;
-            session = session => Ok(session),
-            () = transport.closed() => Err(Over::Lost),
-        }
-    }
-
-    /// Begins the login's trace at the first SASL element.
-    fn trace_login(&mut self, event: &Event) {
-        let Event::Item(Item::Element(auth)) = event else { return };
-        if !auth.is(ns::SASL, "auth") {
-            return;
-        }
-        if !self.login.trace.is_some() {
-            self.login.trace = Trace::begin();
-        }
-        let mechanism = auth.attribute("mechanism").and_then(Mechanism::from_name);
-        self.login.mechanism = mechanism.map_or("unknown", Mechanism::name);
-    }
-
-    fn trace_outcome(&self, outcome: &Result<(), Over>) {
-        let Login { trace, mechanism, denied, is_resumed } = self.login;
-        let outcome = match (outcome, denied) {
-            (Ok(()), _) if is_resumed => "resumed",
-            (Ok(()), _) => "bound",
-            (Err(_), Some(condition)) => condition.name(),
-            (Err(Over::Lost | Over::Said), None) => "abandoned",
-            (Err(Over::Failed(error)), None) => error.condition.name(),
-        };
-        if trace.is_some() {
-            self.shared.metrics.login(trace, mechanism, outcome);
-        }
+        self.shared
+            .client_cas
+            .load()
+            .iter()
+            .find(|(host, _)| is_meant(host))
+            .map(|(host, ca)| (host.clone(), ca.clone()))
     }
 
     async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, Over> {

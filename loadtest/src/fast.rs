@@ -1,0 +1,69 @@
+//! SASL2 with a FAST token (XEP-0388, XEP-0484), for a session that resumes in one round trip.
+
+use vesta_client::Stream;
+use vesta_xmpp::management::{Command, Failed, Notice};
+use vesta_xmpp::sasl::fast::{HashedToken, Token, client_proof};
+use vesta_xmpp::sasl::{ChannelBindingType, encode_base64};
+use vesta_xmpp::scan::Item;
+use vesta_xmpp::{Element, ns};
+
+use crate::account::Account;
+use crate::error::Error;
+use crate::login;
+use crate::target::Target;
+
+const MECHANISM: HashedToken = HashedToken(Some(ChannelBindingType::TlsExporter));
+
+fn authenticate(mechanism: &str, message: &[u8], device: usize) -> Element {
+    Element::new(ns::SASL2, "authenticate")
+        .with("mechanism", mechanism)
+        .with_child(Element::new(ns::SASL2, "initial-response").with_text(encode_base64(message)))
+        .with_child(Element::new(ns::SASL2, "user-agent").with("id", format!("loadtest{device}")))
+}
+
+async fn success(stream: &mut Stream) -> Result<Element, Error> {
+    loop {
+        match stream.next().await? {
+            Item::Open(_) => {}
+            Item::Element(element) if element.is(ns::STREAM, "features") => {}
+            Item::Element(element) if element.is(ns::SASL2, "success") => return Ok(element),
+            other => return Err(Error::unexpected("SASL2's success", &other)),
+        }
+    }
+}
+
+/// Gets a token for one of the account's devices, on a connection of its own.
+///
+/// # Errors
+/// The server has no FAST, or the connection has no TLS.
+pub async fn get_token(target: &Target, account: &Account, device: usize) -> Result<Token, Error> {
+    let mut stream = login::connect(target).await?;
+    let request = authenticate("PLAIN", format!("\0{}\0{}", account.name, account.password).as_bytes(), device);
+    stream
+        .send_element(&request.with_child(Element::new(ns::FAST, "request-token").with("mechanism", MECHANISM.name())))
+        .await?;
+    let token = success(&mut stream).await?.child(ns::FAST, "token").and_then(Token::parse);
+    token.ok_or_else(|| Error::Usage(format!("the server issues no token for {}", MECHANISM.name())))
+}
+
+/// Connects and resumes. Returns the stream, and how many stanzas the server has handled or why it has refused.
+///
+/// # Errors
+/// The server can't be reached, or refuses the token.
+pub async fn resume(
+    target: &Target,
+    account: &Account,
+    (device, token): (usize, &Token),
+    resume: Command,
+) -> Result<(Stream, Result<u32, Failed>), Error> {
+    let mut stream = login::secure(target).await?;
+    let proof = client_proof(&token.secret, MECHANISM.binding(stream.channel_bindings()).unwrap_or_default());
+    let request = authenticate(MECHANISM.name(), &[account.name.as_bytes(), b"\0", proof.expose()].concat(), device);
+    let request = request.with_child(Element::new(ns::FAST, "fast")).with_child(resume.to_element());
+    stream.send_raw(&[login::header(target).as_bytes(), &request.to_bytes(ns::CLIENT)].concat()).await?;
+    match success(&mut stream).await?.children().find_map(|child| Notice::read(child).ok().flatten()) {
+        Some(Notice::Resumed { handled }) => Ok((stream, Ok(handled))),
+        Some(Notice::Failed(failed)) => Ok((stream, Err(failed))),
+        other => Err(Error::Unexpected { expected: "a resumed stream", got: format!("{other:?}") }),
+    }
+}

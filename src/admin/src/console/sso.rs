@@ -1,0 +1,120 @@
+//! The login through an OpenID provider.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Extension;
+use axum::extract::{RawQuery, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
+use vesta_identity::oidc::{self, Failure, Oidc};
+
+use super::login::{LoginView, cookie, cookie_attributes, find, local, refusal, start_session};
+use super::{render, url};
+use crate::access::tokens::random_secret;
+use crate::access::{Caller, Grant};
+use crate::error::{Result, invalid, missing};
+use crate::listener::{Client, pairs};
+use crate::{Admin, Error, ErrorKind};
+
+pub(super) const CALLBACK: &str = "/login/oidc/callback";
+/// Holds the login's secret, domain and target page.
+const PENDING: &str = "vesta_sso";
+/// Requests per address in five minutes. Each makes this router call the provider.
+const REQUESTS_MAX: u64 = 200;
+
+/// The URL that the provider sends browsers back to.
+pub(crate) fn redirect_uri(admin: &Admin) -> String {
+    format!("{}{CALLBACK}", admin.config.console_url)
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Refused(reason) => ErrorKind::Unauthenticated.because(reason),
+            Failure::Unavailable(cause) => {
+                tracing::warn!(cause, "a console login has failed; run `vesta ctl oidc test`");
+                ErrorKind::Unavailable.because("the identity provider is unavailable; try again later")
+            }
+        }
+    }
+}
+
+async fn provider(admin: &Admin, domain: &str, Client(client): Client) -> Result<Oidc> {
+    if admin.count(&format!("sso {client}"), 300).await? > REQUESTS_MAX {
+        return Err(ErrorKind::Throttled.because("too many logins; try again in five minutes"));
+    }
+    if !admin.hosts_with(oidc::NAME).iter().any(|host| host == domain) {
+        return Err(missing("single sign-on for this domain, or the login has expired"));
+    }
+    Oidc::new(&admin.identity_settings(domain)?.oidc, domain).map_err(invalid)
+}
+
+pub(super) async fn begin(
+    State(admin): State<Arc<Admin>>,
+    Extension(client): Extension<Client>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let query = pairs(query.unwrap_or_default().as_bytes());
+    let outcome = async {
+        let (domain, secret) = (find(&query, "domain"), random_secret()?);
+        let target = provider(&admin, domain, client).await?.authorization_url(&redirect_uri(&admin), &secret).await?;
+        let pending = url("", [("secret", secret.as_str()), ("domain", domain), ("next", find(&query, "next"))]);
+        // The browser comes back from another site, and would not send a strict cookie.
+        let attributes = cookie_attributes(&admin, &headers)?.replace("Strict", "Lax");
+        Ok((
+            [(header::SET_COOKIE, format!("{PENDING}={}; Max-Age=600; {attributes}", &pending[1..]))],
+            Redirect::to(&target),
+        )
+            .into_response())
+    };
+    outcome.await.unwrap_or_else(|error| refusal(&error, LoginView::new(&admin)))
+}
+
+/// A redirection would still count as cross-site, and arrive without the session's cookie.
+#[derive(Template)]
+#[template(path = "onward.html")]
+struct Onward<'a> {
+    next: &'a str,
+}
+
+pub(super) async fn finish(
+    State(admin): State<Arc<Admin>>,
+    Extension(client): Extension<Client>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let (query, pending) = (pairs(query.unwrap_or_default().as_bytes()), pairs(cookie(&headers, PENDING).as_bytes()));
+    let outcome = async {
+        let domain = find(&pending, "domain");
+        let provider = provider(&admin, domain, client).await?;
+        if find(&query, "code").is_empty() {
+            return Err(ErrorKind::Unauthenticated.because("the identity provider has not completed the login"));
+        }
+        let user = provider
+            .finish_login(&redirect_uri(&admin), find(&pending, "secret"), find(&query, "state"), find(&query, "code"))
+            .await?;
+        let account = &user.identity.account;
+        let role = user.role.and_then(|role| serde_json::from_value(role.into()).ok());
+        let (mapped, own) = (
+            role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) }),
+            admin.grant_of(account).await?,
+        );
+        let mapped = mapped.filter(|mapped| own.as_ref().is_none_or(|own| !own.covers(mapped)));
+        let is_role_external = mapped.is_some();
+        let grant = mapped
+            .or(own)
+            .ok_or_else(|| ErrorKind::Forbidden.because(format!("{account} has no role in this console")))?;
+        if !admin.admit(&user.identity).await? {
+            return Err(ErrorKind::Forbidden.because(format!("{account} is locked")));
+        }
+        let caller = Caller { name: account.to_string(), account: Some(account.clone()), grant, via: "console" };
+        let session =
+            start_session(&admin, &caller, is_role_external, client.0, cookie_attributes(&admin, &headers)?).await?;
+        let cookies = [session, format!("{PENDING}=; Path=/; Max-Age=0")].map(|cookie| (header::SET_COOKIE, cookie));
+        Ok((AppendHeaders(cookies), render(StatusCode::OK, &Onward { next: local(find(&pending, "next")) }))
+            .into_response())
+    };
+    outcome.await.unwrap_or_else(|error| refusal(&error, LoginView::new(&admin)))
+}

@@ -1,0 +1,167 @@
+//! Turns directory groups into shared groups, roles and room members.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use vesta_identity::ldap::{Config, Listing};
+use vesta_modules::groups::{NAMESPACE, group_address};
+use vesta_xmpp::payload::muc::{Affiliation, Item, admin as muc};
+use vesta_xmpp::{BareJid, Element};
+
+use super::{Report, State};
+use crate::Admin;
+use crate::error::{Result, invalid, missing, optional};
+
+/// Members per request.
+const BATCH: usize = 500;
+
+type Members<'a> = BTreeSet<&'a BareJid>;
+
+/// What the directory and the configuration call for.
+#[derive(Default)]
+pub(super) struct Wanted<'a> {
+    groups: BTreeMap<String, Members<'a>>,
+    rooms: BTreeMap<String, Members<'a>>,
+    roles: BTreeMap<&'a BareJid, &'static str>,
+}
+
+impl<'a> Wanted<'a> {
+    /// A group that is missing or ambiguous has no members.
+    pub(super) fn new(config: &Config, listing: &'a Listing, report: &mut Report) -> Self {
+        let (mut wanted, mut members) =
+            (Self::default(), |name: &str| report.note("a group", listing.members(name).map_err(invalid)));
+        let all = config.shared_groups.iter().any(|name| name == "*").then(|| listing.group_names());
+        for name in all.unwrap_or_else(|| config.shared_groups.iter().map(String::as_str).collect()) {
+            wanted.groups.extend(members(name).map(|members| (listing.display_name(name).to_owned(), members)));
+        }
+        for (room, group) in config.rooms() {
+            wanted.rooms.entry(room.to_string()).or_default().extend(members(group).unwrap_or_default());
+        }
+        for (role, groups) in config.roles.by_rank() {
+            for account in groups.iter().filter_map(|group| members(group)).flatten() {
+                wanted.roles.entry(account).or_insert(role);
+            }
+        }
+        wanted
+    }
+
+    pub(super) fn accounts(&self) -> Members<'a> {
+        self.groups.values().chain(self.rooms.values()).flatten().chain(self.roles.keys()).copied().collect()
+    }
+
+    pub(super) async fn apply(&self, admin: &Admin, host: &str, state: &mut State) {
+        state.report.note("the roles", self.apply_roles(admin, host).await);
+        state.groups.extend(self.groups.keys().cloned());
+        for name in state.groups.clone() {
+            let members = self.groups.get(&name);
+            if state
+                .report
+                .note(format!("the group {name:?}"), apply_group(admin, host, &name, members).await)
+                .is_some()
+                && members.is_none()
+            {
+                state.groups.remove(&name);
+            }
+        }
+        state.report.groups = self.groups.len();
+        self.rooms.keys().for_each(|room| _ = state.rooms.entry(room.clone()).or_default());
+        for (room, added) in &mut state.rooms {
+            state.report.note(room, apply_room(admin, room, self.rooms.get(room), added).await);
+        }
+        state.rooms.retain(|_, added| !added.is_empty());
+    }
+
+    /// A role that an administrator has granted is left alone.
+    async fn apply_roles(&self, admin: &Admin, host: &str) -> Result<()> {
+        let sql = "SELECT r.account, r.role FROM admin_roles r JOIN accounts a ON a.account = r.account WHERE r.source = 'ldap' AND a.domain = $1";
+        let mut missing: BTreeMap<_, _> = self.roles.iter().map(|(account, role)| (account.as_str(), *role)).collect();
+        for row in admin.store.query(sql, &[host.into()]).await? {
+            let account = row.text("account")?;
+            if missing.get(account.as_str()).copied() == Some(&row.text("role")?) {
+                missing.remove(account.as_str());
+            } else {
+                admin
+                    .store
+                    .query("DELETE FROM admin_roles WHERE account = $1 AND source = 'ldap'", &[account.as_str().into()])
+                    .await?;
+                tracing::info!(account, "revoked a role that came from the directory");
+            }
+        }
+        let sql = "INSERT INTO admin_roles (account, role, domain, source) VALUES ($1, $2, $3, 'ldap') ON CONFLICT DO NOTHING RETURNING role";
+        for (account, role) in missing {
+            if !admin
+                .store
+                .query(sql, &[account.into(), role.into(), admin.role_scope(host).unwrap_or_default().into()])
+                .await?
+                .is_empty()
+            {
+                tracing::info!(account, role, "granted a role from the directory");
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Makes a shared group equal to the directory's, or deletes it.
+async fn apply_group(admin: &Admin, host: &str, name: &str, members: Option<&Members<'_>>) -> Result<()> {
+    let group = group_address(host, Some(name)).ok_or_else(|| invalid("the domain is too long to have groups"))?;
+    let Some(members) = members else {
+        return optional(admin.ask(&group, true, Element::new(NAMESPACE, "delete")).await).map(drop);
+    };
+    let shown = optional(admin.ask(&group, true, Element::new(NAMESPACE, "show")).await)?;
+    if shown.is_none() {
+        admin.ask(&group, true, Element::new(NAMESPACE, "create").with("name", name)).await?;
+    }
+    let present: BTreeSet<_> =
+        shown.iter().flat_map(Element::children).filter_map(|member| member.attribute("jid")).collect();
+    let wanted: BTreeSet<_> = members.iter().map(|account| account.as_str()).collect();
+    for (verb, accounts) in
+        [("remove", Vec::from_iter(&present - &wanted)), ("add", Vec::from_iter(&wanted - &present))]
+    {
+        for batch in accounts.chunks(BATCH) {
+            let members = batch.iter().map(|account| Element::new(NAMESPACE, "member").with("jid", account));
+            admin.ask(&group, true, Element::new(NAMESPACE, verb).with_children(members)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Adds the members who have no affiliation, and removes those in `added` who have left the group. Owners, admins and bans stay.
+async fn apply_room(
+    admin: &Admin,
+    room: &str,
+    members: Option<&Members<'_>>,
+    added: &mut BTreeSet<String>,
+) -> Result<()> {
+    let (room, mut affiliations) = (BareJid::parse(room).map_err(|_| missing("such room"))?, BTreeMap::new());
+    for affiliation in [Affiliation::Owner, Affiliation::Admin, Affiliation::Member, Affiliation::Outcast] {
+        let request = muc::Query { items: vec![Item { affiliation: Some(affiliation), ..Item::default() }] };
+        let Some(list) = optional(admin.ask(&room, false, request.to_element()).await)? else {
+            added.clear();
+            return members.map_or(Ok(()), |_| Err(missing("such room; create it first")));
+        };
+        affiliations.extend(
+            muc::Query::parse(&list)?.items.into_iter().filter_map(|item| Some((item.jid?.to_bare(), affiliation))),
+        );
+    }
+    let (none, is_ours) = (Members::new(), |account: &BareJid| added.contains(account.as_str()));
+    let members = members.unwrap_or(&none);
+    let leaving = affiliations
+        .iter()
+        .filter(|(account, has)| **has == Affiliation::Member && is_ours(account) && !members.contains(account));
+    let joining = members.iter().filter(|account| !affiliations.contains_key(**account));
+    let changes: Vec<_> = leaving
+        .map(|(account, _)| (account, Affiliation::None))
+        .chain(joining.map(|account| (*account, Affiliation::Member)))
+        .collect();
+    for batch in changes.chunks(BATCH) {
+        let item = |(account, to): &(&BareJid, _)| Item {
+            affiliation: Some(*to),
+            jid: Some((*account).clone().into()),
+            ..Item::default()
+        };
+        admin.ask(&room, true, muc::Query { items: batch.iter().map(item).collect() }.to_element()).await?;
+        added.extend(batch.iter().map(|(account, _)| account.to_string()));
+    }
+    added.retain(|account| BareJid::parse(account).is_ok_and(|account| members.contains(&account)));
+    Ok(())
+}

@@ -1,0 +1,121 @@
+//! Synchronizes each virtual host with its directory. One router does it per interval, and every step is idempotent.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `accounts` | creates, updates and disables accounts |
+//! | `memberships` | shared groups, roles and room members |
+
+mod accounts;
+mod memberships;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_identity::ldap::{self, Ldap};
+
+use crate::Admin;
+use crate::error::{ErrorKind, Result, invalid};
+use crate::types::{Time, now};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const PROBLEMS_MAX: usize = 20;
+
+/// The outcome of a synchronization.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Report {
+    /// When the last attempt ended.
+    finished: Option<Time>,
+    /// Enabled users in the directory.
+    users: usize,
+    /// Accounts that were created or updated.
+    updated: usize,
+    /// Accounts that have lost their access.
+    disabled: usize,
+    /// Shared groups.
+    groups: usize,
+    /// What has failed.
+    problems: Vec<String>,
+}
+
+impl Report {
+    /// Records a failure, so that the rest can go on.
+    fn note<T>(&mut self, subject: impl std::fmt::Display, outcome: Result<T>) -> Option<T> {
+        if let Some(error) = outcome.as_ref().err().filter(|_| self.problems.len() < PROBLEMS_MAX) {
+            self.problems.push(format!("{subject}: {error}"));
+        }
+        outcome.ok()
+    }
+}
+
+/// What is kept between synchronizations, so that only their own additions are removed again.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct State {
+    pub(crate) report: Report,
+    groups: BTreeSet<String>,
+    rooms: BTreeMap<String, BTreeSet<String>>,
+}
+
+pub(crate) async fn run(admin: Arc<Admin>) {
+    // When each host last asked for the lease.
+    let mut asked = BTreeMap::<String, u64>::new();
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let mut due = Vec::new();
+        for host in admin.hosts_with(ldap::NAME).into_iter().filter(|_| admin.router.feature_level() > 0) {
+            let Ok(settings) = admin.identity_settings(&host) else { continue };
+            let interval = settings.ldap.sync_interval.0;
+            if asked.get(&host).is_none_or(|at| at + interval.as_millis() as u64 / 20 < now()) {
+                asked.insert(host.clone(), now());
+                due.push(synchronize_if_due(&admin, host, interval));
+            }
+        }
+        join_all(due).await;
+    }
+}
+
+async fn synchronize_if_due(admin: &Admin, host: String, interval: Duration) {
+    // The lease is a little shorter than the interval, because it is polled.
+    let seconds = (interval.as_secs() * 9 / 10).max(1);
+    if admin.count(&format!("directory {host} {seconds}"), seconds).await == Ok(1)
+        && let Err(error) = synchronize(admin, &host).await
+    {
+        tracing::debug!(host, %error, "cannot synchronize with the directory; retrying");
+    }
+}
+
+pub(crate) async fn state(admin: &Admin, host: &str) -> Result<State> {
+    let row = admin.store.query("SELECT state FROM directory_state WHERE domain = $1", &[host.into()]).await?.pop();
+    let text = row.map_or_else(|| Ok("{}".into()), |row| row.text("state"))?;
+    serde_json::from_str(&text)
+        .map_err(|error| invalid(format!("the stored state of the directory is corrupt: {error}")))
+}
+
+/// If the directory cannot be read in full, nothing changes.
+pub(crate) async fn synchronize(admin: &Admin, host: &str) -> Result<Report> {
+    let config = admin.identity_settings(host)?.ldap;
+    // Read before the directory, so that a user who is newer than the listing is not taken for a removed one.
+    let links = accounts::links(admin, host).await?;
+    let listing =
+        async { Ldap::new(&config, host)?.list().await }.await.map_err(|cause| ErrorKind::Unavailable.because(cause));
+    let mut state = state(admin, host).await?;
+    let earlier = std::mem::take(&mut state.report);
+    if let Some(listing) = state.report.note("the directory", listing) {
+        let wanted = memberships::Wanted::new(&config, &listing, &mut state.report);
+        let early = if config.create_accounts { listing.users.keys().collect() } else { wanted.accounts() };
+        state.report.users = listing.users.len();
+        accounts::apply(admin, &listing, &links, &early, &mut state.report).await;
+        wanted.apply(admin, host, &mut state).await;
+    }
+    if !state.report.problems.is_empty() && state.report.problems != earlier.problems {
+        tracing::warn!(host, problems = ?state.report.problems, "the directory synchronization is incomplete; run `vesta ctl ldap test`");
+    }
+    state.report.finished = Some(Time(now()));
+    let sql = "INSERT INTO directory_state (domain, state) VALUES ($1, $2) ON CONFLICT (domain) DO UPDATE SET state = excluded.state";
+    admin.store.query(sql, &[host.into(), serde_json::json!(state).to_string().as_str().into()]).await?;
+    Ok(state.report)
+}

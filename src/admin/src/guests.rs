@@ -1,0 +1,47 @@
+//! Removes the guest accounts that no session's end has removed: the guest never bound a resource, or the server was killed.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vesta_wire::administration::AccountAction;
+use vesta_xmpp::BareJid;
+
+use crate::Admin;
+use crate::error::{Result, optional};
+use crate::types::now;
+
+const INTERVAL: Duration = Duration::from_secs(600);
+
+pub(crate) async fn run(admin: Arc<Admin>) {
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        for host in admin.hosts_with("anonymous") {
+            if let Err(error) = sweep(&admin, &host).await {
+                tracing::debug!(host, %error, "cannot remove old guest accounts; retrying later");
+            }
+        }
+    }
+}
+
+async fn sweep(admin: &Admin, host: &str) -> Result<()> {
+    if admin.count(&format!("guests {host}"), INTERVAL.as_secs()).await? > 1 {
+        return Ok(());
+    }
+    let sql = "SELECT a.account FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = 'identity:anonymous' \
+               WHERE a.domain = $1 AND a.created_at < $2";
+    let rows = admin.store.query(sql, &[host.into(), (now() - INTERVAL.as_millis() as u64).into()]).await?;
+    let accounts: BTreeSet<_> = rows.iter().filter_map(|row| BareJid::parse(&row.text("account").ok()?).ok()).collect();
+    for account in &accounts {
+        // The account's own leader answers, so an unreachable router cannot make a guest look offline.
+        let sessions = optional(
+            admin
+                .ask(account, false, vesta_xmpp::Element::new(vesta_engine::admin_requests::NAMESPACE, "devices"))
+                .await,
+        )?;
+        if sessions.is_some_and(|it| it.attribute("sessions") == Some("0")) {
+            optional(admin.act(account, AccountAction::Remove).await)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,128 @@
+//! Ways to log in beyond a password: SASL2 with FAST tokens, OAuth, client certificates, and as a guest.
+//!
+//! ```no_run
+//! # fn example() -> Result<(), vesta_client::Error> {
+//! use vesta_client::Config;
+//! use vesta_client::login::UserAgent;
+//!
+//! let agent = UserAgent { id: "d4565fa7-4d72-4749-b3d3-740edbf87770".into(), software: "Echo".into(), device: "Kitchen".into() };
+//! let config = Config::new("juliet@example.com", "secret")?.with_device(agent);
+//! # Ok(()) }
+//! ```
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use futures_util::future::BoxFuture;
+use vesta_xmpp::Secret;
+use vesta_xmpp::negotiation::initiating::Options;
+pub use vesta_xmpp::negotiation::initiating::SavedToken;
+pub use vesta_xmpp::sasl::login::UserAgent;
+
+use crate::{Config, Error};
+
+/// Keeps a device's FAST token between logins. Store it as carefully as a password.
+pub trait TokenStore: Send + Sync {
+    /// The token that was saved last.
+    fn load(&self) -> Option<SavedToken>;
+
+    /// Replaces the token. This is called before and after each login.
+    fn save(&self, token: Option<SavedToken>);
+}
+
+impl TokenStore for Mutex<Option<SavedToken>> {
+    fn load(&self) -> Option<SavedToken> {
+        self.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn save(&self, token: Option<SavedToken>) {
+        *self.lock().unwrap_or_else(PoisonError::into_inner) = token;
+    }
+}
+
+type AccessTokens = dyn Fn() -> BoxFuture<'static, Result<Secret, Error>> + Send + Sync;
+
+/// A configuration's ways to log in.
+#[derive(Clone, Default)]
+pub(crate) struct Login {
+    options: Options,
+    tokens: Option<Arc<dyn TokenStore>>,
+    access_tokens: Option<Arc<AccessTokens>>,
+}
+
+impl std::fmt::Debug for Login {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.options.fmt(formatter)
+    }
+}
+
+impl Login {
+    /// The options of the next attempt. The token's count grows first, because the server may see the attempt and its answer be lost.
+    pub(crate) async fn next_attempt(&self) -> Result<Options, Error> {
+        let mut options = self.options.clone();
+        options.token = self.tokens.as_ref().and_then(|store| store.load());
+        self.save_token(options.token.clone().map(|token| SavedToken { count: token.count + 1, ..token }));
+        if let Some(source) = &self.access_tokens {
+            match source().await {
+                Ok(token) => options.bearer = Some(token),
+                Err(error) if options.token.is_none() => return Err(error),
+                Err(error) => tracing::debug!(%error, "there is no access token; trying only the FAST token"),
+            }
+        }
+        Ok(options)
+    }
+
+    /// Saves what an attempt has left. `sent` is the token that it began with.
+    pub(crate) fn finish_attempt(&self, sent: Option<&SavedToken>, left: Option<&SavedToken>) {
+        if !sent.zip(left).is_some_and(|(sent, left)| sent.token.secret.matches(left.token.secret.expose())) {
+            self.save_token(left.cloned());
+        }
+    }
+
+    fn save_token(&self, token: Option<SavedToken>) {
+        if let Some(store) = &self.tokens {
+            store.save(token);
+        }
+    }
+}
+
+impl Config {
+    /// Identifies this installation, and logs in with SASL2, Bind 2 and FAST where the server offers them. A reconnection then takes
+    /// one round trip after TLS. The server chooses the resource, which begins with [`Config::resource`].
+    #[must_use]
+    pub fn with_device(mut self, agent: UserAgent) -> Self {
+        self.known.login.options.agent = Some(agent);
+        self.known.login.tokens.get_or_insert_with(|| Arc::new(Mutex::new(None)));
+        self
+    }
+
+    /// Keeps the device's FAST token in `store` instead of in memory, so that a later run needs no password.
+    #[must_use]
+    pub fn with_token_store(mut self, store: Arc<dyn TokenStore>) -> Self {
+        self.known.login.tokens = Some(store);
+        self
+    }
+
+    /// Logs in with OAUTHBEARER instead of the password. `source` is asked for a valid access token at each login.
+    #[must_use]
+    pub fn with_access_token<F>(mut self, source: impl Fn() -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<Secret, Error>> + Send + 'static,
+    {
+        self.known.login.access_tokens = Some(Arc::new(move || Box::pin(source())));
+        self
+    }
+
+    /// Logs in with EXTERNAL, using the client certificate in `tls`, which also says whom to trust.
+    #[must_use]
+    pub fn with_client_certificate(mut self, tls: Arc<rustls::ClientConfig>) -> Self {
+        self.known.login.options.certificate = true;
+        self.with_trust(crate::Trust::Custom(tls))
+    }
+
+    /// Logs in as a guest of the account's domain (ANONYMOUS). The server chooses the address.
+    #[must_use]
+    pub fn anonymous(mut self) -> Self {
+        self.known.login.options.anonymous = true;
+        self
+    }
+}

@@ -1,0 +1,32 @@
+//! Tells public IP addresses from loopback, private and reserved ones (T47).
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+
+const RESERVED: [&str; 14] = [
+    "0.0.0.0/8",
+    "10.0.0.0/8",
+    "100.64.0.0/10",
+    "127.0.0.0/8",
+    "169.254.0.0/16",
+    "172.16.0.0/12",
+    "192.0.0.0/24",
+    "192.168.0.0/16",
+    "198.18.0.0/15",
+    "224.0.0.0/3",
+    "::/96",
+    "64:ff9b:1::/48",
+    "fc00::/7",
+    "fe00::/7",
+];
+
+/// Whether an address is on the public Internet.
+pub fn is_public(address: IpAddr) -> bool {
+    let address = match address.to_canonical() {
+        // NAT64 reaches the IPv4 address in the last 32 bits.
+        IpAddr::V6(v6) if v6.segments()[..6] == [0x64, 0xff9b, 0, 0, 0, 0] => IpAddr::V4((v6.to_bits() as u32).into()),
+        other => other,
+    };
+    !RESERVED.iter().any(|range| range.parse::<IpNet>().is_ok_and(|range| range.contains(&address)))
+}

@@ -1,0 +1,117 @@
+//! The HTTP client for outbound requests (T47). It follows no redirect, uses no proxy, limits time and size, and connects to a
+//! private address only where that is allowed. The check is part of name resolution, so the checked address is the one in use.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ipnet::IpNet;
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::{Method, RequestBuilder, StatusCode};
+use url::{Host, Url};
+
+use crate::address::is_public;
+
+/// Which private addresses may be reached.
+#[derive(Clone, Debug, Default)]
+pub struct Allowed {
+    /// These ranges.
+    pub ranges: Vec<IpNet>,
+    /// Any address of this host, as a URL writes it.
+    pub host: Option<String>,
+}
+
+impl Allowed {
+    /// Checks one address of a host.
+    ///
+    /// # Errors
+    /// It is private and not allowed.
+    pub fn check(&self, host: &str, address: IpAddr) -> Result<(), String> {
+        let is_allowed = self.host.as_deref() == Some(host)
+            || self.ranges.iter().any(|range| range.contains(&address.to_canonical()));
+        if is_allowed || is_public(address) {
+            Ok(())
+        } else {
+            Err(format!("{address} is a private address, which is not allowed"))
+        }
+    }
+
+    /// Checks a URL whose host is an IP address. A name is checked when it is resolved.
+    ///
+    /// # Errors
+    /// See [`Allowed::check`].
+    pub fn check_url(&self, url: &Url) -> Result<(), String> {
+        match url.host() {
+            Some(Host::Ipv4(address)) => self.check(url.host_str().unwrap_or_default(), address.into()),
+            Some(Host::Ipv6(address)) => self.check(url.host_str().unwrap_or_default(), address.into()),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Resolve for Allowed {
+    fn resolve(&self, name: Name) -> Resolving {
+        let allowed = self.clone();
+        Box::pin(async move {
+            let addresses: Vec<SocketAddr> = tokio::net::lookup_host((name.as_str(), 0)).await?.collect();
+            addresses.iter().try_for_each(|address| allowed.check(name.as_str(), address.ip()))?;
+            Ok(Box::new(addresses.into_iter()) as Addrs)
+        })
+    }
+}
+
+/// The client. Clones share their connections.
+#[derive(Clone, Debug)]
+pub struct Client {
+    inner: reqwest::Client,
+    allowed: Arc<Allowed>,
+}
+
+impl Client {
+    /// A client whose requests take at most `timeout`. `ca` replaces the system's CAs.
+    ///
+    /// # Errors
+    /// `ca` is unusable.
+    pub fn new(allowed: Allowed, ca: Option<&Path>, timeout: Duration) -> Result<Self, String> {
+        let inner = reqwest::Client::builder()
+            .tls_backend_preconfigured(crate::tls::client_config(ca)?)
+            .dns_resolver(allowed.clone())
+            .redirect(reqwest::redirect::Policy::none())
+            .no_proxy()
+            .timeout(timeout)
+            .user_agent("Vesta");
+        Ok(Self { inner: inner.build().map_err(|error| describe(&error))?, allowed: Arc::new(allowed) })
+    }
+
+    /// Begins a request.
+    ///
+    /// # Errors
+    /// The URL is invalid, or names a private address.
+    pub fn request(&self, method: Method, url: &str) -> Result<RequestBuilder, String> {
+        let url = Url::parse(url).map_err(|error| format!("{url:?} is not a URL: {error}"))?;
+        self.allowed.check_url(&url)?;
+        Ok(self.inner.request(method, url))
+    }
+}
+
+/// Sends a request, and returns the status and the body.
+///
+/// # Errors
+/// The request fails, or the body is larger than `bytes_max`.
+pub async fn send(request: RequestBuilder, bytes_max: usize) -> Result<(StatusCode, Vec<u8>), String> {
+    let failed = |error: reqwest::Error| describe(&error.without_url());
+    let (mut response, mut body) = (request.send().await.map_err(failed)?, Vec::new());
+    while let Some(chunk) = response.chunk().await.map_err(failed)? {
+        if body.len() + chunk.len() > bytes_max {
+            return Err(format!("the response is larger than {bytes_max} bytes"));
+        }
+        body.extend_from_slice(&chunk);
+    }
+    Ok((response.status(), body))
+}
+
+/// An error's root cause.
+pub fn describe(error: &(dyn std::error::Error + 'static)) -> String {
+    std::iter::successors(Some(error), |error| error.source()).last().unwrap_or(error).to_string()
+}

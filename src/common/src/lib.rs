@@ -1,0 +1,15 @@
+//! What the parts of the server that talk to other systems share.
+//!
+//! | module | subject |
+//! |---|---|
+//! | [`quantity`] | durations and sizes in the configuration |
+//! | [`secret`] | secrets in the configuration, and files that hold them |
+//! | [`address`] | which IP addresses are public |
+//! | [`tls`] | trust for outbound TLS |
+//! | [`http`] | the HTTP client for outbound requests |
+
+pub mod address;
+pub mod http;
+pub mod quantity;
+pub mod secret;
+pub mod tls;

@@ -1,0 +1,49 @@
+//! Secrets that the configuration holds itself or names a file for. No error shows a secret.
+
+use std::io::Read;
+use std::path::Path;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The largest file that is accepted as a secret.
+const BYTES_MAX: u64 = 64 * 1024;
+
+/// Text that `Debug` hides.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(transparent)]
+#[schemars(inline)]
+pub struct Hidden(pub String);
+
+impl std::fmt::Debug for Hidden {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("(hidden)")
+    }
+}
+
+/// A file's text, without a byte order mark and without line breaks at its end.
+///
+/// # Errors
+/// The file is unreadable, empty, larger than 64 KiB or not UTF-8.
+pub fn read(path: &Path) -> Result<String, String> {
+    let invalid = |reason: &dyn std::fmt::Display| format!("{}: {reason}", path.display());
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| invalid(&error))? as u64 > BYTES_MAX {
+        return Err(invalid(&"the file is larger than 64 KiB"));
+    }
+    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    let text = text.ok_or_else(|| invalid(&"the file is not UTF-8 text"))?;
+    match text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']) {
+        "" => Err(invalid(&"the file is empty")),
+        secret => Ok(secret.to_owned()),
+    }
+}
+
+/// The current content of `file` if there is one, and otherwise `value` unless it is empty.
+///
+/// # Errors
+/// See [`read`].
+pub fn resolve(value: Option<&Hidden>, file: Option<&Path>) -> Result<Option<String>, String> {
+    Ok(file.map(read).transpose()?.or_else(|| value.map(|value| value.0.clone())).filter(|secret| !secret.is_empty()))
+}

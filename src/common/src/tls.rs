@@ -1,0 +1,41 @@
+//! Trust for outbound TLS.
+
+use std::path::Path;
+use std::sync::{Arc, LazyLock};
+
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::{ClientConfig, RootCertStore};
+
+static SYSTEM: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    Arc::new(roots)
+});
+
+/// A client configuration that trusts the CAs in a PEM file, or without one those of the system.
+///
+/// # Errors
+/// The file is unreadable, or has no usable certificate.
+pub fn client_config(ca: Option<&Path>) -> Result<ClientConfig, String> {
+    let roots = ca.map_or_else(|| Ok(SYSTEM.clone()), load)?;
+    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
+    Ok(builder
+        .with_safe_default_protocol_versions()
+        .map_err(|error| error.to_string())?
+        .with_root_certificates(roots)
+        .with_no_client_auth())
+}
+
+fn load(path: &Path) -> Result<Arc<RootCertStore>, String> {
+    let (bytes, mut roots) =
+        (std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?, RootCertStore::empty());
+    roots.add_parsable_certificates(
+        CertificateDer::pem_slice_iter(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes)).flatten(),
+    );
+    // Windows exports a CA as DER.
+    if roots.is_empty() && roots.add(CertificateDer::from(bytes)).is_err() {
+        return Err(format!("{}: the file holds no certificate", path.display()));
+    }
+    Ok(Arc::new(roots))
+}

@@ -1,0 +1,194 @@
+//! The steps of a login that need a router: verification, and binding or resumption.
+
+use bytes::Bytes;
+use rustls::{NamedGroup, ProtocolVersion};
+use tokio::time::sleep;
+use vesta_telemetry::{Sampling, Span, Trace};
+use vesta_wire::attach::StreamDetails;
+use vesta_xmpp::client_state::ClientState;
+use vesta_xmpp::management::{Command, Refusal};
+use vesta_xmpp::negotiation::receiving::{Channel, Event, Input, Resumed};
+use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
+use vesta_xmpp::sasl::{Question, SaslCondition};
+use vesta_xmpp::scan::Item;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, Element, FullJid, StanzaError, StreamError, ns};
+
+use super::{Negotiation, Over, crowded};
+use crate::connection::transport::Transport;
+use crate::connection::turns::{Crowded, Step};
+use crate::metrics::ResultLabel;
+
+/// The telemetry of a login, from the client's first SASL element to its session.
+#[derive(Debug, Default)]
+pub(super) struct Login {
+    trace: Trace,
+    /// Why the last authentication failed.
+    denied: Option<SaslCondition>,
+    is_resumed: bool,
+}
+
+impl Negotiation {
+    /// Tells the machine about the TLS connection, and the accounts that its client certificate proves.
+    pub(super) fn set_channel(&mut self, certified: Vec<BareJid>) {
+        let (tls, mut channel) = (self.transport.as_ref().and_then(Transport::tls), Channel::default());
+        let group = tls.and_then(|tls| tls.negotiated_key_exchange_group()).map(|group| group.name());
+        channel.is_tls13 = tls.is_some_and(|tls| tls.protocol_version() == Some(ProtocolVersion::TLSv1_3));
+        channel.is_post_quantum = matches!(group, Some(NamedGroup::X25519MLKEM768 | NamedGroup::secp256r1MLKEM768));
+        channel.certified = certified;
+        self.machine.set_channel(channel);
+    }
+
+    /// [`StreamDetails::login`].
+    fn describe_login(&self) -> Bytes {
+        let tls = self.transport.as_ref().and_then(Transport::tls);
+        let version =
+            tls.map_or("", |tls| if tls.protocol_version() == Some(ProtocolVersion::TLSv1_3) { "1.3" } else { "1.2" });
+        let group = tls.and_then(|tls| tls.negotiated_key_exchange_group()?.name().as_str()).unwrap_or_default();
+        [self.machine.mechanism(), version, group, self.machine.device().unwrap_or_default()].join(" ").into()
+    }
+
+    pub(super) async fn verify(&mut self, attempt: Box<Attempt>) -> Result<Verdict, Over> {
+        self.flush().await?;
+        let account = attempt.account.clone();
+        if !matches!(attempt.credential, Credential::Question(Question::Salt { .. })) {
+            // Before the request, so that right and wrong guesses wait alike (T11).
+            let delay = self.admitted.delay(&account).await;
+            if !delay.is_zero() {
+                sleep(delay).await;
+            }
+        }
+        if self.login.trace.sampling != Sampling::OnDemand {
+            self.login.trace = self.login.trace.involving(account.as_str());
+        }
+        let verdict = match self.enter(Step::Authenticate).await {
+            Ok(()) => {
+                let verdict = self.shared.uplink.verify(attempt, self.machine.policy().scram, self.login.trace);
+                self.shared.turns.work(Step::Authenticate, verdict).await
+            }
+            Err(crowded) => Err(crowded),
+        };
+        let verdict = verdict.unwrap_or(Verdict::Denied(SaslCondition::TemporaryAuthFailure));
+        self.login.denied = if let Verdict::Denied(condition) = verdict { Some(condition) } else { None };
+        let result = match &verdict {
+            Verdict::Salt { .. } => return Ok(verdict),
+            Verdict::Granted(grant) => {
+                self.authenticated = true;
+                self.admitted.succeeded(&grant.account).await;
+                ResultLabel::Success
+            }
+            Verdict::Denied(SaslCondition::TemporaryAuthFailure) | Verdict::Redirect(_) => ResultLabel::Unavailable,
+            Verdict::Denied(_) => {
+                self.admitted.failed(&account).await;
+                ResultLabel::Failure
+            }
+        };
+        self.shared.metrics.authentication(result);
+        Ok(verdict)
+    }
+
+    pub(super) async fn bind(
+        &mut self,
+        account: BareJid,
+        resource: Option<String>,
+        flags: Vec<u16>,
+    ) -> Result<Result<FullJid, StanzaError>, Over> {
+        self.flush().await?;
+        let details = StreamDetails { login: self.describe_login(), flags };
+        let bound = self.shared.uplink.bind(account, resource, self.stream, details, self.login.trace);
+        let bound = self.unless_gone(self.shared.turns.work(Step::Bind, bound)).await?;
+        let bound = bound.map_err(|Crowded| Over::Failed(crowded()))?;
+        Ok(bound.map(|handle| self.bound.insert(handle).session().jid.clone()))
+    }
+
+    /// Binds a resource and enables the features that the client has asked for (XEP-0386). Unknown requests are ignored.
+    pub(super) async fn bind_inline(
+        &mut self,
+        account: BareJid,
+        resource: String,
+        requests: &[Element],
+    ) -> Result<Input, Over> {
+        let enabled = requests.iter().filter(|it| {
+            it.name() == "enable" && self.machine.policy().bind_features.iter().any(|name| name == it.namespace())
+        });
+        let mut flags: Vec<_> =
+            enabled.filter_map(|request| self.shared.bind_flags.load().get(request.namespace()).copied()).collect();
+        flags.sort_unstable();
+        flags.dedup();
+        let jid = match self.bind(account, Some(resource), flags).await? {
+            Ok(jid) => jid,
+            Err(error) => return Ok(Input::Bound(Err(error))),
+        };
+        let (session, mut responses) = (self.bound.as_ref().ok_or(Over::Lost)?.session(), Vec::new());
+        if let Some(Command::Enable { resume, max }) =
+            requests.iter().find_map(|request| Command::read(request).ok().flatten())
+        {
+            responses.push(self.unless_gone(session.enable_inline(resume, max, &self.shared.resumption)).await?);
+        }
+        if let Some(state) =
+            requests.iter().filter(|request| request.namespace() == ns::CLIENT_STATE).find_map(ClientState::read)
+        {
+            session.set_client_state(state);
+        }
+        Ok(Input::Bound(Ok((jid, responses))))
+    }
+
+    pub(super) async fn resume(&mut self, account: BareJid, previous: &str, handled: u32) -> Result<Event, Over> {
+        self.flush().await?;
+        let span = Span::child_of(self.login.trace);
+        let resumed = self.shared.uplink.resume(account.clone(), previous, handled, self.stream, self.describe_login());
+        let resumed = self.unless_gone(self.shared.turns.work(Step::Resume, resumed)).await?;
+        self.login.is_resumed = matches!(resumed, Ok(Ok(_)));
+        span.end("resume", (!self.login.is_resumed).then_some("refused"), &[]);
+        // Told by `<failed/>`, the client would give its session up.
+        let resumed = match resumed {
+            Err(Crowded) => {
+                self.shared.metrics.resumption_refused(&account, "overloaded");
+                return Err(Over::Failed(crowded()));
+            }
+            Ok(Err(Refusal::Failed { condition: Condition::ResourceConstraint, .. })) => {
+                let text = "This session can't be resumed just now. Try again soon.";
+                return Err(Over::Failed(StreamError::new(StreamCondition::ResourceConstraint).with_text(text)));
+            }
+            Ok(resumed) => resumed,
+        };
+        Ok(Event::Resumed(resumed.map(|(handle, handled)| {
+            let jid = handle.session().jid.clone();
+            self.bound = Some(handle);
+            Resumed { jid, handled }
+        })))
+    }
+
+    /// Waits for a session, unless the client goes meanwhile: it may have one over another stream by now, which this one would end.
+    async fn unless_gone<T>(&self, session: impl Future<Output = T>) -> Result<T, Over> {
+        let transport = self.transport.as_ref().ok_or(Over::Lost)?;
+        tokio::select! {
+            biased;
+            session = session => Ok(session),
+            () = transport.closed() => Err(Over::Lost),
+        }
+    }
+
+    /// Begins the login's trace at the first SASL element.
+    pub(super) fn trace_login(&mut self, event: &Event) {
+        let is_first = |element: &Element| element.is(ns::SASL, "auth") || element.is(ns::SASL2, "authenticate");
+        if !self.login.trace.is_some() && matches!(event, Event::Item(Item::Element(element)) if is_first(element)) {
+            self.login.trace = Trace::begin();
+        }
+    }
+
+    pub(super) fn trace_outcome(&self, outcome: &Result<(), Over>) {
+        let Login { trace, denied, is_resumed } = self.login;
+        let outcome = match (outcome, denied) {
+            (Ok(()), _) if is_resumed => "resumed",
+            (Ok(()), _) => "bound",
+            (Err(_), Some(condition)) => condition.name(),
+            (Err(Over::Lost | Over::Said), None) => "abandoned",
+            (Err(Over::Failed(error)), None) => error.condition.name(),
+        };
+        if trace.is_some() {
+            self.shared.metrics.login(trace, self.machine.mechanism(), outcome);
+        }
+    }
+}

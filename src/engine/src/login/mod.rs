@@ -1,0 +1,26 @@
+//! Logins. An attempt is verified outside the account's queue, so that a slow provider delays no stanza. What a login changes then
+//! happens in the account's event.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `provider` | the [`Authenticator`] port, and a host's [`Policy`] |
+//! | `verification` | the first step: who the client is |
+//! | `internal` | the stored verifiers as a provider |
+//! | `admission` | the second step: locks, new accounts, devices, upgrades |
+//! | `identity` | an account's link to an external provider |
+//! | `devices` | an account's clients, and their FAST tokens |
+
+pub(crate) mod admission;
+pub(crate) mod devices;
+pub(crate) mod identity;
+pub(crate) mod internal;
+mod provider;
+#[cfg(test)]
+mod tests;
+pub(crate) mod verification;
+
+pub use devices::{Device, SessionLogin};
+pub use identity::{Identity, identity_key};
+pub use internal::verify_password;
+pub use provider::{Authenticator, Outcome, PasswordRules, Policy, Provider};
+pub use verification::{Verification, Verified};

@@ -1,0 +1,190 @@
+//! The table `[authentication.ldap]`.
+
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_common::quantity::Period;
+use vesta_common::secret::Hidden;
+use vesta_xmpp::BareJid;
+
+use crate::Roles;
+
+/// An LDAP directory or Active Directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schemars(rename = "Ldap")]
+pub struct Config {
+    /// The servers, in order of preference: `ldaps://dc1.example.com` or `ldap://ldap.example.com:389`.
+    pub urls: Vec<String>,
+    /// Uses StartTLS on `ldap://` connections. `false` sends passwords in plaintext.
+    pub starttls: bool,
+    /// File with the CAs of the servers' certificates. Default: the system's CAs.
+    pub ca_file: Option<PathBuf>,
+    /// The DN of the service account that searches. Active Directory also takes `user@domain`. Default: search anonymously.
+    pub bind_dn: String,
+    /// The service account's password. Only routers need it.
+    pub bind_password: Option<Hidden>,
+    /// File that contains the password, instead of `bind_password`. It is read for each new connection.
+    pub bind_password_file: Option<PathBuf>,
+    /// The DN below which users are searched.
+    pub base_dn: String,
+    /// The entries that are users. For Active Directory: `(&(objectCategory=person)(objectClass=user))`.
+    pub user_filter: String,
+    /// The attribute with the user name: `uid`, or for Active Directory `sAMAccountName` or `userPrincipalName`.
+    pub username_attribute: String,
+    /// What follows the user name in that attribute. Default: `@` and the virtual host for `userPrincipalName` and `mail`, and
+    /// otherwise nothing.
+    pub username_suffix: Option<String>,
+    /// The DN below which groups are searched. Default: `base_dn`.
+    pub group_base_dn: Option<String>,
+    /// The entries that are groups. Their `cn` is their name, and `member`, `uniqueMember` or `memberUid` lists their members.
+    pub group_filter: String,
+    /// The groups that appear in their members' rosters. `"*"` means all.
+    pub shared_groups: Vec<String>,
+    /// Makes groups the members of existing rooms. Each entry is `ROOM=GROUP`, such as `"sales@rooms.example.com=Sales"`.
+    pub room_members: Vec<String>,
+    /// Creates the accounts of all users, so that they can be found and get messages before their first login. Otherwise only the
+    /// members of the groups named here are created early.
+    pub create_accounts: bool,
+    /// How often groups, roles and profiles are read. A user who is disabled or removed loses their sessions within this time, plus
+    /// the time to read the directory.
+    pub sync_interval: Period,
+    /// Timeout for connecting, and for each request.
+    pub timeout: Period,
+    /// Logins that one router checks at a time. Each uses two connections, which are kept.
+    pub pool_size: usize,
+    /// Entries per page when the directory is listed.
+    pub page_size: u16,
+    /// The groups whose members have each role in the console.
+    pub roles: Roles,
+    /// The attributes that fill vCards. The first one that an entry has is used, and an empty list leaves the field to the user.
+    pub vcard: Attributes,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            urls: Vec::new(),
+            starttls: true,
+            ca_file: None,
+            bind_dn: String::new(),
+            bind_password: None,
+            bind_password_file: None,
+            base_dn: String::new(),
+            user_filter: "(objectClass=person)".into(),
+            username_attribute: "uid".into(),
+            username_suffix: None,
+            group_base_dn: None,
+            group_filter: "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=posixGroup)(objectClass=group))".into(),
+            shared_groups: Vec::new(),
+            room_members: Vec::new(),
+            create_accounts: false,
+            sync_interval: Period::seconds(300),
+            timeout: Period::seconds(5),
+            pool_size: 8,
+            page_size: 500,
+            roles: Roles::default(),
+            vcard: Attributes::default(),
+        }
+    }
+}
+
+/// The attributes of each vCard field.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Attributes {
+    /// The full name.
+    pub name: Vec<String>,
+    /// The given name.
+    pub given_name: Vec<String>,
+    /// The family name.
+    pub family_name: Vec<String>,
+    /// The email address.
+    pub email: Vec<String>,
+    /// The telephone number.
+    pub phone: Vec<String>,
+    /// The organisation.
+    pub organisation: Vec<String>,
+    /// The job title.
+    pub title: Vec<String>,
+}
+
+impl Default for Attributes {
+    fn default() -> Self {
+        let [name, given_name, family_name, email, phone, organisation, title] =
+            ["displayName cn", "givenName", "sn", "mail", "telephoneNumber", "company o", "title"]
+                .map(|names| names.split(' ').map(Into::into).collect());
+        Self { name, given_name, family_name, email, phone, organisation, title }
+    }
+}
+
+impl Attributes {
+    /// Each mapped field's path in the vCard, with its attributes.
+    pub(super) fn fields(&self) -> impl Iterator<Item = (&'static str, &[String])> {
+        let paths = ["FN", "N/GIVEN", "N/FAMILY", "EMAIL/USERID", "TEL/NUMBER", "ORG/ORGNAME", "TITLE"];
+        let lists = [
+            &self.name,
+            &self.given_name,
+            &self.family_name,
+            &self.email,
+            &self.phone,
+            &self.organisation,
+            &self.title,
+        ];
+        paths.into_iter().zip(lists.map(Vec::as_slice)).filter(|(_, attributes)| !attributes.is_empty())
+    }
+}
+
+impl Config {
+    /// Checks the values.
+    ///
+    /// # Errors
+    /// The first wrong key, and what it should be.
+    pub fn validate(&self) -> Result<(), String> {
+        let is_server = |text: &String| {
+            url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "ldap" | "ldaps") && url.has_host())
+        };
+        let is_filter = |filter: &str| ldap3::parse_filter(parenthesized(filter)).is_ok();
+        let is_attribute = |name: &str| {
+            !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '-' || it == '.')
+        };
+        let rules = [
+            (
+                !self.urls.is_empty() && self.urls.iter().all(is_server),
+                "urls must list servers such as \"ldaps://ldap.example.com\"",
+            ),
+            (self.base_dn.contains('='), "base_dn must be a DN such as \"dc=example,dc=com\""),
+            (is_filter(&self.user_filter), "user_filter must be an LDAP filter such as \"(objectClass=person)\""),
+            (is_filter(&self.group_filter), "group_filter must be an LDAP filter such as \"(objectClass=group)\""),
+            (is_attribute(&self.username_attribute), "username_attribute must be an attribute's name, such as \"uid\""),
+            (
+                self.rooms().count() == self.room_members.len(),
+                "each entry of room_members must look like \"sales@rooms.example.com=Sales\"",
+            ),
+            (
+                self.sync_interval.0.as_secs() > 0 && !self.timeout.0.is_zero(),
+                "sync_interval must be at least 1s, and timeout above 0",
+            ),
+            (
+                (1..=1024).contains(&self.pool_size) && self.page_size > 0,
+                "pool_size must be 1 to 1024, and page_size above 0",
+            ),
+        ];
+        rules.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, rule)| Err(rule.into()))
+    }
+
+    /// Each entry of `room_members`, as a room and a group.
+    pub fn rooms(&self) -> impl Iterator<Item = (BareJid, &str)> {
+        self.room_members.iter().filter_map(|entry| {
+            let (room, group) = entry.split_at(entry.find('@').and_then(|at| Some(at + entry[at..].find('=')?))?);
+            Some((BareJid::parse(room.trim()).ok()?, group[1..].trim()))
+        })
+    }
+}
+
+/// People often leave out a filter's outer parentheses.
+pub(super) fn parenthesized(filter: &str) -> String {
+    let filter = filter.trim();
+    if filter.starts_with('(') { filter.into() } else { format!("({filter})") }
+}

@@ -1,0 +1,89 @@
+//! Reads users out of directory entries.
+
+use ldap3::SearchEntry;
+use vesta_engine::login::Identity;
+use vesta_xmpp::{BareJid, Jid};
+
+use super::Ldap;
+use crate::field_text;
+
+/// Attributes that change with the password: Active Directory's, OpenLDAP's ppolicy, and shadow accounts.
+const PASSWORD_STAMPS: [&str; 3] = ["pwdLastSet", "pwdChangedTime", "shadowLastChange"];
+const STATES: [&str; 4] = ["userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"];
+/// The bit ACCOUNTDISABLE of `userAccountControl`.
+const DISABLED: u64 = 2;
+/// From 1601, where Windows' clock begins, to 1970.
+const WINDOWS_EPOCH_SECONDS: u64 = 11_644_473_600;
+
+/// A user in the directory.
+#[derive(Clone, Debug)]
+pub struct User {
+    /// The entry's DN.
+    pub dn: String,
+    /// The account and its profile.
+    pub identity: Identity,
+    /// Whether the directory has disabled the user.
+    pub is_disabled: bool,
+}
+
+/// An attribute's values. Servers spell its name in their own letter case.
+pub(super) fn values<'a>(entry: &'a SearchEntry, attribute: &str) -> &'a [String] {
+    entry.attrs.iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute)).map_or(&[], |(_, values)| values)
+}
+
+fn first<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a str> {
+    values(entry, attribute).first().map(String::as_str)
+}
+
+/// A lockout after failed guesses does not count, or a stranger could end anyone's sessions.
+fn is_disabled(entry: &SearchEntry) -> bool {
+    let number = |attribute| first(entry, attribute).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
+    let now = jsonwebtoken::get_current_timestamp() + WINDOWS_EPOCH_SECONDS;
+    number("userAccountControl") & DISABLED != 0
+        || (1..now).contains(&(number("accountExpires") / 10_000_000))
+        || first(entry, "nsAccountLock").is_some_and(|value| value.eq_ignore_ascii_case("true"))
+        || first(entry, "pwdAccountLockedTime") == Some("000001010000Z")
+}
+
+impl Ldap {
+    /// The attributes that [`Ldap::users_in`] needs.
+    pub(super) fn user_attributes(&self) -> Vec<String> {
+        let profile =
+            self.config.vcard.fields().flat_map(|(_, attributes)| attributes).chain([&self.config.username_attribute]);
+        profile.cloned().chain(PASSWORD_STAMPS.into_iter().chain(STATES).map(Into::into)).collect()
+    }
+
+    /// The account that a value of the user name attribute stands for.
+    pub(super) fn account_of(&self, value: &str) -> Option<BareJid> {
+        let (name, suffix) = value.split_at_checked(value.len().checked_sub(self.suffix.len())?)?;
+        Jid::from_parts(Some(name), &self.host, None)
+            .ok()
+            .filter(|_| suffix.eq_ignore_ascii_case(&self.suffix))?
+            .as_bare()
+    }
+
+    /// One user for each of the entry's names that is a valid localpart.
+    pub(super) fn users_in(&self, entry: &SearchEntry) -> Vec<User> {
+        let field = |(path, attributes): (&str, &[String])| {
+            (
+                path.to_owned(),
+                field_text(attributes.iter().find_map(|attribute| first(entry, attribute)).unwrap_or_default()),
+            )
+        };
+        let user = |account| {
+            let password_stamp =
+                field_text(PASSWORD_STAMPS.iter().find_map(|attribute| first(entry, attribute)).unwrap_or_default());
+            let identity = Identity {
+                password_stamp,
+                profile: self.config.vcard.fields().map(field).collect(),
+                ..Identity::new(super::NAME, account)
+            };
+            User { dn: entry.dn.clone(), identity, is_disabled: is_disabled(entry) }
+        };
+        values(entry, &self.config.username_attribute)
+            .iter()
+            .filter_map(|value| self.account_of(value))
+            .map(user)
+            .collect()
+    }
+}

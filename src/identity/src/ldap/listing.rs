@@ -1,0 +1,195 @@
+//! Lists all users and groups, page by page. Nested groups are resolved in memory.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
+use ldap3::{LdapError, Scope, SearchEntry};
+use vesta_xmpp::BareJid;
+
+use super::config::parenthesized;
+use super::entry::values;
+use super::pool::Purpose;
+use super::{Ldap, User};
+
+/// The most entries of one listing (P7).
+const ENTRIES_MAX: usize = 1_000_000;
+
+/// The directory's content.
+#[derive(Debug, Default)]
+pub struct Listing {
+    /// The users who may log in.
+    pub users: BTreeMap<BareJid, User>,
+    /// Entries that are disabled, have no valid user name, or share one.
+    pub skipped: usize,
+    groups: Vec<Group>,
+    users_by_dn: HashMap<String, BareJid>,
+    groups_by_dn: HashMap<String, usize>,
+}
+
+#[derive(Debug)]
+struct Group {
+    name: String,
+    /// Normalized DNs.
+    members: Vec<String>,
+    /// From `memberUid`.
+    accounts: Vec<BareJid>,
+}
+
+/// Removes the differences in letter case and spacing between two spellings of a DN.
+fn normalize(dn: &str) -> String {
+    let dn = dn.to_lowercase().replace("\\2c", "\\,");
+    let parts = dn.split(',').map(|part| part.split('=').map(str::trim).collect::<Vec<_>>().join("="));
+    parts.collect::<Vec<_>>().join(",")
+}
+
+impl Listing {
+    /// The names of all groups.
+    pub fn group_names(&self) -> BTreeSet<&str> {
+        self.groups.iter().map(|group| group.name.as_str()).collect()
+    }
+
+    /// The enabled members of a group and of the groups nested in it. `name` is its `cn` or its DN.
+    ///
+    /// # Errors
+    /// No group or several groups have that name.
+    pub fn members(&self, name: &str) -> Result<BTreeSet<&BareJid>, String> {
+        let lower = name.to_lowercase();
+        let named = (0..self.groups.len()).filter(|index| self.groups[*index].name.to_lowercase() == lower);
+        let mut open: Vec<_> =
+            self.groups_by_dn.get(&normalize(name)).map_or_else(|| named.collect(), |index| vec![*index]);
+        match open.len() {
+            0 => return Err(format!("the directory has no group {name:?}")),
+            1 => {}
+            _ => return Err(format!("several groups are called {name:?}; name one by its DN")),
+        }
+        let (mut seen, mut members) = (HashSet::new(), BTreeSet::new());
+        while let Some(index) = open.pop() {
+            if seen.insert(index) {
+                let group = &self.groups[index];
+                open.extend(group.members.iter().filter_map(|dn| self.groups_by_dn.get(dn)));
+                members.extend(group.members.iter().filter_map(|dn| self.users_by_dn.get(dn)).chain(&group.accounts));
+            }
+        }
+        members.retain(|account| self.users.contains_key(*account));
+        Ok(members)
+    }
+
+    /// The `cn` of the group with this name or DN.
+    pub fn display_name<'a>(&'a self, name: &'a str) -> &'a str {
+        self.groups_by_dn.get(&normalize(name)).map_or(name, |index| &self.groups[*index].name)
+    }
+}
+
+impl Ldap {
+    /// Reads the whole directory. An incomplete listing is an error, because a missing user would be taken for a removed one.
+    ///
+    /// # Errors
+    /// No server has answered in full.
+    pub async fn list(&self) -> Result<Listing, String> {
+        self.pool.run(Purpose::Search, |ldap| self.read(ldap)).await
+    }
+
+    async fn read(&self, mut ldap: ldap3::Ldap) -> Result<Listing, LdapError> {
+        let (config, mut listing, mut ambiguous) = (&self.config, Listing::default(), Vec::new());
+        self.search_all(&mut ldap, &config.base_dn, &config.user_filter, self.user_attributes(), |entry| {
+            let users = self.users_in(&entry);
+            listing.skipped += usize::from(users.iter().all(|user| user.is_disabled));
+            for user in users.into_iter().filter(|user| !user.is_disabled) {
+                listing.users_by_dn.entry(normalize(&user.dn)).or_insert_with(|| user.identity.account.clone());
+                ambiguous.extend(
+                    listing.users.insert(user.identity.account.clone(), user).map(|other| other.identity.account),
+                );
+            }
+        })
+        .await?;
+        listing.skipped += ambiguous.iter().filter_map(|account| listing.users.remove(account)).count();
+        let (mut entries, attributes) =
+            (Vec::new(), ["cn", "member", "uniqueMember", "memberUid"].map(String::from).to_vec());
+        self.search_all(
+            &mut ldap,
+            config.group_base_dn.as_ref().unwrap_or(&config.base_dn),
+            &config.group_filter,
+            attributes,
+            |entry| entries.push(entry),
+        )
+        .await?;
+        for entry in entries {
+            let mut members = self.ranged_members(&mut ldap, &entry).await?;
+            members.extend(["member", "uniqueMember"].iter().flat_map(|attribute| values(&entry, attribute)).cloned());
+            let accounts = values(&entry, "memberUid")
+                .iter()
+                .filter_map(|name| self.account_of(&format!("{name}{}", self.suffix)))
+                .collect();
+            let name = crate::field_text(values(&entry, "cn").first().unwrap_or(&entry.dn));
+            listing.groups_by_dn.insert(normalize(&entry.dn), listing.groups.len());
+            listing.groups.push(Group { name, members: members.iter().map(|dn| normalize(dn)).collect(), accounts });
+        }
+        Ok(listing)
+    }
+
+    async fn search_all(
+        &self,
+        ldap: &mut ldap3::Ldap,
+        base: &str,
+        filter: &str,
+        attributes: Vec<String>,
+        mut take: impl FnMut(SearchEntry),
+    ) -> Result<(), LdapError> {
+        let adapters: Vec<Box<dyn Adapter<_, _>>> =
+            vec![Box::new(EntriesOnly::new()), Box::new(PagedResults::new(self.config.page_size.into()))];
+        let filter = parenthesized(filter);
+        let mut search = ldap
+            .with_timeout(self.config.timeout.0)
+            .streaming_search_with(adapters, base, Scope::Subtree, &filter, attributes)
+            .await?;
+        for _ in 0..ENTRIES_MAX {
+            match search.next().await? {
+                Some(entry) => take(SearchEntry::construct(entry)),
+                None => return search.finish().await.success().map(drop),
+            }
+        }
+        Err(std::io::Error::other(format!("more than {ENTRIES_MAX} entries match {filter}")).into())
+    }
+
+    /// Active Directory returns a large group's members in ranges, as `member;range=0-1499` and so on until `member;range=N-*`.
+    async fn ranged_members(&self, ldap: &mut ldap3::Ldap, entry: &SearchEntry) -> Result<Vec<String>, LdapError> {
+        let (mut members, mut next) = (Vec::new(), None);
+        while let Some((end, more)) = range(next.as_ref().unwrap_or(entry)).filter(|_| members.len() < ENTRIES_MAX) {
+            members.extend_from_slice(more);
+            if end == "*" || more.is_empty() {
+                break;
+            }
+            let attributes = [format!("member;range={}-*", members.len())];
+            let (entries, _) = ldap
+                .with_timeout(self.config.timeout.0)
+                .search(&entry.dn, Scope::Base, "(objectClass=*)", attributes)
+                .await?
+                .success()?;
+            let Some(found) = entries.into_iter().next() else { break };
+            next = Some(SearchEntry::construct(found));
+        }
+        Ok(members)
+    }
+}
+
+/// The end of an entry's range of members, and its values.
+fn range(entry: &SearchEntry) -> Option<(&str, &[String])> {
+    entry
+        .attrs
+        .iter()
+        .find_map(|(name, values)| Some((name.strip_prefix("member;range=")?.split_once('-')?.1, values.as_slice())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spellings_of_one_dn_are_equal() {
+        assert_eq!(
+            normalize("CN=Lee\\2C Ann, OU = People,DC=example"),
+            normalize("cn=lee\\2c ann,ou=people,dc=example")
+        );
+        assert_eq!(normalize("cn=Lee\\2C Ann,dc=example"), normalize("cn=Lee\\, Ann,dc=example"));
+    }
+}

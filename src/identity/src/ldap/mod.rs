@@ -1,0 +1,190 @@
+//! LDAP and Active Directory. A login is one search and one bind, whatever the directory's size. Groups are read only by the
+//! periodic [`Ldap::list`].
+//!
+//! | file | subject |
+//! |---|---|
+//! | `config` | the settings |
+//! | `pool` | connections and failover |
+//! | `entry` | from an entry to a user |
+//! | `listing` | all users and groups |
+
+mod config;
+mod entry;
+mod listing;
+mod pool;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use ldap3::{Scope, SearchEntry, ldap_escape};
+use vesta_engine::login::{Authenticator, Outcome};
+use vesta_xmpp::{BareJid, Secret};
+
+pub use self::config::{Attributes, Config};
+pub use self::entry::User;
+pub use self::listing::Listing;
+use self::pool::{Pool, Purpose};
+use crate::{Steps, describe_profile};
+
+/// The provider's name.
+pub const NAME: &str = "ldap";
+/// The result codes with which servers refuse a user: constraint violation, no such object, inappropriate authentication, invalid
+/// credentials, insufficient access, and unwilling to perform.
+const REFUSALS: [u32; 6] = [19, 32, 48, 49, 50, 53];
+
+/// One virtual host's directory.
+#[derive(Debug)]
+pub struct Ldap {
+    config: Arc<Config>,
+    host: String,
+    suffix: String,
+    pool: Pool,
+}
+
+impl Ldap {
+    /// Connects to nothing yet.
+    ///
+    /// # Errors
+    /// The configuration is invalid.
+    pub fn new(config: &Config, host: &str) -> Result<Self, String> {
+        config.validate()?;
+        let has_domain =
+            ["userPrincipalName", "mail"].iter().any(|name| name.eq_ignore_ascii_case(&config.username_attribute));
+        let suffix = config
+            .username_suffix
+            .clone()
+            .unwrap_or_else(|| if has_domain { format!("@{host}") } else { String::new() });
+        let config = Arc::new(config.clone());
+        Ok(Self { pool: Pool::new(config.clone())?, config, host: host.into(), suffix })
+    }
+
+    fn filter_for(&self, account: &BareJid) -> String {
+        let value = format!("{}{}", account.local().unwrap_or_default(), self.suffix);
+        format!(
+            "(&{}({}={}))",
+            config::parenthesized(&self.config.user_filter),
+            self.config.username_attribute,
+            ldap_escape(value)
+        )
+    }
+
+    /// The entries with exactly this name. The server's matching rules may find more.
+    async fn find(&self, account: &BareJid) -> Result<Vec<User>, String> {
+        let (filter, attributes) = (&self.filter_for(account), &self.user_attributes());
+        let search = |mut ldap: ldap3::Ldap| async move {
+            ldap.with_timeout(self.config.timeout.0)
+                .search(&self.config.base_dn, Scope::Subtree, filter, attributes)
+                .await?
+                .success()
+        };
+        let (entries, _) = self.pool.run(Purpose::Search, search).await?;
+        let users = entries.into_iter().flat_map(|entry| self.users_in(&SearchEntry::construct(entry)));
+        Ok(users.filter(|user| user.identity.account == *account).collect())
+    }
+
+    /// Whether the directory accepts a password.
+    async fn bind(&self, dn: &str, password: &str) -> Result<bool, String> {
+        // An empty one would be an anonymous bind, which succeeds (RFC 4513 §5.1.2).
+        if password.is_empty() || dn.is_empty() {
+            return Ok(false);
+        }
+        let bind = |mut ldap: ldap3::Ldap| async move {
+            let result = ldap.with_timeout(self.config.timeout.0).simple_bind(dn, password).await?;
+            if REFUSALS.contains(&result.rc) { Ok(false) } else { result.success().map(|_| true) }
+        };
+        self.pool.run(Purpose::Bind, bind).await
+    }
+
+    async fn check(&self, account: &BareJid, password: &Secret) -> Result<Outcome, String> {
+        let mut users = self.find(account).await?;
+        if users.len() > 1 {
+            tracing::warn!(%account, "refused a login, because several directory entries have this user name");
+        }
+        let refusal = if users.is_empty() { Outcome::Unknown } else { Outcome::Rejected };
+        let Some(user) = users.pop().filter(|user| users.is_empty() && !user.is_disabled) else {
+            // As many requests as for a known user (T14).
+            self.bind(&format!("cn=vesta-unknown-user,{}", self.config.base_dn), "unknown").await?;
+            return Ok(refusal);
+        };
+        let is_right = self.bind(&user.dn, &String::from_utf8_lossy(password.expose())).await?;
+        Ok(if is_right { Outcome::Accepted(Some(user.identity)) } else { refusal })
+    }
+
+    /// Tries each server, the listing, and optionally one user's login.
+    pub async fn test(&self, account: Option<&BareJid>, password: Option<&Secret>) -> Steps {
+        let mut steps = Steps::default();
+        for (server, url) in self.config.urls.iter().enumerate() {
+            let security = if url.starts_with("ldaps") || self.config.starttls {
+                "with TLS and a valid certificate"
+            } else {
+                "without TLS"
+            };
+            if let Some(mut connection) =
+                steps.record(self.pool.connect(server).await, |_| format!("connected to {url} {security}"))
+            {
+                let name =
+                    Some(self.config.bind_dn.as_str()).filter(|dn| !dn.is_empty()).unwrap_or("an anonymous user");
+                steps.record(self.pool.bind_service(&mut connection).await, |()| format!("bound as {name}"));
+            }
+        }
+        let counts = |it: &Listing| {
+            format!(
+                "read {} users and {} groups, and skipped {} entries that are disabled or have no usable name",
+                it.users.len(),
+                it.group_names().len(),
+                it.skipped
+            )
+        };
+        let Some(listing) = steps.record(self.list().await, counts) else { return steps };
+        if listing.users.is_empty() {
+            steps.0.push(Err("found no user; check base_dn, user_filter and username_attribute".into()));
+        }
+        let roles = self.config.roles.by_rank();
+        let groups =
+            self.config.shared_groups.iter().chain(roles.iter().flat_map(|(_, groups)| *groups)).map(String::as_str);
+        for name in groups
+            .chain(self.config.rooms().map(|(_, group)| group))
+            .filter(|name| *name != "*")
+            .collect::<std::collections::BTreeSet<_>>()
+        {
+            steps.record(listing.members(name), |members| format!("the group {name:?} has {} members", members.len()));
+        }
+        if let Some(account) = account {
+            self.test_user(account, password, &mut steps).await;
+        }
+        steps
+    }
+
+    async fn test_user(&self, account: &BareJid, password: Option<&Secret>, steps: &mut Steps) -> Option<()> {
+        let found = self.find(account).await.and_then(|users| match <[User; 1]>::try_from(users) {
+            Ok([user]) if user.is_disabled => Err(format!("{} is disabled", user.dn)),
+            Ok([user]) => Ok(user),
+            Err(users) => Err(format!("{} entries match {}", users.len(), self.filter_for(account))),
+        });
+        let user = steps.record(found, |user| format!("{account} is {}", user.dn))?;
+        steps.note(describe_profile(&user.identity.profile));
+        let bound = self.bind(&user.dn, &String::from_utf8_lossy(password?.expose())).await;
+        steps.record(
+            bound.and_then(|is_right| is_right.then_some(()).ok_or("the directory has refused the password".into())),
+            |()| "the password is right".into(),
+        )
+    }
+}
+
+#[async_trait]
+impl Authenticator for Ldap {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn checks_passwords(&self) -> bool {
+        true
+    }
+
+    async fn check_password(&self, account: &BareJid, password: &Secret) -> Outcome {
+        self.check(account, password).await.unwrap_or_else(|cause| {
+            tracing::debug!(%account, cause, "a login fails temporarily, because the directory is unavailable");
+            Outcome::Unavailable
+        })
+    }
+}

@@ -1,0 +1,150 @@
+//! Connections to the directory: pooled, with failover between its servers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ldap3::{LdapConnAsync, LdapConnSettings, LdapError};
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::Config;
+use crate::metrics;
+
+/// How long a server that has failed is left alone. While all of them are, logins fail at once.
+const BACKOFF: Duration = Duration::from_secs(3);
+/// Older connections are closed. This also returns the traffic to the preferred server.
+const AGE_MAX: Duration = Duration::from_secs(300);
+
+/// One connection.
+#[derive(Debug)]
+pub(super) struct Connection {
+    pub(super) ldap: ldap3::Ldap,
+    server: usize,
+    opened: Instant,
+    /// Aborts the connection's task when it is dropped.
+    _driver: JoinSet<Result<(), LdapError>>,
+}
+
+/// What a connection is used for. A user's bind changes the connection's identity, so searches have their own.
+#[derive(Clone, Copy)]
+pub(super) enum Purpose {
+    Search,
+    Bind,
+}
+
+#[derive(Debug)]
+pub(super) struct Pool {
+    config: Arc<Config>,
+    tls: Arc<rustls::ClientConfig>,
+    permits: Semaphore,
+    /// By [`Purpose`].
+    idle: [Mutex<Vec<Connection>>; 2],
+    /// Each server's last failure, until it works again.
+    failures: Mutex<Vec<Option<(Instant, String)>>>,
+}
+
+/// An error's cause, for an operator.
+pub(super) fn describe(error: &LdapError) -> String {
+    match error {
+        LdapError::Timeout { .. } => "no answer in time".into(),
+        LdapError::LdapResult { result } if result.rc == 32 => "there is no entry with that base DN".into(),
+        error => vesta_common::http::describe(error),
+    }
+}
+
+impl Pool {
+    pub(super) fn new(config: Arc<Config>) -> Result<Self, String> {
+        let tls = Arc::new(vesta_common::tls::client_config(config.ca_file.as_deref())?);
+        let (permits, failures) = (Semaphore::new(config.pool_size), Mutex::new(vec![None; config.urls.len()]));
+        Ok(Self { config, tls, permits, idle: Default::default(), failures })
+    }
+
+    /// Connects to one server, with TLS as configured.
+    pub(super) async fn connect(&self, server: usize) -> Result<Connection, String> {
+        let settings = LdapConnSettings::new()
+            .set_conn_timeout(self.config.timeout.0)
+            .set_starttls(self.config.starttls)
+            .set_config(self.tls.clone());
+        let connected = Box::pin(LdapConnAsync::with_settings(settings, &self.config.urls[server])).await;
+        metrics::count("ldap", "connect", connected.is_ok());
+        let (driver, ldap) = connected
+            .map_err(|error| format!("cannot connect to {}: {}", self.config.urls[server], describe(&error)))?;
+        Ok(Connection { ldap, server, opened: Instant::now(), _driver: JoinSet::from_iter([driver.drive()]) })
+    }
+
+    /// Binds as the service account, if there is one.
+    pub(super) async fn bind_service(&self, connection: &mut Connection) -> Result<(), String> {
+        let Config { bind_dn, bind_password, bind_password_file, timeout, .. } = &*self.config;
+        if bind_dn.is_empty() {
+            return Ok(());
+        }
+        let password = vesta_common::secret::resolve(bind_password.as_ref(), bind_password_file.as_deref())?;
+        let password = password.ok_or("bind_dn needs bind_password or bind_password_file")?;
+        let bound = connection
+            .ldap
+            .with_timeout(timeout.0)
+            .simple_bind(bind_dn, &password)
+            .await
+            .and_then(ldap3::LdapResult::success);
+        bound.map(drop).map_err(|error| format!("cannot bind as {bind_dn}: {}", describe(&error)))
+    }
+
+    async fn open(&self, server: usize, purpose: Purpose) -> Result<Connection, String> {
+        let mut connection = self.connect(server).await?;
+        if matches!(purpose, Purpose::Search) {
+            self.bind_service(&mut connection).await?;
+        }
+        Ok(connection)
+    }
+
+    /// Runs a request on an idle connection. If that fails, each server is tried with a new one.
+    pub(super) async fn run<T, F>(&self, purpose: Purpose, request: impl Fn(ldap3::Ldap) -> F) -> Result<T, String>
+    where
+        F: Future<Output = Result<T, LdapError>>,
+    {
+        let permit = tokio::time::timeout(self.config.timeout.0, self.permits.acquire()).await;
+        let _permit = permit.map_err(|_| "too many logins are waiting for the directory; raise pool_size")?;
+        let (idle, request) = (&self.idle[purpose as usize], &request);
+        let attempt = |connection: Connection| async move {
+            let outcome = request(connection.ldap.clone()).await;
+            metrics::count("ldap", if matches!(purpose, Purpose::Search) { "search" } else { "bind" }, outcome.is_ok());
+            let value =
+                outcome.map_err(|error| format!("{}: {}", self.config.urls[connection.server], describe(&error)))?;
+            idle.lock().push(connection);
+            Ok::<_, String>(value)
+        };
+        idle.lock().retain(|connection| connection.opened.elapsed() < AGE_MAX);
+        let reused = idle.lock().pop();
+        if let Some(connection) = reused {
+            match attempt(connection).await {
+                Ok(value) => return Ok(value),
+                // The other idle ones have probably been closed too.
+                Err(_) => idle.lock().clear(),
+            }
+        }
+        for server in 0..self.config.urls.len() {
+            if self.failures.lock()[server].as_ref().is_some_and(|(at, _)| at.elapsed() < BACKOFF) {
+                continue;
+            }
+            let outcome = async { attempt(self.open(server, purpose).await?).await }.await;
+            self.note(server, outcome.as_ref().err());
+            if outcome.is_ok() {
+                return outcome;
+            }
+        }
+        Err(self.failures.lock().iter().flatten().map(|(_, cause)| cause.as_str()).collect::<Vec<_>>().join("; "))
+    }
+
+    /// Logs only when a server's state changes.
+    fn note(&self, server: usize, failure: Option<&String>) {
+        let before =
+            std::mem::replace(&mut self.failures.lock()[server], failure.map(|cause| (Instant::now(), cause.clone())));
+        match (before, failure) {
+            (None, Some(cause)) => tracing::warn!(cause, "an LDAP server is unavailable; run `vesta ctl ldap test`"),
+            (Some(_), None) => tracing::info!(server = self.config.urls[server], "the LDAP server is available again"),
+            _ => {}
+        }
+    }
+}

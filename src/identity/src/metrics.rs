@@ -1,0 +1,30 @@
+//! Metrics of the providers.
+
+use std::sync::LazyLock;
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::registry::Registry;
+
+type Labels = [(&'static str, &'static str); 3];
+
+static REQUESTS: LazyLock<Family<Labels, Counter>> = LazyLock::new(Family::default);
+
+/// Registers them.
+pub fn register(registry: &mut Registry) {
+    registry.register(
+        "identity_requests",
+        "Requests to LDAP servers and OpenID providers. A refused credential counts as a success",
+        REQUESTS.clone(),
+    );
+}
+
+pub(crate) fn count(provider: &'static str, operation: &'static str, is_ok: bool) {
+    REQUESTS
+        .get_or_create(&[
+            ("provider", provider),
+            ("operation", operation),
+            ("result", if is_ok { "success" } else { "failure" }),
+        ])
+        .inc();
+}

@@ -1,0 +1,78 @@
+//! The console's login: the authorization code flow with PKCE (RFC 7636).
+//!
+//! The state, the nonce and the code verifier are all derived from one secret in the browser's cookie, so any router can finish a
+//! login that another has begun.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use reqwest::StatusCode;
+use vesta_xmpp::Secret;
+use vesta_xmpp::sasl::Hash;
+
+use super::config::secure_url;
+use super::{Failure, Oidc, User, refused};
+
+fn digest(text: &str) -> String {
+    URL_SAFE_NO_PAD.encode(Hash::Sha256.of(text.as_bytes()))
+}
+
+fn derive(purpose: &str, secret: &str) -> String {
+    digest(&format!("{purpose} {secret}"))
+}
+
+impl Oidc {
+    /// Where to send the browser.
+    ///
+    /// # Errors
+    /// The provider is unavailable.
+    pub async fn authorization_url(&self, redirect_uri: &str, secret: &str) -> Result<String, Failure> {
+        let endpoint = self.discover(|_| true).await?.metadata.authorization_endpoint.as_deref().and_then(secure_url);
+        let mut url = endpoint
+            .ok_or_else(|| Failure::Unavailable("the provider has no authorization endpoint with HTTPS".into()))?;
+        url.query_pairs_mut().extend_pairs([
+            ("response_type", "code"),
+            ("client_id", &self.config.client_id),
+            ("redirect_uri", redirect_uri),
+            ("scope", &self.config.scopes.join(" ")),
+            ("state", &derive("state", secret)),
+            ("nonce", &derive("nonce", secret)),
+            ("code_challenge", &digest(&derive("verifier", secret))),
+            ("code_challenge_method", "S256"),
+        ]);
+        Ok(url.into())
+    }
+
+    /// Redeems the code that the browser has come back with.
+    ///
+    /// # Errors
+    /// The login belongs to another browser, or the provider refuses it or is unavailable.
+    pub async fn finish_login(
+        &self,
+        redirect_uri: &str,
+        secret: &str,
+        state: &str,
+        code: &str,
+    ) -> Result<User, Failure> {
+        if secret.is_empty() || !Secret::from(state).matches(derive("state", secret).as_bytes()) {
+            return Err(refused("the login has expired, or was begun in another browser"));
+        }
+        let (discovered, verifier) = (self.discover(|_| true).await?, derive("verifier", secret));
+        let fields = [
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("redirect_uri", redirect_uri),
+            ("code_verifier", &verifier),
+        ];
+        let (status, tokens) =
+            self.post("token", discovered.metadata.token_endpoint.as_deref().unwrap_or_default(), &fields).await?;
+        let id_token = tokens["id_token"].as_str().filter(|_| status == StatusCode::OK);
+        let id_token = id_token.ok_or_else(|| {
+            refused(format!("the provider has returned no ID token ({status}, error {})", tokens["error"]))
+        })?;
+        let claims = self.validate_jwt(id_token, std::slice::from_ref(&self.config.client_id)).await?;
+        if claims["nonce"] != *derive("nonce", secret) {
+            return Err(refused("the ID token belongs to another login"));
+        }
+        self.user_of(claims, tokens["access_token"].as_str().unwrap_or_default(), true).await
+    }
+}

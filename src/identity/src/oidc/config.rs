@@ -1,0 +1,107 @@
+//! The table `[authentication.oidc]`.
+
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use url::{Host, Url};
+use vesta_common::quantity::Period;
+use vesta_common::secret::Hidden;
+
+use crate::Roles;
+
+/// An OpenID provider.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schemars(rename = "Oidc")]
+pub struct Config {
+    /// The provider's issuer, exactly as its tokens name it: `https://login.example.com/realms/staff`.
+    pub issuer: String,
+    /// File with the CAs of the provider's certificate. Default: the system's CAs.
+    pub ca_file: Option<PathBuf>,
+    /// Vesta's client id at the provider.
+    pub client_id: String,
+    /// Vesta's client secret, for introspection and the console's login. Only routers need it.
+    pub client_secret: Option<Hidden>,
+    /// File that contains the secret, instead of `client_secret`. It is read at each use.
+    pub client_secret_file: Option<PathBuf>,
+    /// An access token must name one of these audiences. Default: `client_id`.
+    pub audiences: Vec<String>,
+    /// Asks the provider about every token (RFC 7662), so that a revoked one is refused at once. Otherwise JWTs are checked locally,
+    /// and only other tokens are introspected.
+    pub introspect: bool,
+    /// A scope that access tokens must have, such as `xmpp`.
+    pub required_scope: Option<String>,
+    /// The scopes that the console asks for.
+    pub scopes: Vec<String>,
+    /// The claim with the user name. Choose one that users cannot change. A value with `@` must end in `username_domain`.
+    pub username_claim: String,
+    /// The domain in such values. Default: the virtual host.
+    pub username_domain: Option<String>,
+    /// The claim with the user's groups. A dot selects a nested claim, as in `realm_access.roles`.
+    pub groups_claim: String,
+    /// If not empty, only members of these groups can log in.
+    pub allowed_groups: Vec<String>,
+    /// Timeout for each request to the provider.
+    pub timeout: Period,
+    /// The groups whose members have each role in the console.
+    pub roles: Roles,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            issuer: String::new(),
+            ca_file: None,
+            client_id: String::new(),
+            client_secret: None,
+            client_secret_file: None,
+            audiences: Vec::new(),
+            introspect: false,
+            required_scope: None,
+            scopes: ["openid", "profile", "email"].map(Into::into).to_vec(),
+            username_claim: "preferred_username".into(),
+            username_domain: None,
+            groups_claim: "groups".into(),
+            allowed_groups: Vec::new(),
+            timeout: Period::seconds(5),
+            roles: Roles::default(),
+        }
+    }
+}
+
+/// Parses a URL that uses HTTPS, or HTTP on loopback.
+pub(super) fn secure_url(text: &str) -> Option<Url> {
+    Url::parse(text).ok().filter(|url| match (url.scheme(), url.host()) {
+        ("https", Some(_)) | ("http", Some(Host::Domain("localhost"))) => true,
+        ("http", Some(Host::Ipv4(address))) => address.is_loopback(),
+        ("http", Some(Host::Ipv6(address))) => address.is_loopback(),
+        _ => false,
+    })
+}
+
+impl Config {
+    /// Checks the values.
+    ///
+    /// # Errors
+    /// The first wrong key, and what it should be.
+    pub fn validate(&self) -> Result<(), String> {
+        match (secure_url(&self.issuer), self.client_id.is_empty()) {
+            (None, _) => Err("issuer must be an https:// URL, or an http:// URL on loopback".into()),
+            (_, true) => Err("client_id is missing".into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// The URL of the provider's metadata.
+    pub fn discovery_url(&self) -> String {
+        format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'))
+    }
+
+    /// What a client with a missing or invalid token is told (RFC 7628 §3.2.2).
+    pub fn error_challenge(&self) -> String {
+        let scope = self.required_scope.as_deref().unwrap_or("openid profile");
+        serde_json::json!({ "status": "invalid_token", "scope": scope, "openid-configuration": self.discovery_url() })
+            .to_string()
+    }
+}

@@ -1,0 +1,88 @@
+//! XEP-0175: Best Practices for Use of SASL ANONYMOUS (version 1.2).
+//!
+//! Runs on hosts whose provider is `anonymous`. A guest's account is removed with its session, and exchanges nothing with other
+//! servers.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{
+    AccountError, Context, Direction, Filter, Flow, Hook, Hooks, Order, Rules, Ruling, SessionEnded,
+};
+use vesta_engine::login::identity_key;
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::{DomainKind, RouteTable, StoreError};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, Jid, StanzaError};
+
+/// What is implemented.
+pub const SPEC: Spec = Spec {
+    number: 175,
+    title: "Best Practices for Use of SASL ANONYMOUS",
+    version: "1.2",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "on hosts with the provider `anonymous`",
+};
+
+/// The module.
+pub struct Guests;
+
+impl Module for Guests {
+    fn name(&self) -> &'static str {
+        "anonymous"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.account.replace_identity("account", "anonymous");
+        hooks.session_ended(Order::Copies, self.clone());
+        hooks.filter(self);
+    }
+}
+
+/// Accounts from before the host became anonymous are kept.
+async fn remove_guest(context: &mut Context<'_>) -> Result<(), AccountError> {
+    if context.session_count() == 0 && context.data(&identity_key("anonymous")).await?.is_some() {
+        context.remove_account().await?;
+    }
+    Ok(())
+}
+
+#[async_trait]
+impl Hook<SessionEnded> for Guests {
+    async fn on(&self, context: &mut Context<'_>, _: &mut SessionEnded) -> Flow {
+        if let Err(error) = remove_guest(context).await {
+            tracing::debug!(account = %context.account.jid, %error, "cannot remove a guest's account; the periodic sweep will");
+        }
+        Flow::Continue
+    }
+}
+
+#[derive(Debug)]
+struct LocalOnly(Arc<RouteTable>);
+
+#[async_trait]
+impl Filter for Guests {
+    async fn load(&self, context: &mut Context<'_>) -> Result<Option<Arc<dyn Rules>>, StoreError> {
+        let is_needed = context.settings.peers.federation.is_some()
+            && context.domain_kind(context.account.jid.domain()) == Some(DomainKind::Host);
+        Ok(is_needed.then(|| Arc::new(LocalOnly(context.routes.clone())) as _))
+    }
+}
+
+impl Rules for LocalOnly {
+    fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> Ruling {
+        if self.0.kind(peer.domain()) != Some(DomainKind::Remote) {
+            return Ruling::Pass;
+        }
+        let error = StanzaError::new(Condition::NotAllowed).with_text("Guests cannot reach other servers.");
+        stanza
+            .error(&error)
+            .filter(|_| direction == Direction::Outbound)
+            .map_or(Ruling::Drop, |error| Ruling::Refuse(Box::new(error)))
+    }
+}

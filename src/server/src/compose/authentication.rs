@@ -1,0 +1,129 @@
+//! The engine's and the connection manager's rules for logins.
+
+use std::collections::{BTreeMap, HashSet};
+use std::io::Read;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vesta_connection_manager::{ClientCa, Config};
+use vesta_engine::Engine;
+use vesta_engine::login::{self, PasswordRules, Policy};
+use vesta_identity::ldap::Ldap;
+use vesta_identity::oidc::Oidc;
+
+use crate::config::authentication::{Authentication, Provider, TlsVersion};
+use crate::config::{ConfigError, Settings};
+
+const DENY_LIST_BYTES_MAX: u64 = 64 << 20;
+
+fn invalid(key: &'static str) -> impl Fn(String) -> ConfigError {
+    move |reason| ConfigError::Invalid { key, reason }
+}
+
+/// Each host's providers and rules, as a router needs them.
+///
+/// # Errors
+/// A file that they name is unusable.
+pub fn policies(settings: &Settings) -> Result<BTreeMap<String, Policy>, ConfigError> {
+    let (mut policies, mut deny_lists) = (BTreeMap::new(), BTreeMap::new());
+    for host in &settings.hosts {
+        let config = Authentication::of(settings, host)?;
+        let provider = |provider: &Provider| {
+            Ok(match provider {
+                Provider::Internal => login::Provider::Internal,
+                Provider::Certificate => login::Provider::Certificate,
+                Provider::Anonymous => login::Provider::Anonymous,
+                Provider::Ldap => login::Provider::External(Arc::new(
+                    Ldap::new(&config.ldap, &host.domain).map_err(invalid("authentication.ldap"))?,
+                )),
+                Provider::Oidc => login::Provider::External(Arc::new(
+                    Oidc::new(&config.oidc, &host.domain).map_err(invalid("authentication.oidc"))?,
+                )),
+            })
+        };
+        // Hosts share a list that they inherit.
+        let source = (config.password_deny_list.clone(), config.password_deny_list_file.clone());
+        let denied = deny_lists.get(&source).cloned().map_or_else(|| deny_list(&config), Ok)?;
+        deny_lists.insert(source, denied.clone());
+        let policy = Policy {
+            providers: config.providers.iter().map(provider).collect::<Result<_, ConfigError>>()?,
+            passwords: PasswordRules { length_min: config.password_length_min, denied },
+            token_lifetime: if config.sasl2 { config.token_lifetime.0 } else { Duration::ZERO },
+            external_token_lifetime: config.external_token_lifetime.0,
+        };
+        policies.insert(host.domain.clone(), policy);
+    }
+    Ok(policies)
+}
+
+fn deny_list(config: &Authentication) -> Result<Arc<HashSet<String>>, ConfigError> {
+    let text = config
+        .password_deny_list_file
+        .as_deref()
+        .map(read_text)
+        .transpose()
+        .map_err(invalid("authentication.password_deny_list_file"))?;
+    let listed = text
+        .iter()
+        .flat_map(|text| text.split(['\r', '\n']))
+        .chain(config.password_deny_list.iter().map(String::as_str));
+    Ok(Arc::new(listed.map(str::to_lowercase).collect()))
+}
+
+/// Reads UTF-8 or UTF-16. Published lists have lines that are neither, which then match nothing.
+fn read_text(path: &Path) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(DENY_LIST_BYTES_MAX + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| format!("{}: {error}", path.display()))? as u64 > DENY_LIST_BYTES_MAX {
+        return Err(format!("{}: the file is larger than 64 MiB", path.display()));
+    }
+    let utf16 = |unit: fn([u8; 2]) -> u16| {
+        String::from_utf16_lossy(&Vec::from_iter(bytes[2..].as_chunks().0.iter().copied().map(unit)))
+    };
+    Ok(match bytes[..] {
+        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
+        _ => String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned(),
+    })
+}
+
+/// Each host's CA for client certificates.
+///
+/// # Errors
+/// A file is unusable.
+pub fn client_cas(settings: &Settings) -> Result<BTreeMap<String, ClientCa>, ConfigError> {
+    let mut cas = BTreeMap::new();
+    for host in &settings.hosts {
+        let config = Authentication::of(settings, host)?;
+        if let Some(path) = config.client_ca_file.as_ref().filter(|_| config.has(Provider::Certificate)) {
+            cas.insert(
+                host.domain.clone(),
+                ClientCa::load(path).map_err(|error| invalid("authentication.client_ca_file")(error.to_string()))?,
+            );
+        }
+    }
+    Ok(cas)
+}
+
+/// Sets what each host offers to clients.
+pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, engine: &Engine) -> Result<(), ConfigError> {
+    manager.client_cas = client_cas(settings)?;
+    for host in &settings.hosts {
+        let config = Authentication::of(settings, host)?;
+        let features = engine.hooks(&host.domain).map_or(&[][..], |hooks| &hooks.bind_features);
+        manager.bind_flags.extend(features.iter().map(|(namespace, slot)| (namespace.to_string(), slot.0)));
+        let login = &mut manager.host_offers.entry(host.domain.clone()).or_default().login;
+        let has_external_passwords = config.has(Provider::Ldap);
+        login.scram = config.has(Provider::Internal) && !has_external_passwords;
+        login.plain = config.has(Provider::Internal) || has_external_passwords;
+        login.bearer = config.has(Provider::Oidc).then(|| config.oidc.error_challenge());
+        (login.certificate, login.anonymous) = (config.has(Provider::Certificate), config.has(Provider::Anonymous));
+        (login.sasl2, login.fast) = (config.sasl2, !config.token_lifetime.0.is_zero() && !login.anonymous);
+        login.bind_features = features.iter().map(|(namespace, _)| namespace.to_string()).collect();
+        login.require_channel_binding = config.require_channel_binding;
+        (login.require_tls13, login.require_post_quantum) =
+            (config.tls_version_min == TlsVersion::V13, config.require_post_quantum);
+    }
+    Ok(())
+}

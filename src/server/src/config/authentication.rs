@@ -1,0 +1,141 @@
+//! The table `[authentication]`.
+
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_identity::{ldap, oidc};
+
+use super::quantity::Period;
+use super::settings::Host;
+use super::{ConfigError, Settings};
+
+/// How users log in.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Authentication {
+    /// Who vouches for users, in the order in which they are asked: `internal` (Vesta's own passwords), `ldap`, `oidc`, `certificate`
+    /// and `anonymous`. With `ldap`, clients send their password by PLAIN instead of SCRAM. `anonymous` must stand alone.
+    pub providers: Vec<Provider>,
+    /// SCRAM iterations for new passwords, at least 10000. Clients compute them at each login. The same for all hosts.
+    pub scram_iterations: u32,
+    /// The fewest characters of a new password.
+    pub password_length_min: usize,
+    /// New passwords that are refused, in any letter case.
+    pub password_deny_list: Vec<String>,
+    /// File with more such passwords, one per line, of at most 64 MiB.
+    pub password_deny_list_file: Option<PathBuf>,
+    /// Offers SASL2 (XEP-0388) and Bind 2 (XEP-0386) beside the SASL of RFC 6120.
+    pub sasl2: bool,
+    /// How long an unused FAST token (XEP-0484) is valid. `"0s"` disables FAST.
+    pub token_lifetime: Period,
+    /// How long FAST tokens last after a login through LDAP, OIDC or a certificate. The provider must then confirm the user again.
+    pub external_token_lifetime: Period,
+    /// PEM file with the CAs of client certificates, for the provider `certificate`. Connection managers read it.
+    pub client_ca_file: Option<PathBuf>,
+    /// The oldest TLS version for clients: `"1.2"` or `"1.3"`.
+    pub tls_version_min: TlsVersion,
+    /// Allows only logins that are bound to the TLS connection: SCRAM-PLUS, certificates and their FAST tokens. Browsers cannot do that.
+    pub require_channel_binding: bool,
+    /// Allows only the post-quantum key exchange X25519MLKEM768.
+    pub require_post_quantum: bool,
+    /// The directory of the provider `ldap`.
+    pub ldap: ldap::Config,
+    /// The OpenID provider of `oidc`.
+    pub oidc: oidc::Config,
+}
+
+/// A source of users.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Provider {
+    /// Vesta's own passwords.
+    Internal,
+    /// A directory.
+    Ldap,
+    /// An OpenID provider.
+    Oidc,
+    /// Client certificates.
+    Certificate,
+    /// Guests.
+    Anonymous,
+}
+
+/// A version of TLS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum TlsVersion {
+    /// TLS 1.2.
+    #[serde(rename = "1.2")]
+    V12,
+    /// TLS 1.3.
+    #[serde(rename = "1.3")]
+    V13,
+}
+
+impl Default for Authentication {
+    fn default() -> Self {
+        Self {
+            providers: vec![Provider::Internal],
+            scram_iterations: 10_000,
+            password_length_min: 1,
+            password_deny_list: Vec::new(),
+            password_deny_list_file: None,
+            sasl2: true,
+            token_lifetime: Period::seconds(30 * 24 * 3600),
+            external_token_lifetime: Period::seconds(24 * 3600),
+            client_ca_file: None,
+            tls_version_min: TlsVersion::V12,
+            require_channel_binding: false,
+            require_post_quantum: false,
+            ldap: ldap::Config::default(),
+            oidc: oidc::Config::default(),
+        }
+    }
+}
+
+impl Authentication {
+    /// The settings of one virtual host.
+    ///
+    /// # Errors
+    /// Its own table is invalid.
+    pub fn of(settings: &Settings, host: &Host) -> Result<Self, ConfigError> {
+        super::load::overridden(&settings.authentication, host.authentication.as_ref(), || {
+            format!("hosts.authentication of {}", host.domain)
+        })
+    }
+
+    /// Whether a provider is enabled.
+    pub fn has(&self, provider: Provider) -> bool {
+        self.providers.contains(&provider)
+    }
+
+    pub(super) fn validate(&self, domain: &str) -> Result<(), ConfigError> {
+        let invalid =
+            |key| move |reason: String| ConfigError::Invalid { key, reason: format!("{reason} (at {domain})") };
+        let cannot_bind = self.has(Provider::Ldap) || self.has(Provider::Oidc) || self.has(Provider::Anonymous);
+        let rules = [
+            ("authentication.providers", self.providers.is_empty(), "name at least one provider"),
+            (
+                "authentication.providers",
+                self.has(Provider::Anonymous) && self.providers.len() > 1,
+                "guests need a virtual host of their own",
+            ),
+            (
+                "authentication.client_ca_file",
+                self.has(Provider::Certificate) && self.client_ca_file.is_none(),
+                "the provider \"certificate\" needs it",
+            ),
+            (
+                "authentication.require_channel_binding",
+                self.require_channel_binding && cannot_bind,
+                "only \"internal\" and \"certificate\" can bind to the channel",
+            ),
+        ];
+        if let Some((key, _, reason)) = rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
+            return Err(invalid(key)(reason.into()));
+        }
+        self.has(Provider::Ldap).then(|| self.ldap.validate()).transpose().map_err(invalid("authentication.ldap"))?;
+        self.has(Provider::Oidc).then(|| self.oidc.validate()).transpose().map_err(invalid("authentication.oidc"))?;
+        Ok(())
+    }
+}

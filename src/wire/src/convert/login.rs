@@ -1,0 +1,147 @@
+//! `login.proto`.
+
+use bytes::Bytes;
+use vesta_xmpp::Secret;
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::sasl::fast::{HashedToken, Token};
+use vesta_xmpp::sasl::login::{Attempt, Credential, Grant, TokenProof, Upgrade, UserAgent, Verdict};
+use vesta_xmpp::sasl::{Hash, Mechanism, Question, SaslCondition};
+
+use super::{Malformed, bare_jid};
+use crate::attach::{RequestId, ToManager};
+use crate::proto::{self, login_attempt, login_verdict};
+
+fn exposed(secret: &Secret) -> Bytes {
+    Bytes::copy_from_slice(secret.expose())
+}
+
+fn hash_name(hash: Hash) -> String {
+    Mechanism::Scram { hash, plus: false }.name().into()
+}
+
+fn hash(name: &str) -> Result<Hash, Malformed> {
+    match Mechanism::from_name(name) {
+        Some(Mechanism::Scram { hash, .. }) => Ok(hash),
+        _ => Err(Malformed("login.hash")),
+    }
+}
+
+fn task_to_proto(task: Upgrade) -> proto::UpgradeTask {
+    proto::UpgradeTask { hash: hash_name(task.hash), salt: task.salt.into(), iterations: task.iterations }
+}
+
+fn task_from_proto(task: proto::UpgradeTask) -> Result<Upgrade, Malformed> {
+    Ok(Upgrade { hash: hash(&task.hash)?, salt: task.salt.into(), iterations: task.iterations })
+}
+
+pub(super) fn attempt_to_proto(request: RequestId, attempt: Attempt) -> proto::LoginAttempt {
+    use login_attempt::Credential as Proto;
+    let credential = match attempt.credential {
+        Credential::Question(Question::Salt { hash, .. }) => Proto::Salt(hash_name(hash)),
+        Credential::Question(Question::Proof { hash, auth_message, proof, .. }) => Proto::Proof(login_attempt::Proof {
+            hash: hash_name(hash),
+            auth_message: auth_message.into(),
+            proof: exposed(&proof),
+        }),
+        Credential::Question(Question::Password { password, .. }) => Proto::Password(exposed(&password)),
+        Credential::Bearer(token) => Proto::Bearer(exposed(&token)),
+        Credential::Certificate => Proto::Certificate(true),
+        Credential::Anonymous => Proto::Anonymous(true),
+        Credential::Token(TokenProof { mechanism, binding, proof, count, invalidate }) => {
+            Proto::Token(login_attempt::Token {
+                mechanism: mechanism.name().into(),
+                binding: binding.into(),
+                proof: exposed(&proof),
+                count,
+                invalidate,
+            })
+        }
+        Credential::Upgrade { task, salted_password } => Proto::Upgrade(login_attempt::Upgrade {
+            task: Some(task_to_proto(task)),
+            salted_password: exposed(&salted_password),
+        }),
+    };
+    proto::LoginAttempt {
+        request: request.0,
+        account: attempt.account.to_string(),
+        credential: Some(credential),
+        agent: attempt.agent.map(|UserAgent { id, software, device }| login_attempt::Agent { id, software, device }),
+        token_request: attempt.token_request.map_or("", HashedToken::name).into(),
+        upgrades: attempt.upgrades.into_iter().map(hash_name).collect(),
+    }
+}
+
+pub(super) fn attempt_from_proto(attempt: Option<proto::LoginAttempt>) -> Result<(RequestId, Box<Attempt>), Malformed> {
+    use login_attempt::Credential as Proto;
+    let attempt = attempt.ok_or(Malformed("login.attempt"))?;
+    let account = bare_jid(&attempt.account, "login.account")?;
+    let credential = match attempt.credential.ok_or(Malformed("login.credential"))? {
+        Proto::Salt(name) => Credential::Question(Question::Salt { account: account.clone(), hash: hash(&name)? }),
+        Proto::Proof(it) => Credential::Question(Question::Proof {
+            account: account.clone(),
+            hash: hash(&it.hash)?,
+            auth_message: it.auth_message.into(),
+            proof: Secret::new(it.proof),
+        }),
+        Proto::Password(password) => {
+            Credential::Question(Question::Password { account: account.clone(), password: Secret::new(password) })
+        }
+        Proto::Bearer(token) => Credential::Bearer(Secret::new(token)),
+        Proto::Certificate(_) => Credential::Certificate,
+        Proto::Anonymous(_) => Credential::Anonymous,
+        Proto::Token(login_attempt::Token { mechanism, binding, proof, count, invalidate }) => {
+            let mechanism = HashedToken::from_name(&mechanism).ok_or(Malformed("login.token"))?;
+            Credential::Token(TokenProof {
+                mechanism,
+                binding: binding.into(),
+                proof: Secret::new(proof),
+                count,
+                invalidate,
+            })
+        }
+        Proto::Upgrade(it) => Credential::Upgrade {
+            task: task_from_proto(it.task.ok_or(Malformed("login.upgrade"))?)?,
+            salted_password: Secret::new(it.salted_password),
+        },
+    };
+    let agent = attempt.agent.map(|login_attempt::Agent { id, software, device }| UserAgent { id, software, device });
+    let upgrades = attempt.upgrades.iter().filter_map(|name| hash(name).ok()).collect();
+    let token_request = HashedToken::from_name(&attempt.token_request);
+    Ok((RequestId(attempt.request), Box::new(Attempt { account, credential, agent, token_request, upgrades })))
+}
+
+pub(super) fn verdict_to_proto(request: RequestId, verdict: Verdict) -> proto::LoginVerdict {
+    use login_verdict::Verdict as Proto;
+    let verdict = match verdict {
+        Verdict::Salt { salt, iterations } => Proto::Salt(login_verdict::Salt { salt: salt.into(), iterations }),
+        Verdict::Granted(Grant { account, signature, token, upgrades }) => Proto::Granted(login_verdict::Grant {
+            account: account.to_string(),
+            signature: signature.into(),
+            token: token.as_ref().map(|token| exposed(&token.secret)).unwrap_or_default(),
+            token_expiry: token.map_or(0, |token| token.expiry.0),
+            upgrades: upgrades.into_iter().map(task_to_proto).collect(),
+        }),
+        Verdict::Denied(condition) => Proto::Denied(condition.name().into()),
+        Verdict::Redirect(account) => Proto::Redirect(account.to_string()),
+    };
+    proto::LoginVerdict { request: request.0, verdict: Some(verdict) }
+}
+
+pub(super) fn verdict_from_proto(message: proto::LoginVerdict) -> Result<ToManager, Malformed> {
+    use login_verdict::Verdict as Proto;
+    let verdict = match message.verdict.ok_or(Malformed("verdict"))? {
+        Proto::Salt(it) => Verdict::Salt { salt: it.salt.into(), iterations: it.iterations },
+        Proto::Granted(it) => Verdict::Granted(Grant {
+            account: bare_jid(&it.account, "verdict.account")?,
+            signature: it.signature.into(),
+            token: (!it.token.is_empty())
+                .then(|| Token { secret: Secret::new(it.token), expiry: DateTime(it.token_expiry) }),
+            upgrades: it.upgrades.into_iter().map(task_from_proto).collect::<Result<_, _>>()?,
+        }),
+        Proto::Denied(name) => {
+            Verdict::Denied(SaslCondition::from_name(&name).unwrap_or(SaslCondition::TemporaryAuthFailure))
+        }
+        Proto::Redirect(account) => Verdict::Redirect(bare_jid(&account, "verdict.redirect")?),
+    };
+    Ok(ToManager::Verdict { request: RequestId(message.request), verdict: Box::new(verdict) })
+}

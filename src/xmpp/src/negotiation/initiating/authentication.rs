@@ -1,0 +1,292 @@
+//! The client's authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388) with Bind 2, FAST and upgrade tasks.
+
+use super::{Action, Failure, Initiating, Phase, Resumption, State, Step, send};
+use crate::management::{Command, Failed, Notice};
+use crate::negotiation::header::{sasl_element, sasl2_element, token};
+use crate::sasl::client::{ClientError, Credentials, Exchange, Terms, choose};
+use crate::sasl::fast::{self, HashedToken, Token};
+use crate::sasl::login::{UserAgent, upgrade_name};
+use crate::sasl::{
+    Hash, Mechanism, SaslCondition, SaslFailure, bearer, client, decode_base64, encode_base64, prepare_password, scram,
+};
+use crate::{Element, FullJid, Secret, ns};
+
+/// The ways to log in beyond a password.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// This installation. With it, SASL2, Bind 2 and FAST are used where they are offered, and the configured resource is only the
+    /// beginning of the bound one.
+    pub agent: Option<UserAgent>,
+    /// The FAST token to try first. It is sent without waiting for the server's features.
+    pub token: Option<SavedToken>,
+    /// An OAuth access token, to use instead of the password.
+    pub bearer: Option<Secret>,
+    /// Uses EXTERNAL where it is offered, because TLS has presented a client certificate.
+    pub certificate: bool,
+    /// Logs in as a guest.
+    pub anonymous: bool,
+}
+
+/// A FAST token as a client keeps it between logins.
+#[derive(Clone, Debug)]
+pub struct SavedToken {
+    /// The mechanism that it was issued for.
+    pub mechanism: HashedToken,
+    /// The token.
+    pub token: Token,
+    /// The count to send with its next use. It must grow with each attempt.
+    pub count: u64,
+}
+
+/// An authentication in progress.
+#[derive(Debug)]
+pub(super) struct Login {
+    kind: Kind,
+    is_sasl2: bool,
+    token_request: Option<HashedToken>,
+    /// The hash function of the current upgrade task.
+    upgrade: Option<Hash>,
+}
+
+#[derive(Debug)]
+enum Kind {
+    Password(Exchange),
+    /// With the proof that the server must give.
+    Token(Secret),
+    Bearer,
+    /// Nothing is left to check.
+    Unchecked,
+}
+
+fn data(element: Option<&Element>) -> Result<Vec<u8>, Failure> {
+    let text = element.map(Element::text).unwrap_or_default();
+    decode_base64(text.trim()).map_err(|_| Failure::Challenge(ClientError::Malformed("it is not base64")))
+}
+
+fn names(list: Option<&Element>) -> Vec<String> {
+    list.into_iter().flat_map(Element::children).filter(|it| it.name() == "mechanism").map(Element::text).collect()
+}
+
+impl Initiating {
+    /// `<authenticate/>` with the saved token, if it fits this connection.
+    pub(super) fn authenticate_with_token(&self) -> Option<(Box<Login>, Element)> {
+        let saved = self.options.token.as_ref().filter(|_| self.options.agent.is_some())?;
+        let binding = saved.mechanism.binding(self.tls.as_ref()?)?;
+        let proof = fast::client_proof(&saved.token.secret, binding);
+        let response = [self.config.account.local()?.as_bytes(), b"\0", proof.expose()].concat();
+        let element = self.sasl2_request(saved.mechanism.name(), &response);
+        let kind = Kind::Token(fast::server_proof(&saved.token.secret, binding));
+        let login = Login { kind, is_sasl2: true, token_request: Some(saved.mechanism), upgrade: None };
+        Some((
+            Box::new(login),
+            element.with_child(Element::new(ns::FAST, "fast").with("count", saved.count.to_string())),
+        ))
+    }
+
+    fn sasl2_request(&self, mechanism: &str, response: &[u8]) -> Element {
+        let resume = self
+            .resumption
+            .clone()
+            .map(|Resumption { previous, handled }| Command::Resume { previous, handled }.to_element());
+        let tag = self.config.resource.as_ref().map(|tag| Element::new(ns::BIND2, "tag").with_text(tag));
+        Element::new(ns::SASL2, "authenticate")
+            .with("mechanism", mechanism)
+            .with_child(sasl2_element("initial-response", response))
+            .with_children(self.options.agent.as_ref().map(UserAgent::to_element))
+            .with_children(resume)
+            .with_child(Element::new(ns::BIND2, "bind").with_children(tag))
+    }
+
+    pub(super) fn authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
+        let sasl2 =
+            features.child(ns::SASL2, "authentication").filter(|_| self.options.agent.is_some() && self.tls.is_some());
+        let (kind, mechanism, response) =
+            self.start(features, &names(sasl2.or(features.child(ns::SASL, "mechanisms"))), random)?;
+        self.mechanism = mechanism;
+        let mut login = Box::new(Login { kind, is_sasl2: sasl2.is_some(), token_request: None, upgrade: None });
+        let Some(sasl2) = sasl2 else {
+            let auth = Element::new(ns::SASL, "auth").with("mechanism", mechanism).with_text(encode_base64(&response));
+            return Ok((State::Exchange(login), vec![send(auth)]));
+        };
+        let offered = names(sasl2.child(ns::SASL2, "inline").and_then(|inline| inline.child(ns::FAST, "fast")));
+        let is_usable = |it: &HashedToken| {
+            self.tls.iter().any(|tls| it.binding(tls).is_some()) && offered.iter().any(|name| name == it.name())
+        };
+        login.token_request = HashedToken::ALL.into_iter().find(is_usable);
+        let request =
+            login.token_request.map(|it| Element::new(ns::FAST, "request-token").with("mechanism", it.name()));
+        let upgrades =
+            sasl2.children().filter(|it| it.is(ns::SASL_UPGRADE, "upgrade") && upgrade_hash(&it.text()).is_some());
+        let upgrades = upgrades.filter(|_| matches!(login.kind, Kind::Password(_))).cloned();
+        let element = self.sasl2_request(mechanism, &response).with_children(request).with_children(upgrades);
+        Ok((State::Exchange(login), vec![send(element)]))
+    }
+
+    /// Chooses a mechanism, and returns its name and initial response too.
+    fn start(
+        &mut self,
+        features: &Element,
+        offered: &[String],
+        random: &mut dyn FnMut(&mut [u8]),
+    ) -> Result<(Kind, &'static str, Vec<u8>), Failure> {
+        let (offers, none) = (|name| offered.iter().any(|it| it == name), || Failure::NoMechanism(offered.join(" ")));
+        if self.options.certificate && offers("EXTERNAL") {
+            return Ok((Kind::Unchecked, "EXTERNAL", self.config.account.as_str().into()));
+        }
+        if self.options.anonymous {
+            return offers("ANONYMOUS").then(|| (Kind::Unchecked, "ANONYMOUS", Vec::new())).ok_or_else(none);
+        }
+        if let Some(token) = self.options.bearer.clone() {
+            let request = bearer::Request {
+                authzid: self.config.account.local().map(|_| self.config.account.to_string()),
+                token,
+            };
+            return (offers(bearer::NAME) && self.tls.is_some())
+                .then(|| (Kind::Bearer, bearer::NAME, request.to_bytes()))
+                .ok_or_else(none);
+        }
+        let binding_types: Option<Vec<String>> = features
+            .child(ns::SASL_CHANNEL_BINDING, "sasl-channel-binding")
+            .map(|list| list.children().filter_map(|it| it.attribute("type")).map(str::to_owned).collect());
+        let (bindings, mut allowed) = (self.tls.clone().unwrap_or_default(), self.config.mechanisms.clone());
+        allowed.retain(|mechanism| self.tls.is_some() || *mechanism != Mechanism::Plain);
+        let terms = Terms {
+            mechanisms: offered,
+            binding_types: binding_types.as_deref(),
+            bindings: &bindings,
+            allowed: &allowed,
+        };
+        let choice = choose(&terms).ok_or_else(none)?;
+        let credentials = Credentials {
+            username: self.config.account.local().unwrap_or_default().to_owned(),
+            password: self.password()?,
+        };
+        let (exchange, response) = Exchange::start(&choice, &credentials, &bindings, token(random));
+        Ok((Kind::Password(exchange.knowing(self.salted.take())), choice.mechanism.name(), response))
+    }
+
+    fn password(&self) -> Result<Secret, Failure> {
+        prepare_password(&self.config.password).ok_or(Failure::Password)
+    }
+
+    /// Handles the server's next element.
+    pub(super) fn continue_login(
+        &mut self,
+        mut login: Box<Login>,
+        element: &Element,
+        random: &mut dyn FnMut(&mut [u8]),
+    ) -> Step {
+        let reply = match (element.name(), login.is_sasl2) {
+            _ if element.namespace() != if login.is_sasl2 { ns::SASL2 } else { ns::SASL } => {
+                return Err(Failure::Protocol("an element out of order"));
+            }
+            ("challenge", is_sasl2) => {
+                let response = match &mut login.kind {
+                    Kind::Password(exchange) => exchange.challenge(&data(Some(element))?)?,
+                    Kind::Bearer => bearer::ERROR_RESPONSE.to_vec(),
+                    _ => return Err(ClientError::Malformed("a challenge out of order").into()),
+                };
+                if is_sasl2 {
+                    send(sasl2_element("response", &response))
+                } else {
+                    Action::Send(sasl_element("response", &response))
+                }
+            }
+            ("success", false) => {
+                self.check_server(&mut login, &data(Some(element))?)?;
+                let (state, mut actions) = self.open(Phase::Authenticated)?;
+                actions.insert(0, Action::Restart);
+                return Ok((state, actions));
+            }
+            ("success", true) => return self.succeeded(*login, element),
+            ("continue", true) => self.begin_upgrade(&mut login, element)?,
+            ("task-data", true) => self.upgrade(&login, element)?,
+            ("failure", _) => return self.failed(&login, element, random),
+            _ => return Err(Failure::Protocol("an element of SASL that is not defined")),
+        };
+        Ok((State::Exchange(login), vec![reply]))
+    }
+
+    /// Checks the server's proof, for mechanisms that have one.
+    fn check_server(&mut self, login: &mut Login, data: &[u8]) -> Result<(), Failure> {
+        match std::mem::replace(&mut login.kind, Kind::Unchecked) {
+            Kind::Password(mut exchange) => {
+                exchange.success(data)?;
+                self.salted = exchange.salted().cloned();
+            }
+            Kind::Token(expected) if !expected.matches(data) => return Err(Failure::ServerNotAuthentic),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn begin_upgrade(&mut self, login: &mut Login, element: &Element) -> Result<Action, Failure> {
+        // Only a server that has proved its knowledge of the password gets a key derived from it.
+        let may_upgrade = matches!(login.kind, Kind::Password(_)) || login.upgrade.is_some();
+        self.check_server(login, &data(element.child(ns::SASL2, "additional-data"))?)?;
+        let mut tasks = element.child(ns::SASL2, "tasks").into_iter().flat_map(Element::children);
+        let hash = tasks.find_map(|task| upgrade_hash(&task.text())).filter(|_| may_upgrade);
+        let hash = hash.ok_or(Failure::Protocol("the server asks for a SASL2 task that is not supported"))?;
+        login.upgrade = Some(hash);
+        Ok(send(Element::new(ns::SASL2, "next").with("task", upgrade_name(hash))))
+    }
+
+    fn upgrade(&self, login: &Login, element: &Element) -> Result<Action, Failure> {
+        let salt = element.child(ns::SCRAM_UPGRADE, "salt");
+        let iterations = salt.and_then(|salt| salt.attribute("iterations")?.parse().ok());
+        let (hash, iterations) =
+            login.upgrade.zip(iterations).ok_or(ClientError::Malformed("the data of an upgrade task"))?;
+        if !(client::ITERATIONS_MIN..=client::ITERATIONS_MAX).contains(&iterations) {
+            return Err(ClientError::Iterations(iterations).into());
+        }
+        let salted = scram::salted_password(hash, &self.password()?, &data(salt)?, iterations);
+        let hash = Element::new(ns::SCRAM_UPGRADE, "hash").with_text(encode_base64(salted.expose()));
+        Ok(send(Element::new(ns::SASL2, "task-data").with_child(hash)))
+    }
+
+    /// A refused token is dropped, and the other credentials are tried.
+    fn failed(&mut self, login: &Login, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
+        let mut failure = SaslFailure::from_element(element);
+        failure.text = failure.text.or_else(|| element.child(ns::SASL2, "text").map(Element::text));
+        if !matches!(login.kind, Kind::Token(_)) || failure.condition == SaslCondition::TemporaryAuthFailure {
+            return Err(failure.into());
+        }
+        self.options.token = None;
+        let features = self.unauthenticated_features.take().ok_or_else(|| failure.clone())?;
+        self.authenticate(&features, random).map_err(|_| failure.into())
+    }
+
+    fn succeeded(&mut self, mut login: Login, success: &Element) -> Step {
+        self.check_server(&mut login, &data(success.child(ns::SASL2, "additional-data"))?)?;
+        if let Some((token, mechanism)) =
+            success.child(ns::FAST, "token").and_then(Token::parse).zip(login.token_request)
+        {
+            self.options.token = Some(SavedToken { mechanism, token, count: 1 });
+        }
+        let notice = success.children().find_map(|child| Notice::read(child).ok().flatten());
+        let is_bound = success.child(ns::BIND2, "bound").is_some();
+        let refusal = match notice {
+            Some(Notice::Resumed { handled }) => {
+                return Ok((
+                    State::Over,
+                    vec![Action::Resumed { handled, features: Element::new(ns::STREAM, "features") }],
+                ));
+            }
+            Some(Notice::Failed(failed)) => Some(failed),
+            // A server that has ignored the request may still resume after its features.
+            _ => is_bound.then_some(Failed { condition: None, handled: None }),
+        };
+        let actions =
+            refusal.filter(|_| self.resumption.take().is_some()).map(Action::NotResumed).into_iter().collect();
+        if !is_bound {
+            return Ok((State::Features(Phase::Authenticated), actions));
+        }
+        let jid = success.child(ns::SASL2, "authorization-identifier").and_then(|it| FullJid::parse(&it.text()).ok());
+        Ok((State::Bound(jid.ok_or(Failure::Protocol("the bound address is malformed"))?), actions))
+    }
+}
+
+fn upgrade_hash(task: &str) -> Option<Hash> {
+    [Hash::Sha512, Hash::Sha256].into_iter().find(|hash| upgrade_name(*hash) == task)
+}

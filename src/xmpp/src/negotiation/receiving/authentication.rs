@@ -1,0 +1,297 @@
+//! Authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388). The two differ only in their elements, until the client is
+//! authenticated. What SASL2 does after that is in `inline`.
+
+use super::inline::{Inline, Requests};
+use super::policy::Method;
+use super::{Action, Output, Receiving, State, not_authorized, send};
+use crate::negotiation::header::{sasl_element, sasl2_element, token};
+use crate::sasl::fast::HashedToken;
+use crate::sasl::login::{Attempt, Credential, Grant, TokenProof, Verdict, hex};
+use crate::sasl::server::{Context, Exchange, Step, with_local};
+use crate::sasl::{Answer, Question, SaslCondition, SaslFailure, bearer, decode_base64};
+use crate::scan::Item;
+use crate::stream_error::StreamCondition;
+use crate::{BareJid, Element, Secret, StreamError, ns};
+
+/// One authentication.
+#[derive(Debug)]
+pub(super) struct Login {
+    host: BareJid,
+    kind: Kind,
+    /// `None` for the SASL of RFC 6120.
+    requests: Option<Requests>,
+    /// The account that is being verified.
+    pub(super) account: Option<BareJid>,
+}
+
+#[derive(Debug)]
+enum Kind {
+    Password(Box<Exchange>),
+    Bearer,
+    /// The client has been sent an error challenge, and its response ends the exchange (RFC 7628 §3.2.3).
+    BearerRefused(SaslCondition),
+    External,
+    Anonymous(BareJid),
+    Token(HashedToken),
+}
+
+/// The base64 data of a SASL element. Some encoders wrap lines or end with a line feed.
+pub(super) fn sasl_data(element: &Element) -> Result<Option<Vec<u8>>, SaslCondition> {
+    let mut text = element.text();
+    text.retain(|character| !character.is_ascii_whitespace());
+    (!text.is_empty()).then(|| decode_base64(&text)).transpose()
+}
+
+impl Receiving {
+    /// The mechanisms on this connection, without those of FAST.
+    pub(super) fn methods(&self) -> Vec<Method> {
+        if self.tls.is_none() && (self.offer.require_tls || self.policy().restricts_tls()) {
+            return Vec::new();
+        }
+        self.policy().methods(self.tls.as_ref(), self.certified().next().is_some())
+    }
+
+    pub(super) fn offers_sasl2(&self) -> bool {
+        self.policy().sasl2 && self.allows_sasl2 && self.tls.is_some()
+    }
+
+    pub(super) fn token_mechanisms(&self) -> Vec<HashedToken> {
+        self.tls.iter().flat_map(|bindings| self.policy().token_mechanisms(bindings)).collect()
+    }
+
+    /// This host's accounts in the client's certificate.
+    fn certified(&self) -> impl Iterator<Item = &BareJid> {
+        let host = self.host.as_ref().map(|host| host.as_str());
+        self.channel.certified.iter().filter(move |account| Some(account.domain()) == host && account.local().is_some())
+    }
+
+    /// Handles `<auth/>` or `<authenticate/>`.
+    pub(super) fn authenticate(&mut self, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
+        let is_sasl2 = element.namespace() == ns::SASL2;
+        let Some(host) = self.host.clone() else { return not_authorized() };
+        let (offered, tokens) = (self.methods(), if is_sasl2 { self.token_mechanisms() } else { Vec::new() });
+        let named = element.attribute("mechanism").and_then(Method::from_name);
+        self.mechanism = named.map_or("unknown", Method::name);
+        let is_offered =
+            |method: &Method| offered.contains(method) || matches!(method, Method::Token(it) if tokens.contains(it));
+        let kind = match named.filter(is_offered) {
+            Some(Method::Password(mechanism)) => {
+                Kind::Password(Box::new(self.exchange(mechanism, &host, &offered, random)))
+            }
+            Some(Method::Bearer) => Kind::Bearer,
+            Some(Method::External) => Kind::External,
+            Some(Method::Token(mechanism)) => Kind::Token(mechanism),
+            Some(Method::Anonymous) => {
+                let mut name = [0; 16];
+                random(&mut name);
+                let Ok(account) = with_local(&hex(&name), host.domain()) else { return not_authorized() };
+                Kind::Anonymous(account)
+            }
+            None if named.is_some() && self.tls.is_none() => {
+                return self.refuse(is_sasl2, SaslCondition::EncryptionRequired.into());
+            }
+            None => return self.refuse(is_sasl2, SaslCondition::InvalidMechanism.into()),
+        };
+        let response = if is_sasl2 { element.child(ns::SASL2, "initial-response") } else { Some(element) };
+        let requests = is_sasl2.then(|| Requests::parse(element, &tokens));
+        match response.map_or(Ok(None), sasl_data) {
+            Ok(message) => {
+                // In SASL2, an empty element is an empty message.
+                let message = message.or_else(|| response.filter(|_| is_sasl2).map(|_| Vec::new()));
+                self.take_message(Box::new(Login { host, kind, requests, account: None }), message.as_deref())
+            }
+            Err(condition) => self.refuse(is_sasl2, condition.into()),
+        }
+    }
+
+    fn exchange(
+        &self,
+        mechanism: crate::sasl::Mechanism,
+        host: &BareJid,
+        methods: &[Method],
+        random: &mut dyn FnMut(&mut [u8]),
+    ) -> Exchange {
+        let (mut offered, mut others) = (Vec::new(), Vec::new());
+        for method in methods {
+            match method {
+                Method::Password(mechanism) => offered.push(*mechanism),
+                other => others.push(other.name()),
+            }
+        }
+        let context = Context {
+            host: host.clone(),
+            bindings: self.tls.clone().unwrap_or_default(),
+            offered,
+            nonce: token(random),
+        };
+        Exchange::new(mechanism, context).with_other_mechanisms(others)
+    }
+
+    /// Handles the client's element after a challenge.
+    pub(super) fn respond(&mut self, login: Box<Login>, item: &Item) -> Vec<Output> {
+        let is_sasl2 = login.requests.is_some();
+        let namespace = if is_sasl2 { ns::SASL2 } else { ns::SASL };
+        match item {
+            Item::Element(element) if element.is(namespace, "response") => match sasl_data(element) {
+                Ok(message) => self.take_message(login, Some(&message.unwrap_or_default())),
+                Err(condition) => self.refuse(is_sasl2, condition.into()),
+            },
+            Item::Element(element) if element.is(namespace, "abort") => {
+                self.refuse(is_sasl2, SaslCondition::Aborted.into())
+            }
+            _ => not_authorized(),
+        }
+    }
+
+    fn take_message(&mut self, mut login: Box<Login>, message: Option<&[u8]>) -> Vec<Output> {
+        let attempt = match (&mut login.kind, message) {
+            (Kind::Password(exchange), message) => {
+                let step = exchange.respond(message);
+                return self.advance(login, step, None);
+            }
+            (Kind::Anonymous(account), _) => Ok(Attempt::new(account.clone(), Credential::Anonymous)),
+            (_, None) => return self.challenge(login, &[]),
+            (Kind::BearerRefused(condition), _) => Err(*condition),
+            (Kind::Bearer, Some(message)) => match bearer::Request::parse(message) {
+                Ok(request) if request.token.expose().is_empty() => {
+                    return self.refuse_bearer(login, SaslCondition::NotAuthorized);
+                }
+                request => request.and_then(|request| bearer_attempt(&login.host, request)),
+            },
+            (Kind::External, Some(authzid)) => self.certificate_attempt(&login.host, authzid),
+            (&mut Kind::Token(mechanism), Some(message)) => self.token_attempt(&login, mechanism, message),
+        };
+        match attempt {
+            Ok(attempt) => self.verify(login, attempt),
+            Err(condition) => self.refuse(login.requests.is_some(), condition.into()),
+        }
+    }
+
+    /// XEP-0178 §2: a certificate with several addresses needs an authorization identity.
+    fn certificate_attempt(&self, host: &BareJid, authzid: &[u8]) -> Result<Attempt, SaslCondition> {
+        let wanted =
+            (!authzid.is_empty()).then(|| named_account(host, &String::from_utf8_lossy(authzid))).transpose()?;
+        let mut matching = self.certified().filter(|account| wanted.as_ref().is_none_or(|wanted| wanted == *account));
+        match (matching.next(), matching.next()) {
+            (Some(account), None) => Ok(Attempt::new(account.clone(), Credential::Certificate)),
+            _ => Err(SaslCondition::InvalidAuthzid),
+        }
+    }
+
+    fn token_attempt(&self, login: &Login, mechanism: HashedToken, message: &[u8]) -> Result<Attempt, SaslCondition> {
+        let malformed = SaslCondition::MalformedRequest;
+        let requests = login.requests.as_ref().filter(|requests| requests.agent.is_some()).ok_or(malformed)?;
+        let (name, proof) = message.split_at(message.iter().position(|byte| *byte == 0).ok_or(malformed)?);
+        let account = named_account(&login.host, std::str::from_utf8(name).map_err(|_| malformed)?);
+        let binding = self.tls.as_ref().and_then(|bindings| mechanism.binding(bindings)).ok_or(malformed)?.to_vec();
+        let (count, invalidate) = (requests.token_count, requests.invalidates_token);
+        let proof = TokenProof { mechanism, binding, proof: Secret::new(&proof[1..]), count, invalidate };
+        Ok(Attempt::new(account.map_err(|_| SaslCondition::NotAuthorized)?, Credential::Token(proof)))
+    }
+
+    fn verify(&mut self, mut login: Box<Login>, mut attempt: Attempt) -> Vec<Output> {
+        let is_last_step = !matches!(attempt.credential, Credential::Question(Question::Salt { .. }));
+        if let Some(requests) = login.requests.as_ref().filter(|_| is_last_step) {
+            (attempt.agent, attempt.token_request) = (requests.agent.clone(), requests.token_request);
+            if matches!(login.kind, Kind::Password(_)) {
+                attempt.upgrades = requests.upgrades.clone();
+            }
+        }
+        login.account = Some(attempt.account.clone());
+        self.state = State::Verifying(login);
+        vec![Output::Verify(Box::new(attempt))]
+    }
+
+    pub(super) fn take_verdict(&mut self, mut login: Box<Login>, verdict: Verdict) -> Vec<Output> {
+        let is_sasl2 = login.requests.is_some();
+        match (&mut login.kind, verdict) {
+            (Kind::Password(exchange), Verdict::Salt { salt, iterations }) => {
+                let step = exchange.answer(Answer::Salt { salt, iterations });
+                self.advance(login, step, None)
+            }
+            (Kind::Password(exchange), Verdict::Granted(grant)) => {
+                let step = exchange.answer(Answer::Accepted { server_signature: grant.signature.clone() });
+                self.advance(login, step, Some(grant))
+            }
+            (_, Verdict::Granted(grant)) => {
+                let data = grant.signature.clone();
+                self.succeed(*login, grant, data)
+            }
+            (Kind::Bearer, Verdict::Denied(condition)) if condition != SaslCondition::TemporaryAuthFailure => {
+                self.refuse_bearer(login, condition)
+            }
+            (_, Verdict::Denied(condition)) => self.refuse(is_sasl2, condition.into()),
+            (_, Verdict::Salt { .. } | Verdict::Redirect(_)) => {
+                self.refuse(is_sasl2, SaslCondition::TemporaryAuthFailure.into())
+            }
+        }
+    }
+
+    /// Carries out a step of PLAIN or SCRAM.
+    fn advance(&mut self, login: Box<Login>, step: Step, grant: Option<Grant>) -> Vec<Output> {
+        match step {
+            Step::Challenge(challenge) => self.challenge(login, &challenge),
+            Step::Ask(question) => {
+                self.verify(login, Attempt::new(question.account().clone(), Credential::Question(question)))
+            }
+            Step::Success { account, data } => {
+                self.succeed(*login, grant.unwrap_or_else(|| Grant::new(account, Vec::new())), data)
+            }
+            Step::Failure(failure) => self.refuse(login.requests.is_some(), failure),
+        }
+    }
+
+    fn challenge(&mut self, login: Box<Login>, data: &[u8]) -> Vec<Output> {
+        let challenge = match login.requests {
+            Some(_) => sasl2_element("challenge", data).to_bytes(ns::CLIENT),
+            None => sasl_element("challenge", data),
+        };
+        self.state = State::Responding(login);
+        vec![send(challenge)]
+    }
+
+    fn refuse_bearer(&mut self, mut login: Box<Login>, condition: SaslCondition) -> Vec<Output> {
+        login.kind = Kind::BearerRefused(condition);
+        let error = self.policy().bearer.clone().unwrap_or_default();
+        self.challenge(login, error.as_bytes())
+    }
+
+    fn succeed(&mut self, login: Login, grant: Grant, data: Vec<u8>) -> Vec<Output> {
+        let Some(requests) = login.requests else {
+            self.state = State::Header { account: Some(grant.account) };
+            return vec![send(sasl_element("success", &data)), Action::Restart.into()];
+        };
+        self.device = requests.agent.as_ref().map(|agent| agent.public_id(&grant.account));
+        self.next_task(Box::new(Inline::new(requests, grant, data)))
+    }
+
+    /// Reports a failed authentication. After too many, the stream ends (RFC 6120 §6.4.5).
+    pub(super) fn refuse(&mut self, is_sasl2: bool, failure: SaslFailure) -> Vec<Output> {
+        let mut out = Vec::new();
+        if is_sasl2 {
+            let text = failure.text.map(|text| Element::new(ns::SASL2, "text").with_text(text));
+            let condition = Element::new(ns::SASL, failure.condition.name());
+            Element::new(ns::SASL2, "failure").with_child(condition).with_children(text).write(&mut out, ns::CLIENT);
+        } else {
+            failure.write(&mut out);
+        }
+        (self.failures, self.device) = (self.failures + 1, None);
+        if self.failures >= self.offer.attempts_max {
+            let error = StreamError::new(StreamCondition::PolicyViolation).with_text("too many failed authentications");
+            return vec![send(out), Action::Fail(error).into()];
+        }
+        self.state = State::Unauthenticated;
+        vec![send(out)]
+    }
+}
+
+/// The account of `host` that a user name or a bare JID names.
+fn named_account(host: &BareJid, name: &str) -> Result<BareJid, SaslCondition> {
+    let account = if name.contains('@') { BareJid::parse(name) } else { with_local(name, host.domain()) };
+    account.ok().filter(|account| account.domain() == host.domain()).ok_or(SaslCondition::InvalidAuthzid)
+}
+
+fn bearer_attempt(host: &BareJid, request: bearer::Request) -> Result<Attempt, SaslCondition> {
+    let account = request.authzid.map_or_else(|| Ok(host.clone()), |name| named_account(host, &name))?;
+    Ok(Attempt::new(account, Credential::Bearer(request.token)))
+}

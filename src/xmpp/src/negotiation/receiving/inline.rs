@@ -1,0 +1,224 @@
+//! What SASL2 does between authentication and `<success/>`: upgrade tasks (XEP-0480), then resumption (XEP-0198 §9) or else
+//! Bind 2 (XEP-0386).
+
+use super::authentication::sasl_data;
+use super::{Action, Output, Receiving, Resumed, State, not_authorized, send};
+use crate::jid::prepare_resource;
+use crate::management::{self, Command, Refusal};
+use crate::negotiation::header::{sasl2_element, token};
+use crate::sasl::fast::HashedToken;
+use crate::sasl::login::{Attempt, Credential, Grant, UserAgent, Verdict, upgrade_name};
+use crate::sasl::{Hash, SaslCondition, encode_base64};
+use crate::scan::Item;
+use crate::stanza_error::Condition;
+use crate::{Element, FullJid, Secret, StanzaError, ns};
+
+/// The hash functions that an account can be upgraded to.
+pub(super) const UPGRADES: [Hash; 2] = [Hash::Sha512, Hash::Sha256];
+/// The most characters of a client's tag that go into its resource.
+const TAG_MAX: usize = 64;
+
+/// What `<authenticate/>` asks for beside the login.
+#[derive(Debug)]
+pub(super) struct Requests {
+    pub(super) agent: Option<UserAgent>,
+    pub(super) token_request: Option<HashedToken>,
+    pub(super) token_count: Option<u64>,
+    pub(super) invalidates_token: bool,
+    pub(super) upgrades: Vec<Hash>,
+    resume: Option<Element>,
+    bind: Option<Element>,
+}
+
+impl Requests {
+    pub(super) fn parse(element: &Element, token_mechanisms: &[HashedToken]) -> Self {
+        let attribute = |child, name| element.child(ns::FAST, child)?.attribute(name);
+        let wants = |hash: &Hash| {
+            element.children().any(|it| it.is(ns::SASL_UPGRADE, "upgrade") && it.text() == upgrade_name(*hash))
+        };
+        Self {
+            agent: element.child(ns::SASL2, "user-agent").and_then(UserAgent::parse),
+            token_request: attribute("request-token", "mechanism")
+                .and_then(HashedToken::from_name)
+                .filter(|it| token_mechanisms.contains(it)),
+            token_count: attribute("fast", "count").and_then(|count| count.parse().ok()),
+            invalidates_token: matches!(attribute("fast", "invalidate"), Some("true" | "1")),
+            upgrades: UPGRADES.into_iter().filter(wants).collect(),
+            resume: element.child(ns::STREAM_MANAGEMENT, "resume").cloned(),
+            bind: element.child(ns::BIND2, "bind").cloned(),
+        }
+    }
+}
+
+/// An authenticated SASL2 login that has not been answered yet.
+#[derive(Debug)]
+pub(super) struct Inline {
+    requests: Requests,
+    grant: Grant,
+    /// The mechanism's additional data, until it has been sent.
+    data: Vec<u8>,
+    /// The children of `<success/>` so far.
+    results: Vec<Element>,
+    stage: Stage,
+}
+
+/// What is awaited.
+#[derive(Debug)]
+enum Stage {
+    Next,
+    TaskData,
+    Upgrade,
+    Resumption { previous: String },
+    Binding,
+}
+
+impl Inline {
+    pub(super) fn new(requests: Requests, grant: Grant, data: Vec<u8>) -> Self {
+        Self { requests, grant, data, results: Vec::new(), stage: Stage::Next }
+    }
+
+    fn take_data(&mut self) -> Option<Element> {
+        (!self.data.is_empty()).then(|| sasl2_element("additional-data", &std::mem::take(&mut self.data)))
+    }
+
+    fn success(mut self, identifier: &str) -> Vec<u8> {
+        let mut out = Vec::with_capacity(1024);
+        Element::new(ns::SASL2, "success")
+            .with_children(self.take_data())
+            .with_child(Element::new(ns::SASL2, "authorization-identifier").with_text(identifier))
+            .with_children(self.results)
+            .with_children(self.grant.token.map(|token| token.to_element()))
+            .write(&mut out, ns::CLIENT);
+        out
+    }
+}
+
+impl Receiving {
+    fn wait(&mut self, mut inline: Box<Inline>, stage: Stage, output: Output) -> Vec<Output> {
+        inline.stage = stage;
+        self.state = State::Inline(inline);
+        vec![output]
+    }
+
+    pub(super) fn next_task(&mut self, mut inline: Box<Inline>) -> Vec<Output> {
+        let Some(task) = inline.grant.upgrades.first() else { return self.resume_inline(inline) };
+        let task = Element::new(ns::SASL2, "task").with_text(upgrade_name(task.hash));
+        let element = Element::new(ns::SASL2, "continue").with_children(inline.take_data());
+        let element = element.with_child(Element::new(ns::SASL2, "tasks").with_child(task));
+        self.wait(inline, Stage::Next, send(element.to_bytes(ns::CLIENT)))
+    }
+
+    /// Handles the client's element during an upgrade task.
+    pub(super) fn continue_task(&mut self, inline: Box<Inline>, item: &Item) -> Vec<Output> {
+        let (Item::Element(element), Some(task)) = (item, inline.grant.upgrades.first().cloned()) else {
+            return not_authorized();
+        };
+        match (&inline.stage, element.name()) {
+            _ if element.namespace() != ns::SASL2 => not_authorized(),
+            (_, "abort") => self.refuse(true, SaslCondition::Aborted.into()),
+            (Stage::Next, "next") if element.attribute("task") == Some(&upgrade_name(task.hash)) => {
+                let salt = Element::new(ns::SCRAM_UPGRADE, "salt").with("iterations", task.iterations.to_string());
+                let data = Element::new(ns::SASL2, "task-data").with_child(salt.with_text(encode_base64(&task.salt)));
+                self.wait(inline, Stage::TaskData, send(data.to_bytes(ns::CLIENT)))
+            }
+            (Stage::TaskData, "task-data") => match element.child(ns::SCRAM_UPGRADE, "hash").map(sasl_data) {
+                Some(Ok(Some(hash))) if hash.len() == task.hash.output_len() => {
+                    let credential = Credential::Upgrade { task, salted_password: Secret::new(hash) };
+                    let attempt = Attempt::new(inline.grant.account.clone(), credential);
+                    self.wait(inline, Stage::Upgrade, Output::Verify(Box::new(attempt)))
+                }
+                _ => self.refuse(true, SaslCondition::MalformedRequest.into()),
+            },
+            _ => self.refuse(true, SaslCondition::MalformedRequest.into()),
+        }
+    }
+
+    pub(super) fn upgraded(&mut self, mut inline: Box<Inline>, verdict: &Verdict) -> Vec<Output> {
+        match (verdict, &inline.stage) {
+            (Verdict::Granted(_), Stage::Upgrade) => {
+                inline.grant.upgrades.remove(0);
+                self.next_task(inline)
+            }
+            _ => self.refuse(true, SaslCondition::TemporaryAuthFailure.into()),
+        }
+    }
+
+    fn resume_inline(&mut self, mut inline: Box<Inline>) -> Vec<Output> {
+        match inline.requests.resume.take().map(|resume| Command::read(&resume)) {
+            Some(Ok(Some(Command::Resume { previous, handled }))) => {
+                let resume =
+                    Action::Resume { account: inline.grant.account.clone(), previous: previous.clone(), handled };
+                return self.wait(inline, Stage::Resumption { previous }, resume.into());
+            }
+            Some(_) => inline.results.push(management::failed(Condition::BadRequest, None)),
+            None => {}
+        }
+        self.bind_inline(inline)
+    }
+
+    pub(super) fn resumed_inline(&mut self, mut inline: Box<Inline>, outcome: Result<Resumed, Refusal>) -> Vec<Output> {
+        let Stage::Resumption { previous } = &inline.stage else { return not_authorized() };
+        match outcome {
+            // A resumed stream gets no features (XEP-0198 §9.2).
+            Ok(Resumed { jid, handled }) => {
+                inline.results.push(management::resumed(previous, handled));
+                vec![send(inline.success(jid.as_str())), Action::Established(jid).into()]
+            }
+            Err(Refusal::Failed { condition, handled }) => {
+                inline.results.push(management::failed(condition, handled));
+                self.bind_inline(inline)
+            }
+            Err(Refusal::TooMany(error)) => vec![Action::Fail(error.into()).into()],
+        }
+    }
+
+    fn bind_inline(&mut self, mut inline: Box<Inline>) -> Vec<Output> {
+        let Some(bind) = inline.requests.bind.take() else { return self.succeed_unbound(*inline) };
+        // A device always gets the same resource, so its new session replaces its old one.
+        let suffix = self.device.clone().unwrap_or_else(|| self.random_suffix.clone());
+        let tag: String =
+            bind.child(ns::BIND2, "tag").map(Element::text).unwrap_or_default().chars().take(TAG_MAX).collect();
+        let tagged =
+            prepare_resource(&format!("{tag}.{suffix}")).ok().filter(|_| !tag.is_empty()).map(|it| it.into_owned());
+        let requests = bind.children().filter(|child| child.namespace() != ns::BIND2).cloned().collect();
+        let output =
+            Output::Bind { account: inline.grant.account.clone(), resource: tagged.unwrap_or(suffix), requests };
+        self.wait(inline, Stage::Binding, output)
+    }
+
+    pub(super) fn bound_inline(
+        &mut self,
+        mut inline: Box<Inline>,
+        outcome: Result<(FullJid, Vec<Element>), StanzaError>,
+    ) -> Vec<Output> {
+        match outcome {
+            Ok((jid, responses)) => {
+                let is_managed = responses.iter().any(|it| it.is(ns::STREAM_MANAGEMENT, "enabled"));
+                inline.results.push(Element::new(ns::BIND2, "bound").with_children(responses));
+                let mut out = inline.success(jid.as_str());
+                self.write_authenticated(&mut out, true, is_managed);
+                vec![send(out), Action::Established(jid).into()]
+            }
+            Err(error) => {
+                let condition = Element::new(ns::STANZA_ERRORS, error.condition.name());
+                let error = Element::new(ns::CLIENT, "error").with("type", error.kind.name()).with_child(condition);
+                inline.results.push(Element::new(ns::BIND2, "failed").with_child(error));
+                self.succeed_unbound(*inline)
+            }
+        }
+    }
+
+    /// The client can bind or resume as in RFC 6120.
+    fn succeed_unbound(&mut self, inline: Inline) -> Vec<Output> {
+        let account = inline.grant.account.clone();
+        let mut out = inline.success(account.as_str());
+        self.write_authenticated(&mut out, false, false);
+        self.state = State::Authenticated { account };
+        vec![send(out)]
+    }
+
+    /// Draws the resource of a client that does not identify its installation.
+    pub(super) fn draw_suffix(&mut self, random: &mut dyn FnMut(&mut [u8])) {
+        self.random_suffix = token(random);
+    }
+}

@@ -1,0 +1,142 @@
+//! How a virtual host's users may log in, and which mechanisms follow from that on a connection.
+
+use crate::BareJid;
+use crate::sasl::fast::HashedToken;
+use crate::sasl::{ChannelBindings, Mechanism, bearer};
+
+/// A virtual host's rules for logins. The default offers SCRAM and PLAIN, with the SASL of RFC 6120.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LoginPolicy {
+    /// Offers SCRAM.
+    pub scram: bool,
+    /// Offers PLAIN, inside TLS.
+    pub plain: bool,
+    /// Offers OAUTHBEARER, inside TLS. The text is the JSON that a refused client gets (RFC 7628 §3.2.2).
+    pub bearer: Option<String>,
+    /// Offers EXTERNAL to clients that have a valid certificate.
+    pub certificate: bool,
+    /// Offers ANONYMOUS.
+    pub anonymous: bool,
+    /// Offers SASL2 with Bind 2, inside TLS.
+    pub sasl2: bool,
+    /// Offers FAST with SASL2.
+    pub fast: bool,
+    /// The namespaces of the features that Bind 2 can enable, beside stream management and client state indication.
+    pub bind_features: Vec<String>,
+    /// Offers only mechanisms that are bound to the TLS connection.
+    pub require_channel_binding: bool,
+    /// Refuses connections without TLS 1.3.
+    pub require_tls13: bool,
+    /// Refuses connections without a post-quantum key exchange.
+    pub require_post_quantum: bool,
+}
+
+pub(super) static DEFAULT_POLICY: LoginPolicy = LoginPolicy::DEFAULT;
+
+impl Default for LoginPolicy {
+    fn default() -> Self {
+        Self::DEFAULT
+    }
+}
+
+/// What is known of a TLS connection, beside its channel bindings.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Channel {
+    /// Whether it uses TLS 1.3.
+    pub is_tls13: bool,
+    /// Whether its key exchange is post-quantum.
+    pub is_post_quantum: bool,
+    /// The accounts that the client's verified certificate names.
+    pub certified: Vec<BareJid>,
+}
+
+/// A mechanism of any family.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Method {
+    Password(Mechanism),
+    Bearer,
+    External,
+    Anonymous,
+    Token(HashedToken),
+}
+
+impl Method {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Method::Password(mechanism) => mechanism.name(),
+            Method::Bearer => bearer::NAME,
+            Method::External => "EXTERNAL",
+            Method::Anonymous => "ANONYMOUS",
+            Method::Token(mechanism) => mechanism.name(),
+        }
+    }
+
+    pub(super) fn from_name(name: &str) -> Option<Self> {
+        let other = || [Method::Bearer, Method::External, Method::Anonymous].into_iter().find(|it| it.name() == name);
+        Mechanism::from_name(name)
+            .map(Method::Password)
+            .or_else(|| HashedToken::from_name(name).map(Method::Token))
+            .or_else(other)
+    }
+}
+
+impl LoginPolicy {
+    const DEFAULT: Self = Self {
+        scram: true,
+        plain: true,
+        bearer: None,
+        certificate: false,
+        anonymous: false,
+        sasl2: false,
+        fast: false,
+        bind_features: Vec::new(),
+        require_channel_binding: false,
+        require_tls13: false,
+        require_post_quantum: false,
+    };
+
+    /// Whether only some TLS connections are good enough.
+    pub(super) fn restricts_tls(&self) -> bool {
+        self.require_channel_binding || self.require_tls13 || self.require_post_quantum
+    }
+
+    /// Why a TLS connection is not good enough.
+    pub(super) fn refusal(&self, channel: &Channel, bindings: &ChannelBindings) -> Option<&'static str> {
+        let rules = [
+            (self.require_tls13 && !channel.is_tls13, "this domain requires TLS 1.3"),
+            (
+                self.require_post_quantum && !channel.is_post_quantum,
+                "this domain requires the key exchange X25519MLKEM768",
+            ),
+            (
+                self.require_channel_binding && bindings.is_empty(),
+                "this domain requires channel binding, which this connection lacks",
+            ),
+        ];
+        rules.into_iter().find_map(|(is_broken, reason)| is_broken.then_some(reason))
+    }
+
+    /// The mechanisms on a connection, the strongest first, without those of FAST. `tls` is `None` for plaintext.
+    pub(super) fn methods(&self, tls: Option<&ChannelBindings>, has_certificate: bool) -> Vec<Method> {
+        let allows_unbound = !self.require_channel_binding;
+        let is_offered = |mechanism: &&Mechanism| match mechanism {
+            Mechanism::Plain => self.plain && tls.is_some() && allows_unbound,
+            Mechanism::Scram { plus: true, .. } => self.scram && tls.is_some_and(|bindings| !bindings.is_empty()),
+            Mechanism::Scram { plus: false, .. } => self.scram && allows_unbound,
+        };
+        let mut methods = Vec::from_iter((self.certificate && has_certificate).then_some(Method::External));
+        methods.extend(Mechanism::ALL.iter().filter(is_offered).copied().map(Method::Password));
+        methods.extend((self.bearer.is_some() && tls.is_some() && allows_unbound).then_some(Method::Bearer));
+        methods.extend((self.anonymous && allows_unbound).then_some(Method::Anonymous));
+        methods
+    }
+
+    /// The mechanisms of FAST on a TLS connection.
+    pub(super) fn token_mechanisms(&self, bindings: &ChannelBindings) -> impl Iterator<Item = HashedToken> {
+        let is_usable =
+            |it: &HashedToken| it.binding(bindings).is_some() && (it.0.is_some() || !self.require_channel_binding);
+        HashedToken::ALL.into_iter().filter(move |mechanism| self.fast && is_usable(mechanism))
+    }
+}

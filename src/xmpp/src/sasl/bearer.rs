@@ -1,0 +1,74 @@
+//! The messages of OAUTHBEARER (RFC 7628).
+
+use super::SaslCondition;
+use super::message::unescape_name;
+use crate::Secret;
+
+/// The registered name.
+pub const NAME: &str = "OAUTHBEARER";
+/// The client's response to an error challenge (§3.2.3).
+pub const ERROR_RESPONSE: &[u8] = b"\x01";
+
+/// The client's first message (§3.1).
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// The authorization identity, if the client names one.
+    pub authzid: Option<String>,
+    /// The token. A client sends an empty one to learn where it can get one.
+    pub token: Secret,
+}
+
+impl Request {
+    /// Parses the message.
+    ///
+    /// # Errors
+    /// `malformed-request`.
+    pub fn parse(message: &[u8]) -> Result<Self, SaslCondition> {
+        let parse = || {
+            let (header, pairs) = std::str::from_utf8(message).ok()?.split_once('\x01')?;
+            let authzid = header.strip_prefix("n,").or_else(|| header.strip_prefix("y,"))?;
+            let authzid = match authzid.strip_suffix(',').unwrap_or(authzid) {
+                "" => None,
+                field => Some(unescape_name(field.strip_prefix("a=")?)?),
+            };
+            let value = pairs.split('\x01').find_map(|pair| pair.strip_prefix("auth="))?.trim();
+            let (scheme, token) = value.split_once(' ').unwrap_or((value, ""));
+            (scheme.is_empty() || scheme.eq_ignore_ascii_case("bearer"))
+                .then(|| Self { authzid, token: token.trim().into() })
+        };
+        parse().ok_or(SaslCondition::MalformedRequest)
+    }
+
+    /// The message.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        let authzid = self.authzid.as_ref().map(|name| format!("a={}", super::message::escape_name(name)));
+        [b"n,", authzid.unwrap_or_default().as_bytes(), b",\x01auth=Bearer ", self.token.expose(), b"\x01\x01"].concat()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_the_forms_that_clients_send() {
+        for (message, authzid, token) in [
+            ("n,a=ann@example.com,\x01host=example.com\x01auth=Bearer abc=\x01\x01", Some("ann@example.com"), "abc="),
+            ("n,,\x01auth=bearer abc\x01\x01", None, "abc"),
+            ("n,\x01auth=Bearer abc\x01\x01", None, "abc"),
+            ("n,,\x01auth=\x01\x01", None, ""),
+        ] {
+            let request = Request::parse(message.as_bytes()).unwrap();
+            assert_eq!((request.authzid.as_deref(), request.token.expose()), (authzid, token.as_bytes()));
+        }
+        for message in [
+            "",
+            "n,,",
+            "n,,\x01host=a\x01\x01",
+            "p=tls-exporter,,\x01auth=Bearer a\x01\x01",
+            "n,,\x01auth=Basic a\x01\x01",
+        ] {
+            assert!(Request::parse(message.as_bytes()).is_err(), "{message:?}");
+        }
+    }
+}

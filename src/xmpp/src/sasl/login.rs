@@ -1,0 +1,170 @@
+//! A login attempt and its verdict: what the side that runs SASL asks the side that holds the credentials.
+
+use super::fast::{HashedToken, Token};
+use super::{Answer, Hash, Question, SaslCondition};
+use crate::{BareJid, Element, Secret, ns};
+
+/// The longest software or device name that is kept, in characters.
+const NAME_MAX: usize = 100;
+
+/// An installation of a client (XEP-0388 §2.3).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UserAgent {
+    /// Stays the same for the life of the installation, and should be a UUID. It is shown to nobody.
+    pub id: String,
+    /// The client's name.
+    pub software: String,
+    /// The device's name.
+    pub device: String,
+}
+
+impl UserAgent {
+    /// Parses `<user-agent/>`. `None` if it has no id.
+    pub fn parse(element: &Element) -> Option<Self> {
+        let shorten = |text: &str| text.chars().filter(|it| !it.is_control()).take(NAME_MAX).collect();
+        let text = |name| shorten(&element.child(ns::SASL2, name).map(Element::text).unwrap_or_default());
+        let id = element.attribute("id").filter(|id| !id.is_empty())?;
+        Some(Self { id: id.to_owned(), software: text("software"), device: text("device") })
+    }
+
+    /// `<user-agent/>`.
+    pub fn to_element(&self) -> Element {
+        let names =
+            [("software", &self.software), ("device", &self.device)].into_iter().filter(|(_, text)| !text.is_empty());
+        let names = names.map(|(name, text)| Element::new(ns::SASL2, name).with_text(text));
+        Element::new(ns::SASL2, "user-agent").with("id", &self.id).with_children(names)
+    }
+
+    /// An identifier that others may see. It differs between accounts.
+    pub fn public_id(&self, account: &BareJid) -> String {
+        hex(&Hash::Sha256.of(format!("{account}\0{}", self.id).as_bytes())[..8])
+    }
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// What a client presents.
+#[derive(Clone, Debug)]
+pub enum Credential {
+    /// A step of PLAIN or SCRAM.
+    Question(Question),
+    /// An OAuth access token.
+    Bearer(Secret),
+    /// A client certificate for the account, which the asking side has verified.
+    Certificate,
+    /// Nothing: the account is a new guest's.
+    Anonymous,
+    /// The proof of a FAST token.
+    Token(TokenProof),
+    /// A stronger verifier (XEP-0480), from a stream that has authenticated.
+    Upgrade {
+        /// What the server has asked for.
+        task: Upgrade,
+        /// SaltedPassword.
+        salted_password: Secret,
+    },
+}
+
+/// A login with a FAST token.
+#[derive(Clone, Debug)]
+pub struct TokenProof {
+    /// The mechanism.
+    pub mechanism: HashedToken,
+    /// The connection's channel binding data.
+    pub binding: Vec<u8>,
+    /// The client's proof.
+    pub proof: Secret,
+    /// The client's count of its uses of the token.
+    pub count: Option<u64>,
+    /// Whether the client is done with the token.
+    pub invalidate: bool,
+}
+
+/// A verifier that an account lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Upgrade {
+    /// Its hash function.
+    pub hash: Hash,
+    /// The salt to derive it with.
+    pub salt: Vec<u8>,
+    /// The iteration count.
+    pub iterations: u32,
+}
+
+/// One attempt.
+#[derive(Clone, Debug)]
+pub struct Attempt {
+    /// The account, or the virtual host if only the credential says who the user is.
+    pub account: BareJid,
+    /// The credential.
+    pub credential: Credential,
+    /// The client, if it has identified itself.
+    pub agent: Option<UserAgent>,
+    /// The mechanism that the client wants a new token for.
+    pub token_request: Option<HashedToken>,
+    /// The hash functions that the client can upgrade to.
+    pub upgrades: Vec<Hash>,
+}
+
+impl Attempt {
+    /// An attempt that asks for nothing but the login.
+    pub fn new(account: BareJid, credential: Credential) -> Self {
+        Self { account, credential, agent: None, token_request: None, upgrades: Vec::new() }
+    }
+}
+
+/// A successful login.
+#[derive(Clone, Debug)]
+pub struct Grant {
+    /// The authenticated account.
+    pub account: BareJid,
+    /// The server's proof, for mechanisms that have one.
+    pub signature: Vec<u8>,
+    /// A new FAST token.
+    pub token: Option<Token>,
+    /// The verifiers that the client should supply.
+    pub upgrades: Vec<Upgrade>,
+}
+
+impl Grant {
+    /// A grant without a token or upgrades.
+    pub fn new(account: BareJid, signature: Vec<u8>) -> Self {
+        Self { account, signature, token: None, upgrades: Vec::new() }
+    }
+}
+
+/// The answer to an [`Attempt`].
+#[derive(Clone, Debug)]
+pub enum Verdict {
+    /// The answer to [`Question::Salt`].
+    Salt {
+        /// The salt.
+        salt: Vec<u8>,
+        /// The iteration count.
+        iterations: u32,
+    },
+    /// The client is authenticated.
+    Granted(Grant),
+    /// It is not.
+    Denied(SaslCondition),
+    /// The credential is this account's. The attempt must be repeated with that account.
+    Redirect(BareJid),
+}
+
+impl Verdict {
+    /// The verdict that an answer about `account` amounts to.
+    pub fn from_answer(account: &BareJid, answer: Answer) -> Self {
+        match answer {
+            Answer::Salt { salt, iterations } => Verdict::Salt { salt, iterations },
+            Answer::Accepted { server_signature } => Verdict::Granted(Grant::new(account.clone(), server_signature)),
+            Answer::Denied(condition) => Verdict::Denied(condition),
+        }
+    }
+}
+
+/// The name of the task that upgrades to a hash function (XEP-0480).
+pub fn upgrade_name(hash: Hash) -> String {
+    format!("UPGR-{}", super::Mechanism::Scram { hash, plus: false }.name())
+}

@@ -1,0 +1,108 @@
+//! Samba as an Active Directory domain controller. Its ports are fixed, so it runs in a network namespace.
+
+use std::os::unix::fs::PermissionsExt;
+
+use vesta_tests::deployment::{DOMAIN, Options, Single};
+use vesta_tests::pki::Ca;
+use vesta_tests::player::Player;
+use vesta_tests::process::{Place, Process, run_program, system_program};
+use vesta_tests::{sandbox, until};
+
+use super::{agent, is_closed_with, json, outcome, user};
+
+const PASSWORD: &str = "Passw0rd of Verona";
+
+#[test]
+#[ignore = "part of `tests/run --full directory`"]
+fn users_nested_groups_and_disabled_accounts_work() {
+    sandbox::run(async {
+        let directory = tempfile::tempdir().unwrap();
+        let (ca, path) = (Ca::new(directory.path(), "ca"), directory.path().display().to_string());
+        ca.issue_for_loopback(directory.path());
+        std::fs::set_permissions(format!("{path}/server.key"), std::fs::Permissions::from_mode(0o600)).unwrap();
+        let config = format!("{path}/dc/etc/smb.conf");
+        let places = ["pid directory", "ncalrpc dir", "winbindd socket directory", "log file"]
+            .map(|name| format!("{name}={path}/{}", name.replace(' ', "-")));
+        let tls = [
+            format!("tls keyfile={path}/server.key"),
+            format!("tls certfile={path}/server.pem"),
+            format!("tls cafile={path}/ca.pem"),
+        ];
+        let settings: Vec<_> = places.iter().chain(&tls).map(|setting| format!("--option={setting}")).collect();
+        let target = format!("--targetdir={path}/dc");
+        let provision = [
+            "domain",
+            "provision",
+            "--realm=VERONA.EXAMPLE",
+            "--domain=VERONA",
+            "--host-name=dc",
+            "--dns-backend=NONE",
+            "--adminpass",
+            PASSWORD,
+            &target,
+        ];
+        run_program("samba-tool", &Vec::from_iter(provision.into_iter().chain(settings.iter().map(String::as_str))))
+            .await;
+        let tool = async |arguments: &[&str]| {
+            run_program("samba-tool", &[arguments, &["--configfile", &config]].concat()).await
+        };
+        for name in ["ann", "ben"] {
+            tool(&["user", "create", name, PASSWORD, "--given-name", name, "--surname", "Capulet"]).await;
+        }
+        for (group, members) in [("Sales", "ben"), ("Staff", "ann,Sales")] {
+            tool(&["group", "add", group]).await;
+            tool(&["group", "addmembers", group, members]).await;
+        }
+        let arguments = [
+            "--foreground",
+            "--no-process-group",
+            "--debug-stdout",
+            "--model=single",
+            "--option=server services=ldap",
+            "--configfile",
+            &config,
+        ];
+        let _samba = Process::start_program(
+            "samba",
+            &system_program("samba"),
+            &arguments,
+            &directory.path().join("log"),
+            &Place::default(),
+        );
+        until("Samba to listen", async || tokio::net::TcpStream::connect("127.0.0.1:636").await.ok()).await;
+
+        let options = |more: &str| {
+            Options::with_overrides(&format!(
+                "authentication.providers = ['ldap']\n[authentication.ldap]\nca_file = {:?}\nbase_dn = 'dc=verona,dc=example'\nsync_interval = '1s'\n\
+             bind_dn = 'administrator@verona.example'\nbind_password = '{PASSWORD}'\nuser_filter = '(&(objectCategory=person)(objectClass=user))'\n{more}",
+                ca.file
+            ))
+        };
+        let by_principal = Single::start_with(&options("urls = ['ldap://localhost']\nusername_attribute = 'userPrincipalName'\nusername_suffix = '@verona.example'")).await;
+        assert_eq!(outcome(&user(&by_principal.access, "ann", PASSWORD)).await, "PLAIN");
+        let server = Single::start_with(&options(
+            "urls = ['ldaps://localhost']\nusername_attribute = 'sAMAccountName'\nshared_groups = ['Staff']",
+        ))
+        .await;
+        let access = &server.access;
+        assert_eq!(outcome(&user(access, "ann", "wrong")).await, "not-authorized");
+        until("the synchronization", async || {
+            (json(access, &format!("ldap status {DOMAIN}")).await["groups"] == 1).then_some(())
+        })
+        .await;
+        assert_eq!(json(access, "user roster ann@vesta.example").await["items"][0]["contact"], "ben@vesta.example");
+        assert_eq!(json(access, "user profile ben@vesta.example").await["name"], "ben Capulet");
+
+        let phone = user(access, "ann", PASSWORD).with_device(agent("phone"));
+        let (mut ann, mut ben) =
+            (Player::online("ann", phone.clone()).await, Player::online("ben", user(access, "ben", PASSWORD)).await);
+        tool(&["user", "disable", "ben"]).await;
+        is_closed_with(&mut ben, "disabled").await;
+        assert_eq!(outcome(&user(access, "ben", PASSWORD)).await, "not-authorized");
+        tool(&["user", "enable", "ben"]).await;
+        assert_eq!(outcome(&user(access, "ben", PASSWORD)).await, "PLAIN");
+        tool(&["user", "setpassword", "ann", "--newpassword", "An0ther password"]).await;
+        is_closed_with(&mut ann, "password has been changed").await;
+        assert_eq!(outcome(&vesta_client::Config { password: "".into(), ..phone }).await, "not-authorized");
+    });
+}

@@ -1,0 +1,222 @@
+//! SASL2, Bind 2, FAST, upgrade tasks and devices.
+
+use std::sync::{Arc, Mutex};
+
+use vesta_client::login::TokenStore;
+use vesta_client::xmpp::sasl::{Hash, Mechanism, encode_base64, fast};
+use vesta_client::xmpp::{Element, ns};
+use vesta_client::{Backoff, Client, Event, Security};
+use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single};
+use vesta_tests::ledger::relay::Relay;
+use vesta_tests::player::Player;
+use vesta_tests::process::{Place, start_node};
+use vesta_tests::{postgres, run, within};
+
+use super::{agent, is_closed_with, json, opened, outcome, text, user};
+
+const ANN: &str = "ann@vesta.example";
+const REQUEST: &str = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
+
+/// Sends `<authenticate/>` from one device, and returns the answer.
+async fn authenticate(access: &Access, device: &str, mechanism: &str, message: &[u8], more: &str) -> (Player, Element) {
+    let (mut player, _) = opened(user(access, "ann", "")).await;
+    let response = format!("<initial-response>{}</initial-response>", encode_base64(message));
+    player.send(&format!("<authenticate xmlns='{}' mechanism='{mechanism}'>{response}<user-agent id='{device}'/>{more}</authenticate>", ns::SASL2)).await;
+    let answer = player.receive_element().await;
+    (player, answer)
+}
+
+async fn with_password(access: &Access, more: &str) -> (Player, Element) {
+    authenticate(access, "phone", "PLAIN", format!("\0ann\0{PASSWORD}").as_bytes(), more).await
+}
+
+async fn with_token(access: &Access, device: &str, token: &str, attributes: &str, more: &str) -> (Player, Element) {
+    let message = [b"ann\0", fast::client_proof(&token.into(), b"").expose()].concat();
+    authenticate(
+        access,
+        device,
+        "HT-SHA-256-NONE",
+        &message,
+        &format!("<fast xmlns='{}' {attributes}/>{more}", ns::FAST),
+    )
+    .await
+}
+
+fn token_in(success: &Element) -> String {
+    success
+        .child(ns::FAST, "token")
+        .and_then(|token| token.attribute("token"))
+        .unwrap_or_else(|| panic!("{}", text(success)))
+        .into()
+}
+
+async fn is_refused(access: &Access, device: &str, token: &str, attributes: &str) {
+    let answer = text(&with_token(access, device, token, attributes, "").await.1);
+    assert!(answer.starts_with("<failure") && answer.contains("not-authorized"), "{answer}");
+}
+
+#[test]
+fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
+    run(async {
+        let server = Single::start().await;
+        let access = &server.access;
+        access.add_user(ANN).await;
+        let first = token_in(&with_password(access, REQUEST).await.1);
+        is_refused(access, "another device", &first, "").await;
+        with_token(access, "phone", &first, "count='1'", "").await;
+        is_refused(access, "phone", &first, "count='1'").await;
+        is_refused(access, "phone", &first, "").await;
+        // The answer with the next token may have been lost.
+        let second = token_in(&with_token(access, "phone", &first, "count='2'", "").await.1);
+        let third = token_in(&with_token(access, "phone", &second, "count='1'", "").await.1);
+        is_refused(access, "phone", &first, "count='3'").await;
+        assert_eq!(with_token(access, "phone", &third, "invalidate='true'", "").await.1.name(), "success");
+        is_refused(access, "phone", &third, "").await;
+
+        for (command, undo) in [("passwd", None), ("lock", Some("unlock"))] {
+            let token = token_in(&with_password(access, REQUEST).await.1);
+            access.administer(&["user", command, ANN], &format!("{PASSWORD}\n")).await;
+            is_refused(access, "phone", &token, "").await;
+            if let Some(undo) = undo {
+                access.administer(&["user", undo, ANN], "").await;
+            }
+        }
+
+        for is_by_user in [true, false] {
+            let (mut phone, success) = with_password(access, &format!("{REQUEST}<bind xmlns='{}'/>", ns::BIND2)).await;
+            let devices = json(access, &format!("user clients {ANN}")).await;
+            let (device, id) = (&devices["items"][0], devices["items"][0]["id"].as_str().unwrap());
+            assert!(device["connected"] == true && device["has_token"] == true, "{device}");
+            if is_by_user {
+                let mut desk = Player::logged_in("desk", user(access, "ann", PASSWORD)).await;
+                assert!(
+                    text(&desk.ask("type='get'", "<list xmlns='urn:xmpp:cam:0'/>").await)
+                        .contains(&format!("id='{id}' type='session' connected='true'"))
+                );
+                desk.ask("type='set'", &format!("<revoke xmlns='urn:xmpp:cam:0' id='{id}'/>")).await;
+            } else {
+                access.administer(&["user", "revoke", ANN, id], "").await;
+            }
+            is_closed_with(&mut phone, "revoked").await;
+            is_refused(access, "phone", &token_in(&success), "").await;
+        }
+    });
+}
+
+#[test]
+fn one_exchange_binds_and_enables_features_and_another_resumes() {
+    run(async {
+        let cluster = Cluster::start().await;
+        let access = &cluster.access;
+        access.add_user(ANN).await;
+        let features = "<enable xmlns='urn:xmpp:sm:3' resume='true'/><enable xmlns='urn:xmpp:carbons:2'/><inactive xmlns='urn:xmpp:csi:0'/>";
+        let bind = format!("<bind xmlns='{}'><tag>Phone</tag>{features}</bind>", ns::BIND2);
+        let (mut phone, success) = with_password(access, &format!("{REQUEST}{bind}")).await;
+        let address = success.child(ns::SASL2, "authorization-identifier").unwrap().text();
+        assert!(address.starts_with("ann@vesta.example/Phone."), "{address}");
+        let enabled = success.child(ns::BIND2, "bound").unwrap().child(ns::STREAM_MANAGEMENT, "enabled").unwrap();
+        assert!(phone.receive_element().await.child(ns::BIND, "bind").is_none());
+        phone.vanish();
+
+        let mut desk = Player::online("desk", user(access, "ann", PASSWORD)).await;
+        desk.send("<message to='ben@vesta.example' type='chat'><body>copied</body></message>").await;
+        desk.ping().await;
+        let elsewhere = Access { starttls: access.starttls[1..].to_vec(), ..access.clone() };
+        let resume =
+            format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='{}'/>{bind}", enabled.attribute("id").unwrap());
+        let (mut phone, resumed) = with_token(&elsewhere, "phone", &token_in(&success), "", &resume).await;
+        assert!(
+            resumed.child(ns::STREAM_MANAGEMENT, "resumed").is_some() && resumed.child(ns::BIND2, "bound").is_none(),
+            "{resumed:?}"
+        );
+        assert!(text(&phone.receive_element().await).contains("copied"));
+        let session = json(access, &format!("session show {address}")).await;
+        assert_eq!(
+            (&session["mechanism"], &session["key_exchange"]),
+            (&"HT-SHA-256-NONE".into(), &"X25519MLKEM768".into())
+        );
+
+        // A failed resumption binds instead, and the device's new session replaces its old one.
+        let (_, bound) = with_token(
+            access,
+            "phone",
+            &token_in(&resumed),
+            "",
+            &format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='1-x'/>{bind}"),
+        )
+        .await;
+        assert!(bound.child(ns::STREAM_MANAGEMENT, "failed").is_some() && text(&bound).contains(&address), "{bound:?}");
+        assert!(text(phone.receive_the_rest().await.last().unwrap()).contains("conflict"));
+    });
+}
+
+#[test]
+fn the_client_library_resumes_with_its_token_and_falls_back_to_the_password() {
+    run(async {
+        let server = Single::start().await;
+        let (access, store) = (&server.access, Arc::new(Mutex::new(None)));
+        access.add_user(ANN).await;
+        let relay = Relay::start(access.direct_tls[0]).await;
+        let mut config = user(access, "ann", PASSWORD).with_device(agent("phone")).with_token_store(store.clone());
+        (config.server, config.reconnect) = (vesta_client::Server::Discover, Some(Backoff::default()));
+        let config = config.with_server("127.0.0.1", relay.address.port(), Security::DirectTls);
+        let (client, mut events) = Client::connect(config.clone()).await.unwrap();
+        client.ping(None).await.unwrap();
+        let address = client.jid().unwrap();
+        relay.cut();
+        within("the resumption", async { while !matches!(events.next().await.unwrap(), Event::Resumed) {} }).await;
+        client.ping(None).await.unwrap();
+        assert_eq!(json(access, &format!("session show {address}")).await["mechanism"], "HT-SHA-256-EXPR");
+        assert!(client.session().unwrap().features.child(ns::CLIENT_STATE, "csi").is_some());
+        client.close().await;
+
+        let without_password = vesta_client::Config { password: "".into(), ..config.clone() };
+        assert_eq!(outcome(&without_password).await, "HT-SHA-256-EXPR");
+        let revoked = store.load();
+        access.administer(&["user", "passwd", ANN], &format!("{PASSWORD}\n")).await;
+        assert_eq!(outcome(&without_password).await, "not-authorized");
+        assert!(store.load().is_none());
+        store.save(revoked);
+        assert_eq!(outcome(&config).await, "SCRAM-SHA-512-PLUS");
+        assert_eq!(outcome(&config).await, "HT-SHA-256-EXPR");
+    });
+}
+
+#[test]
+fn an_account_with_only_sha1_gains_the_stronger_verifiers() {
+    run(async {
+        let database = postgres::database().await;
+        let server = Single::start_with(&Options::with_overrides(&format!("storage.url = '{database}'"))).await;
+        server.access.add_user(ANN).await;
+        postgres::execute(&database, "DELETE FROM credentials WHERE hash <> (SELECT MIN(hash) FROM credentials)").await;
+        let only = |hash| vesta_client::Config {
+            mechanisms: vec![Mechanism::Scram { hash, plus: true }],
+            ..user(&server.access, "ann", PASSWORD)
+        };
+        assert_eq!(outcome(&only(Hash::Sha512)).await, "not-authorized");
+        assert_eq!(outcome(&only(Hash::Sha1).with_device(agent("phone"))).await, "SCRAM-SHA-1-PLUS");
+        for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
+            assert!(outcome(&only(hash)).await.starts_with("SCRAM"));
+        }
+    });
+}
+
+#[test]
+fn xmpp_js_logs_in_with_sasl2_and_resumes_with_fast() {
+    run(async {
+        let server = Single::start().await;
+        server.access.add_user(ANN).await;
+        let place = Place {
+            environment: vec![(
+                "NODE_EXTRA_CA_CERTS".into(),
+                server.access.certificate.certificate.display().to_string(),
+            )],
+            ..Place::default()
+        };
+        let url = format!("xmpp://{}", server.access.starttls[0]);
+        start_node("fast.js", &[&url, DOMAIN, "ann", PASSWORD], &server.directory().join("node.log"), &place)
+            .await
+            .logs("passed")
+            .await;
+    });
+}

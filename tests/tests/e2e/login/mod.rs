@@ -1,0 +1,67 @@
+//! Ways to log in, against real directories, providers and clients.
+
+mod active_directory;
+mod fast;
+mod ldap;
+mod oidc;
+mod policy;
+mod slapd;
+
+use serde_json::Value;
+use vesta_client::login::UserAgent;
+use vesta_client::xmpp::negotiation::initiating::Failure;
+use vesta_client::xmpp::sasl::Mechanism;
+use vesta_client::xmpp::{Element, ns};
+use vesta_client::{Config, Error, Stream};
+use vesta_tests::deployment::{Access, DOMAIN};
+use vesta_tests::player::Player;
+
+fn text(element: &Element) -> String {
+    String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
+}
+
+/// A user who may send their password by PLAIN.
+fn user(access: &Access, name: &str, password: &str) -> Config {
+    Config {
+        password: password.into(),
+        mechanisms: Mechanism::ALL.to_vec(),
+        ..access.client(&format!("{name}@{DOMAIN}"), 0)
+    }
+}
+
+fn agent(id: &str) -> UserAgent {
+    UserAgent { id: id.into(), software: "Tester".into(), device: "Phone".into() }
+}
+
+/// The mechanism of a successful login, or the condition of a failed one.
+async fn outcome(config: &Config) -> String {
+    match Box::pin(Stream::connect(config)).await {
+        Ok((stream, _)) => stream.mechanism().into(),
+        Err(Error::Negotiation(Failure::Authentication(failure))) => failure.condition.name().into(),
+        Err(error) => error.to_string(),
+    }
+}
+
+/// A stream inside TLS, and its features.
+async fn opened(config: Config) -> (Player, Element) {
+    let mut player = Player::new("client", config);
+    player.connect().await;
+    player.secure().await;
+    player.open().await;
+    let features = player.receive_element().await;
+    (player, features)
+}
+
+fn mechanisms(features: &Element) -> Vec<String> {
+    features.child(ns::SASL, "mechanisms").into_iter().flat_map(Element::children).map(Element::text).collect()
+}
+
+async fn json(access: &Access, command: &str) -> Value {
+    let arguments: Vec<_> = ["--json"].into_iter().chain(command.split(' ')).collect();
+    serde_json::from_str(&access.administer(&arguments, "").await).expect("JSON")
+}
+
+async fn is_closed_with(player: &mut Player, words: &str) {
+    let last = player.receive_the_rest().await.pop().map(|error| text(&error)).unwrap_or_default();
+    assert!(last.contains("not-authorized") && last.contains(words), "{last}");
+}

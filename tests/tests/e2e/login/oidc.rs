@@ -1,0 +1,123 @@
+//! OAUTHBEARER with the npm package `oidc-provider`. The console's login is tested in `tests/browser`.
+
+use std::path::Path;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use vesta_client::xmpp::ns;
+use vesta_client::xmpp::sasl::{decode_base64, encode_base64};
+use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, free_address};
+use vesta_tests::process::{Place, Process, start_node};
+use vesta_tests::run;
+
+use super::{agent, json, opened, outcome, text, user};
+
+const SECRET: &str = "a secret: with & and %";
+
+async fn start(port: u16, log: &Path) -> Process {
+    let mut provider = start_node("provider.js", &[&port.to_string()], log, &Place::default()).await;
+    provider.logs("listening").await;
+    provider
+}
+
+fn bearer(access: &Access, name: &str, token: &str) -> vesta_client::Config {
+    let token = vesta_client::xmpp::Secret::from(token);
+    user(access, name, "").with_access_token(move || std::future::ready(Ok(token.clone())))
+}
+
+#[test]
+fn only_valid_tokens_of_the_provider_log_in() {
+    run(async {
+        let (directory, address) = (tempfile::tempdir().unwrap(), free_address(None));
+        let mut provider = start(address.port(), &directory.path().join("first")).await;
+        let settings = format!(
+            "[authentication]\nproviders = ['oidc', 'internal']\noidc = {{ issuer = 'http://{address}', client_id = 'vesta', client_secret = '{SECRET}' }}"
+        );
+        let cluster = Cluster::start_with(&Options::with_overrides(&settings)).await;
+        let (access, http) =
+            (&cluster.access, reqwest::Client::builder().no_proxy().pool_max_idle_per_host(0).build().unwrap());
+        let mint = async |query: &str| {
+            http.get(format!("http://{address}/mint?{query}")).send().await.unwrap().text().await.unwrap()
+        };
+        let try_token = async |name: &str, token: &str| outcome(&bearer(access, name, token)).await;
+
+        let jwt = mint("user=ann&jwt={}").await;
+        assert_eq!(try_token("ann", &jwt).await, "OAUTHBEARER");
+        assert_eq!(json(access, "user profile ann@vesta.example").await["name"], "ann of Verona");
+        assert_eq!(try_token("ben", &jwt).await, "invalid-authzid");
+        for claims in [
+            r#"{"exp":1000000000}"#,
+            r#"{"aud":"other"}"#,
+            r#"{"iss":"https://other.example"}"#,
+            r#"{"nbf":9000000000}"#,
+            r#"{"sub":"an impostor"}"#,
+            r#"{"preferred_username":"ann@other.example"}"#,
+        ] {
+            assert_eq!(
+                try_token("ann", &mint(&format!("user=ann&jwt={claims}")).await).await,
+                "not-authorized",
+                "{claims}"
+            );
+        }
+        let (parts, ben): (Vec<_>, _) = (jwt.split('.').collect(), mint("user=ben&jwt={}").await);
+        for header in [r#"{"alg":"none"}"#, r#"{"alg":"HS256"}"#] {
+            assert_eq!(
+                try_token("ann", &format!("{}.{}.", URL_SAFE_NO_PAD.encode(header), parts[1])).await,
+                "not-authorized"
+            );
+        }
+        assert_eq!(
+            try_token("ben", &format!("{}.{}", ben.rsplit_once('.').unwrap().0, parts[2])).await,
+            "not-authorized"
+        );
+
+        let opaque = mint("user=ben").await;
+        assert_eq!(try_token("ben", &mint("user=ben&client=other").await).await, "not-authorized");
+        let phone = bearer(access, "ben", &opaque).with_device(agent("phone"));
+        assert_eq!((outcome(&phone).await, outcome(&phone).await), ("OAUTHBEARER".into(), "HT-SHA-256-EXPR".into()));
+        let revocation = http
+            .post(format!("http://{address}/token/revocation"))
+            .basic_auth("vesta", Some("a+secret%3A+with+%26+and+%25"));
+        revocation
+            .header("content-type", "application/x-www-form-urlencoded")
+            .body(format!("token={opaque}"))
+            .send()
+            .await
+            .unwrap();
+        assert_eq!(try_token("ben", &opaque).await, "not-authorized");
+
+        // Without a token, a client learns where to get one. With one, it need not know its address.
+        let (mut client, _) = opened(user(access, "x", "")).await;
+        let auth = |token: &str| {
+            format!(
+                "<auth xmlns='{}' mechanism='OAUTHBEARER'>{}</auth>",
+                ns::SASL,
+                encode_base64(format!("n,,\x01auth=Bearer {token}\x01\x01").as_bytes())
+            )
+        };
+        client.send(&auth("")).await;
+        let challenge = String::from_utf8(decode_base64(&client.receive_element().await.text()).unwrap()).unwrap();
+        assert!(challenge.contains(&format!("http://{address}/.well-known/openid-configuration")), "{challenge}");
+        client.send(&format!("<response xmlns='{}'>AQ==</response>", ns::SASL)).await;
+        assert!(text(&client.receive_element().await).contains("not-authorized"));
+        client.send(&auth(&mint("user=cleo&jwt={}").await)).await;
+        assert_eq!(client.receive_element().await.name(), "success");
+        assert_eq!(json(access, "user show cleo@vesta.example").await["status"], "active");
+        access.administer(&["user", "lock", "cleo@vesta.example"], "").await;
+        assert_eq!(try_token("cleo", &mint("user=cleo&jwt={}").await).await, "account-disabled");
+
+        let steps = access.administer(&["oidc", "test", DOMAIN, "--token"], &jwt).await;
+        assert!(
+            steps.contains("accepts the client id and secret") && steps.contains("valid for ann@vesta.example"),
+            "{steps}"
+        );
+        provider.kill().await;
+        assert_eq!(
+            (try_token("ann", &jwt).await, try_token("ben", &opaque).await),
+            ("OAUTHBEARER".into(), "temporary-auth-failure".into())
+        );
+        let _rotated = start(address.port(), &directory.path().join("second")).await;
+        assert_eq!(try_token("ann", &mint("user=ann&jwt={}").await).await, "OAUTHBEARER");
+        assert_eq!(try_token("ann", &jwt).await, "not-authorized");
+    });
+}

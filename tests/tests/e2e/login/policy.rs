@@ -1,0 +1,131 @@
+//! Client certificates, guests, password rules and requirements on TLS.
+
+use std::sync::Arc;
+
+use rcgen::{OtherNameValue, SanType};
+use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
+use rustls::pki_types::PrivateKeyDer;
+use rustls::{ClientConfig, ConfigBuilder, RootCertStore, SupportedProtocolVersion};
+use vesta_client::xmpp::sasl::{Hash, Mechanism};
+use vesta_client::{Config, Trust};
+use vesta_tests::deployment::{Access, DOMAIN, Options, PASSWORD, Single};
+use vesta_tests::pki::Ca;
+use vesta_tests::player::Player;
+use vesta_tests::{run, until};
+
+use super::{agent, json, mechanisms, opened, outcome, text, user};
+
+fn tls(
+    access: &Access,
+    version: &'static SupportedProtocolVersion,
+    is_post_quantum: bool,
+) -> ConfigBuilder<ClientConfig, rustls::client::WantsClientCert> {
+    let (mut roots, mut provider) = (RootCertStore::empty(), default_provider());
+    roots.add(access.certificate.der.clone()).expect("a certificate");
+    if !is_post_quantum {
+        provider.kx_groups = vec![kx_group::X25519, kx_group::SECP256R1];
+    }
+    ClientConfig::builder_with_provider(Arc::new(provider))
+        .with_protocol_versions(&[version])
+        .expect("a version")
+        .with_root_certificates(roots)
+}
+
+#[test]
+fn a_certificate_logs_in_only_as_an_address_that_the_ca_has_certified() {
+    run(async {
+        let directory = tempfile::tempdir().unwrap();
+        let (ca, unknown) = (Ca::new(directory.path(), "ca"), Ca::new(directory.path(), "unknown"));
+        let server = Single::start_with(&Options::with_overrides(&format!(
+            "[authentication]\nproviders = ['certificate']\nclient_ca_file = {:?}",
+            ca.file
+        )))
+        .await;
+        let log_in = async |name: &str, ca: &Ca, addresses: &[&str]| {
+            let name_of = |address: &&str| {
+                SanType::OtherName((vec![1, 3, 6, 1, 5, 5, 7, 8, 5], OtherNameValue::Utf8String(address.to_string())))
+            };
+            let issued = ca.issue("ann@vesta.example", addresses.iter().map(name_of).collect());
+            let key = PrivateKeyDer::try_from(issued.key.serialize_der()).unwrap();
+            let tls = tls(&server.access, &rustls::version::TLS13, true)
+                .with_client_auth_cert(vec![issued.certificate.der().clone()], key);
+            outcome(&user(&server.access, name, "").with_client_certificate(Arc::new(tls.unwrap()))).await
+        };
+        assert_eq!(log_in("ann", &ca, &["ben@vesta.example", "ann@vesta.example"]).await, "EXTERNAL");
+        assert_eq!(log_in("ann", &ca, &["ben@vesta.example"]).await, "invalid-authzid");
+        for (ca, addresses) in [(&unknown, &["ann@vesta.example"][..]), (&ca, &[]), (&ca, &["ann@other.example"])] {
+            assert!(log_in("ann", ca, addresses).await.contains("offers no mechanism"));
+        }
+        assert_eq!(json(&server.access, &format!("user count {DOMAIN}")).await["users"], 1);
+    });
+}
+
+#[test]
+fn guests_chat_locally_and_leave_nothing_behind() {
+    run(async {
+        let guests = "guests.vesta.example";
+        let options =
+            Options { hosts: vec![guests.into()], ..Options::with_overrides("federation.starttls = ['127.0.0.1:0']") };
+        let server = Single::start_with(&options).await;
+        let access = &server.access;
+        access.administer(&["setting", "set", "authentication.providers", "anonymous", "--domain", guests], "").await;
+        let config = access.client(guests, 0).anonymous();
+        until("the new provider", async || {
+            (mechanisms(&opened(config.clone()).await.1) == ["ANONYMOUS"]).then_some(())
+        })
+        .await;
+        assert!(outcome(&user(access, "ann", "").anonymous()).await.contains("offers no mechanism"));
+        access.add_user("ann@vesta.example").await;
+        let mut ann = Player::online("ann", user(access, "ann", PASSWORD)).await;
+        for config in [config.clone(), config.with_device(agent("kiosk"))] {
+            let mut guest = Player::online("guest", config).await;
+            assert!(
+                text(&guest.ask("type='get'", "<query xmlns='http://jabber.org/protocol/disco#info'/>").await)
+                    .contains("type='anonymous'")
+            );
+            guest.send("<message to='ann@vesta.example' type='chat'><body>hello</body></message><message to='x@remote.example' type='chat'/>").await;
+            ann.wait_for("the greeting", |it| text(it).contains("hello")).await;
+            guest.wait_for("the refusal", |it| text(it).contains("not-allowed")).await;
+            assert_eq!(json(access, &format!("user count {guests}")).await["users"], 1);
+            guest.leave().await;
+            until("the account's removal", async || {
+                (json(access, &format!("user count {guests}")).await["users"] == 0).then_some(())
+            })
+            .await;
+        }
+    });
+}
+
+#[test]
+fn weak_passwords_and_weak_connections_are_refused_with_the_reason() {
+    run(async {
+        let directory = tempfile::tempdir().unwrap();
+        let list = directory.path().join("common.txt");
+        std::fs::write(&list, "\u{feff}correct horse battery\r\nqwertyuiop12\r\n").unwrap();
+        let settings = format!(
+            "[authentication]\npassword_length_min = 12\npassword_deny_list_file = {list:?}\nrequire_channel_binding = true\ntls_version_min = 1.3\nrequire_post_quantum = true"
+        );
+        let server = Single::start_with(&Options::with_overrides(&settings)).await;
+        let access = &server.access;
+        for (password, reason) in [("short", "fewer than 12 characters"), ("Correct Horse Battery", "common passwords")]
+        {
+            let errors = access.ctl(&["user", "add", "ann@vesta.example"], password).await.errors;
+            assert!(errors.contains(reason), "{errors}");
+        }
+        access.add_user("ann@vesta.example").await;
+        let ann = user(access, "ann", PASSWORD);
+        assert_eq!(outcome(&ann).await, "SCRAM-SHA-512-PLUS");
+        assert!(!text(&opened(ann.clone()).await.1).contains("HT-SHA-256-NONE"));
+        let unbound = vec![Mechanism::Plain, Mechanism::Scram { hash: Hash::Sha256, plus: false }];
+        assert!(outcome(&Config { mechanisms: unbound, ..ann.clone() }).await.contains("offers no mechanism"));
+        for (version, reason) in
+            [(&rustls::version::TLS12, "requires TLS 1.3"), (&rustls::version::TLS13, "X25519MLKEM768")]
+        {
+            let refusal = outcome(
+                &ann.clone().with_trust(Trust::Custom(Arc::new(tls(access, version, false).with_no_client_auth()))),
+            )
+            .await;
+            assert!(refusal.contains(reason), "{refusal}");
+        }
+    });
+}

@@ -1,0 +1,92 @@
+//! OpenLDAP on loopback.
+
+use std::net::SocketAddr;
+
+use tempfile::TempDir;
+use vesta_tests::deployment::free_address;
+use vesta_tests::pki::Ca;
+use vesta_tests::process::{Place, Process, run_program, system_program};
+
+pub const BASE: &str = "dc=verona,dc=example";
+pub const SERVICE_PASSWORD: &str = "service secret";
+
+pub struct Slapd {
+    pub process: Process,
+    pub ldap: SocketAddr,
+    pub ldaps: SocketAddr,
+    directory: TempDir,
+}
+
+/// A user whose password is `NAME's password`.
+pub fn person(name: &str) -> String {
+    format!(
+        "dn: uid={name},{BASE}\nobjectClass: inetOrgPerson\nuid: {name}\ncn: {name} Capulet\nsn: Capulet\nmail: {name}@mail.example\nuserPassword: {name}'s password\n\n"
+    )
+}
+
+/// `members` are RDNs.
+pub fn group<S: AsRef<str>>(name: &str, members: impl IntoIterator<Item = S>) -> String {
+    let members: String = members.into_iter().map(|member| format!("member: {},{BASE}\n", member.as_ref())).collect();
+    format!("dn: cn={name},{BASE}\nobjectClass: groupOfNames\ncn: {name}\n{members}\n")
+}
+
+impl Slapd {
+    /// Without paging, a search returns at most three entries.
+    pub async fn start(ca: &Ca, entries: &str) -> Self {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().display();
+        ca.issue_for_loopback(directory.path());
+        let schemas = ["core", "cosine", "inetorgperson"]
+            .map(|name| format!("include /etc/ldap/schema/{name}.schema\n"))
+            .concat();
+        let config = format!(
+            "{schemas}modulepath /usr/lib/ldap\nmoduleload back_mdb\nTLSCertificateFile {path}/server.pem\nTLSCertificateKeyFile {path}/server.key\n\
+             allow bind_anon_dn\nsizelimit size.soft=3 size.hard=3 size.prtotal=unlimited\n\
+             database mdb\nsuffix {BASE}\nrootdn cn=root,{BASE}\nrootpw root\ndirectory {path}\nmaxsize 1000000000\ndbnosync\nindex objectClass,uid eq\n"
+        );
+        let top = format!(
+            "dn: {BASE}\nobjectClass: domain\ndc: verona\n\ndn: cn=vesta,{BASE}\nobjectClass: applicationProcess\nobjectClass: simpleSecurityObject\n\
+             cn: vesta\nuserPassword: {SERVICE_PASSWORD}\n\n"
+        );
+        std::fs::write(directory.path().join("slapd.conf"), config).expect("a writable directory");
+        std::fs::write(directory.path().join("data.ldif"), top + entries).expect("a writable directory");
+        run_program(
+            system_program("slapadd"),
+            &["-q", "-f", &format!("{path}/slapd.conf"), "-l", &format!("{path}/data.ldif")],
+        )
+        .await;
+        let (ldap, ldaps) = (free_address(None), free_address(None));
+        Self { process: launch(&directory, ldap, ldaps).await, ldap, ldaps, directory }
+    }
+
+    pub async fn restart(&mut self) {
+        self.process = launch(&self.directory, self.ldap, self.ldaps).await;
+    }
+
+    /// Applies an LDIF change to one entry.
+    pub async fn change(&self, rdn: &str, change: &str) {
+        let file = self.directory.path().join("change.ldif");
+        std::fs::write(&file, format!("dn: {rdn},{BASE}\n{change}\n")).expect("a writable directory");
+        let (url, root) = (format!("ldap://{}", self.ldap), format!("cn=root,{BASE}"));
+        run_program(
+            "ldapmodify",
+            &["-x", "-H", &url, "-D", &root, "-w", "root", "-f", file.to_str().expect("a plain path")],
+        )
+        .await;
+    }
+
+    /// How many binds and searches it has served.
+    pub fn requests(&self) -> usize {
+        self.process.log().lines().filter(|line| line.contains(" SRCH base=") || line.contains(" method=128")).count()
+    }
+}
+
+async fn launch(directory: &TempDir, ldap: SocketAddr, ldaps: SocketAddr) -> Process {
+    let (config, log) = (format!("{}/slapd.conf", directory.path().display()), directory.path().join("log"));
+    std::fs::write(&log, "").expect("a writable directory");
+    let arguments = ["-d", "stats", "-f", &config, "-h", &format!("ldap://{ldap} ldaps://{ldaps}")];
+    let mut process = Process::start_program("slapd", &system_program("slapd"), &arguments, &log, &Place::default());
+    process.logs("slapd starting").await;
+    vesta_tests::until("slapd to listen", async || tokio::net::TcpStream::connect(ldaps).await.ok()).await;
+    process
+}
