@@ -235,6 +235,24 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0175.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.2</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>on hosts with the provider `anonymous`</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0178.html"/>
+        <xmpp:status>partial</xmpp:status>
+        <xmpp:version>1.2</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>clients by `xmppAddr`, servers by DNS name; no revocation lists</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0185.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0</xmpp:version>
@@ -502,6 +520,24 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0386.html"/>
+        <xmpp:status>partial</xmpp:status>
+        <xmpp:version>1.1.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>stream management, carbons and CSI inline; deviation: offline messages are still delivered</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0388.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.0.4</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>for clients, inside TLS</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0390.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>0.3.2</xmpp:version>
@@ -640,6 +676,24 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0480.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.2.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>to SCRAM-SHA-256 and SCRAM-SHA-512</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0484.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>0.2.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>`HT-SHA-256-EXPR`, `-ENDP` and `-NONE`; no TLS early data</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0486.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>0.1.0</xmpp:version>
@@ -662,6 +716,24 @@
         <xmpp:version>1.0.1</xmpp:version>
         <xmpp:since>0.1.1</xmpp:since>
         <xmpp:note>with server assist</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0493.html"/>
+        <xmpp:status>partial</xmpp:status>
+        <xmpp:version>0.1.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>with an external OpenID provider, which also registers the clients</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0494.html"/>
+        <xmpp:status>partial</xmpp:status>
+        <xmpp:version>0.1.0</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>only clients that identify themselves with SASL2</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>

@@ -12,8 +12,11 @@ static REQUESTS: LazyLock<Family<Labels, Counter>> = LazyLock::new(Family::defau
 
 /// Registers them.
 pub fn register(registry: &mut Registry) {
+    for result in ["success", "failure"] {
+        REQUESTS.get_or_create_owned(&[("provider", "ldap"), ("operation", "bind"), ("result", result)]);
+    }
     registry.register(
-        "identity_requests",
+        "vesta_identity_requests",
         "Requests to LDAP servers and OpenID providers. A refused credential counts as a success",
         REQUESTS.clone(),
     );

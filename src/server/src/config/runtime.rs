@@ -220,6 +220,12 @@ mod tests {
     fn wrong_values_are_refused_and_secrets_are_not_listed() {
         let error = overlay(&Settings::default(), &[entry("", "limits.roster_items", "many")]).unwrap_err();
         assert!(error.contains("limits.roster_items"), "{error}");
-        assert!(KEYS.iter().all(|(key, _)| !key.contains("secret")));
+        assert!(KEYS.iter().all(|(key, _)| !key.contains("secret") || SECRETS.contains(&key.as_str())));
+        let (file, rows) = (
+            Settings::default(),
+            SECRETS.map(|key| Entry { scope: String::new(), key: key.into(), value: "hush".into(), changed_at: 0 }),
+        );
+        let listed = describe(&file, &overlay(&file, &rows).unwrap(), &rows, None).unwrap();
+        assert!(!format!("{listed:?}").contains("hush"));
     }
 }
