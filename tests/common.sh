@@ -31,6 +31,7 @@ install_test_tools() {
     tests/install
     tests/slixmpp/install >/dev/null
     tests/node/install >/dev/null
+    tests/plugins/install >/dev/null
     tests/tool cargo-nextest >/dev/null
     tests/tool weed >/dev/null
 }

@@ -134,6 +134,16 @@ components:
   # @schema {items: {type: object}}
   from: [{podSelector: {}}]
 
+# -- Bridges, each in a pod of its own: `name`, `protocol` (`irc`, `mqtt` or `matrix`), `domain`, `existingSecret`, perhaps `resources`, and
+# `config` with the keys of `[[bridges.PROTOCOL]]`. The Secret is mounted at `/etc/vesta/bridge`, and its key `secret` is the component's.
+# @schema {items: {type: object, required: [name, protocol, domain, existingSecret, config], properties: {protocol: {enum: [irc, mqtt, matrix]}}}}
+bridges: []
+
+# -- gRPC plug-ins to run and register: `name`, `image`, `port`, perhaps `replicas`, `args`, `env` and `resources`, and `config` with the
+# keys of `[[plugins.grpc]]`.
+# @schema {items: {type: object, required: [name, image, port]}}
+plugins: []
+
 authentication:
   # -- Secret whose key `password` is the password of `config.authentication.ldap.bind_dn`. Only routers mount it.
   ldapSecret: ""

@@ -38,7 +38,7 @@ def test_server_accepts_each_configuration(objects, tmp_path):
     binary = os.environ["VESTA_TEST_BINARY"]
     for arguments in (["ca"], ["issue", "--role", "session-router"]):
         subprocess.run([binary, "certificates", *arguments], cwd=tmp_path, check=True, capture_output=True, executable=os.path.abspath(binary))
-    (tmp_path / "secret").write_text("name=value")
+    (tmp_path / "secret").write_text("name=a value of some length")
     stand_ins = {"ca.crt": "authority.pem", "tls.crt": "session-router.pem", "tls.key": "session-router.key"}
     files = [item["data"]["vesta.toml"] for item in objects.values() if "vesta.toml" in item.get("data", {})]
     assert files
@@ -52,10 +52,10 @@ def test_server_accepts_each_configuration(objects, tmp_path):
 def test_every_configured_file_is_mounted(objects):
     for pod in pods(objects).values():
         (container,) = pod["spec"]["containers"]
-        volumes = {volume["name"]: volume for volume in pod["spec"]["volumes"]}
+        volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes", [])}
         config = objects[f"ConfigMap/{volumes['config']['configMap']['name']}"]["data"] if "config" in volumes else {}
         needed = set(re.findall(r"(/etc/vesta/[\w-]+)/", str([config, container["args"], container["env"]])))
-        mounted = {mount["mountPath"] for mount in container["volumeMounts"] if mount["name"] in volumes}
+        mounted = {mount["mountPath"] for mount in container.get("volumeMounts", []) if mount["name"] in volumes}
         assert needed == mounted - {"/var/lib/vesta"}
 
 
@@ -68,7 +68,7 @@ def test_pods_meet_the_restricted_standard_and_never_mount_the_ca_key(objects):
             "readOnlyRootFilesystem": True,
             "capabilities": {"drop": ["ALL"]},
         }
-        secrets = [volume["secret"]["secretName"] for volume in spec["volumes"] if "secret" in volume]
+        secrets = [volume["secret"]["secretName"] for volume in spec.get("volumes", []) if "secret" in volume]
         assert "vesta-ca" not in secrets
         assert spec["automountServiceAccountToken"] == (f"RoleBinding/{spec.get('serviceAccountName')}" in objects), name
 
@@ -97,5 +97,5 @@ def test_rendering_again_changes_only_generated_secrets(values, objects):
 def test_configuration_has_all_domains(values, objects):
     wanted = [values["domain"], *(extra["domain"] for extra in values.get("extraDomains", []))]
     for item in objects.values():
-        if text := item.get("data", {}).get("vesta.toml"):
+        if (text := item.get("data", {}).get("vesta.toml")) and "-bridge-" not in item["metadata"]["name"]:
             assert [host["domain"] for host in tomllib.loads(text)["hosts"]] == wanted

@@ -158,3 +158,16 @@ def test_only_routers_get_the_secrets_of_identity_providers():
     assert router["ldap"] == {"urls": ["ldaps://dc.example.com"], "bind_password_file": "/etc/vesta/ldap/password"}
     assert manager == config["authentication"] | {"client_ca_file": "/etc/vesta/client-ca/ca.crt"}
     assert {"port": 636} in objects["NetworkPolicy/vesta-router"]["spec"]["egress"][0]["ports"]
+
+
+def test_bridges_and_plugins_get_pods_and_are_declared_to_the_server():
+    bridge = {"name": "a", "protocol": "mqtt", "domain": "mqtt.example.com", "existingSecret": "mqtt", "config": {"url": "mqtt://b"}}
+    plugin = {"name": "words", "image": "words:1", "port": 50051, "config": {"kinds": ["message"]}}
+    objects = render(CLUSTER | {"bridges": [bridge], "plugins": [plugin]})
+    router, own = (tomllib.loads(objects[f"ConfigMap/vesta-{name}"]["data"]["vesta.toml"]) for name in ("router", "bridge-a"))
+    assert [it["domain"] for it in router["components"]["external"]] == ["mqtt.example.com"]
+    assert own["bridges"]["mqtt"][0]["component"]["server"].startswith("tcp://vesta-components.")
+    assert objects["Deployment/vesta-bridge-a"]["spec"]["template"]["spec"]["containers"][0]["args"][:2] == ["bridge", "mqtt"]
+    (entry,) = router["plugins"]["grpc"]
+    assert entry["url"].startswith("http://vesta-plugin-words.") and entry["kinds"] == ["message"]
+    assert {"port": 50051} in objects["NetworkPolicy/vesta-router"]["spec"]["egress"][0]["ports"]

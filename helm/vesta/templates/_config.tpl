@@ -98,7 +98,11 @@
   {{- if $v.managers.podDeletionCost }}{{ $_ := set $config "kubernetes" (dict "pod_deletion_cost" true) }}{{ end -}}
 {{- end -}}
 {{- /* `--set` gives integers, and stored values give floats. Through JSON both render alike, so no pod restarts over it. */}}
-{{ mergeOverwrite $config (toJson $v.config | fromJson) | toToml }}
+{{- $config = mergeOverwrite $config (toJson $v.config | fromJson) }}
+{{- with include "vesta.pluginEntries" $root | fromJsonArray }}
+  {{- $_ := set $config "plugins" (set ($config.plugins | default dict) "grpc" (concat (dig "plugins" "grpc" list $config) .)) }}
+{{- end }}
+{{ toToml $config }}
 {{- end -}}
 
 {{- define "vesta.configMap" -}}

@@ -14,6 +14,7 @@
 {{- if and (ne $component "manager") (or $v.authentication.ldapSecret $v.authentication.oidcSecret $v.config.authentication) -}}
   {{- $ports = concat $ports $v.authentication.egressPorts -}}
 {{- end -}}
+{{- range ternary (list) $v.plugins (eq $component "manager") }}{{ $ports = append $ports .port }}{{ end -}}
 {{- $s3 := ternary ($v.s3.endpoint | default "https://s3") "" (and (ne $component "router") (not (empty $v.s3.bucket))) -}}
 {{- range compact (list $v.telemetry.otlp.endpoint $s3) -}}
   {{- $port := regexFind ":[0-9]+$" (urlParse .).host | trimPrefix ":" -}}

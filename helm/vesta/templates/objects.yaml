@@ -2,8 +2,9 @@
 Renders every object. The files that begin with an underscore define them as plain YAML documents. This file adds the namespace and
 the common labels, and applies `overrides`.
 */ -}}
+{{- include "vesta.declareBridges" . -}}
 {{- include "vesta.validate" . -}}
-{{- $parts := list "certificates" "services" "web" "console" "components" "networkPolicies" "monitoring" "test" -}}
+{{- $parts := list "certificates" "services" "web" "console" "components" "bridges" "plugins" "networkPolicies" "monitoring" "test" -}}
 {{- $parts = concat $parts (ternary (list "routers" "managers" "autoscaling" "migration") (list "trial") (not (empty .Values.postgresql.existingSecret))) -}}
 {{- $objects := list -}}
 {{- range $part := $parts -}}

@@ -42,6 +42,8 @@ pub struct Parts {
     pub configuration: Arc<dyn Configuration>,
     /// Lists this process's recent warnings.
     pub warnings: fn() -> Vec<Warning>,
+    /// The state of plug-ins, webhooks and rules.
+    pub hub: Arc<vesta_plugins::Hub>,
 }
 
 /// A router's administration layer.
@@ -54,20 +56,22 @@ pub struct Admin {
     pub(crate) warnings: fn() -> Vec<Warning>,
     pub(crate) settings: Current,
     pub(crate) nodes: Nodes,
+    pub(crate) hub: Arc<vesta_plugins::Hub>,
 }
 
 impl Admin {
     /// Starts the background tasks, which end with the router.
     pub fn start(parts: Parts) -> Arc<Self> {
-        let Parts { config, router, backend, store, configuration, warnings } = parts;
+        let Parts { config, router, backend, store, configuration, warnings, hub } = parts;
         let (settings, nodes) = Default::default();
-        let admin = Arc::new(Self { config, router, backend, store, configuration, warnings, settings, nodes });
+        let admin = Arc::new(Self { config, router, backend, store, configuration, warnings, settings, nodes, hub });
         let handler: Weak<Self> = Arc::downgrade(&admin);
         admin.router.inspection.set_handler(handler);
         admin.router.spawn(crate::settings::follow(admin.clone()));
         admin.router.spawn(crate::statistics::run(admin.clone()));
         admin.router.spawn(crate::directory::run(admin.clone()));
         admin.router.spawn(crate::guests::run(admin.clone()));
+        crate::plugins::start(&admin);
         admin
     }
 
@@ -118,7 +122,7 @@ impl Admin {
     }
 
     /// Sends an IQ to an account, a service or one of its entities, with all rights. An empty result is an empty element.
-    pub(crate) async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+    pub async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         match self.act(to, AccountAction::Ask { is_set, payload }).await {
             Ok(Outcome::Answered(answer)) => Ok(answer),
             Ok(Outcome::Done) => Ok(Element::new("", "empty")),
@@ -133,7 +137,7 @@ impl Admin {
     }
 
     /// Sends a message from a virtual host.
-    pub(crate) async fn send_message(&self, host: &str, body: &str, to: &[String]) -> Result<()> {
+    pub async fn send_message(&self, host: &str, body: &str, to: &[String]) -> Result<()> {
         let element = |name, text: &str| Element::new(admin_requests::NAMESPACE, name).with_text(text);
         let message = Element::new(admin_requests::NAMESPACE, "message").with_child(element("body", body));
         let host = BareJid::parse(host).map_err(|_| missing(format!("domain {host}")))?;

@@ -9,12 +9,14 @@
 //! | [`listener`] | the HTTP listener of the first three |
 //! | [`settings`] | hosts, settings and bans that change at run time |
 //! | [`nodes`], `peers` | what connection managers report; what other routers contribute |
+//! | `plugins`, [`bridges`] | the tasks of plug-ins, webhooks and rules; what bridges report |
 //! | `statistics` | the daily roll-ups |
 //! | [`health`], [`http`] | `/readyz` and `/metrics`, which every node serves on another port |
 
 pub mod access;
 mod admin;
 mod audit;
+pub mod bridges;
 mod commands;
 mod console;
 mod directory;
@@ -27,6 +29,7 @@ pub mod listener;
 pub mod nodes;
 mod openfire;
 mod peers;
+mod plugins;
 pub mod registry;
 mod rest;
 pub mod settings;

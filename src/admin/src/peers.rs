@@ -14,7 +14,7 @@ use crate::Admin;
 use crate::commands::{archive, federation, sessions};
 use crate::error::{ErrorKind, Result};
 use crate::nodes::{Directive, Report, Warning};
-use crate::settings::SECRETS;
+use crate::settings::Entry;
 use crate::types::Account;
 
 #[derive(Serialize, Deserialize)]
@@ -25,6 +25,7 @@ pub(crate) enum Request {
     Trace { account: Account, duration: Duration },
     Stanzas(Account),
     Warnings,
+    Plugins,
     FlushStatistics,
     Peers { dial: Option<String> },
 }
@@ -53,6 +54,7 @@ impl Admin {
                 json!((self.warnings)().into_iter().map(named).collect::<Vec<_>>())
             }
             Request::Peers { dial } => json!(federation::local_peers(self, dial.as_deref())),
+            Request::Plugins => json!(self.hub.statuses()),
             Request::FlushStatistics => json!(crate::statistics::flush(self).await?),
         })
     }
@@ -71,7 +73,7 @@ impl Handler for Admin {
         let report: Report = serde_json::from_slice(report).inspect_err(unreadable).unwrap_or_default();
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
         let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash)
-            .then(|| entries.iter().filter(|entry| !SECRETS.contains(&entry.key.as_str())).cloned().collect());
+            .then(|| entries.iter().filter_map(Entry::for_managers).collect());
         json!(Directive { settings_hash, settings, order: self.nodes.receive(manager, report) }).to_string().into()
     }
 }

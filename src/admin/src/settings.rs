@@ -20,6 +20,9 @@ pub const BAN: &str = "ban";
 
 /// The keys whose values are never shown, logged or sent to connection managers.
 pub const SECRETS: [&str; 2] = ["authentication.ldap.bind_password", "authentication.oidc.client_secret"];
+/// The keys of the rows that hold one entry of `[plugins]` as JSON, which are also the names of its lists. The scope is `KEY/NAME`.
+pub const PLUGIN_LISTS: [&str; 3] = ["grpc", "webhooks", "rules"];
+
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const ROWS_MAX: usize = 10_000;
 
@@ -34,6 +37,21 @@ pub struct Entry {
     pub value: String,
     /// When it was written, in milliseconds since 1970.
     pub changed_at: u64,
+}
+
+impl Entry {
+    /// The row as connection managers get it: they hold no secrets, and need only the plug-ins' namespaces.
+    pub(crate) fn for_managers(&self) -> Option<Self> {
+        match self.key.as_str() {
+            "grpc" => {
+                let mut plugin: crate::registry::Input = serde_json::from_str(&self.value).ok()?;
+                plugin.remove("secret");
+                Some(Self { value: serde_json::Value::from(plugin).to_string(), ..self.clone() })
+            }
+            key if SECRETS.contains(&key) || PLUGIN_LISTS.contains(&key) => None,
+            _ => Some(self.clone()),
+        }
+    }
 }
 
 /// Where a value comes from.
@@ -79,6 +97,9 @@ pub trait Configuration: Send + Sync {
 
     /// The settings that this router has applied to a virtual host.
     fn identity(&self, host: &str) -> Option<IdentitySettings>;
+
+    /// The plug-ins, webhooks and rules that this router has applied.
+    fn plugins(&self) -> vesta_plugins::Config;
 
     /// Makes this router use the rows.
     fn apply(&self, entries: &[Entry]) -> std::result::Result<(), String>;

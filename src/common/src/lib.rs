@@ -4,7 +4,8 @@
 //! |---|---|
 //! | [`quantity`] | durations and sizes in the configuration |
 //! | [`secret`] | secrets in the configuration, and files that hold them |
-//! | [`address`] | which IP addresses are public |
+//! | [`address`] | address ranges, and which addresses are public |
+//! | [`text`] | text from other systems |
 //! | [`tls`] | trust for outbound TLS |
 //! | [`http`] | the HTTP client for outbound requests |
 
@@ -12,4 +13,5 @@ pub mod address;
 pub mod http;
 pub mod quantity;
 pub mod secret;
+pub mod text;
 pub mod tls;

@@ -11,6 +11,7 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Secret, StreamError};
 
 use crate::engine::AdminError;
+use crate::extension::EventKind;
 use crate::hooks::{AccountError, AccountRemoved, Context};
 use crate::login::{devices, identity_key};
 use crate::ports::Undecided;
@@ -46,7 +47,11 @@ async fn create_with(context: &mut Context<'_>, credentials: &Credentials) -> Re
     context.logins.forget(&context.account.jid);
     let made = made?;
     context.account.reset(Some(true));
-    if made { Ok(()) } else { Err(AccountError::Exists) }
+    if !made {
+        return Err(AccountError::Exists);
+    }
+    context.emit(EventKind::AccountCreated, || vec![("account", context.account.jid.to_string())]);
+    Ok(())
 }
 
 pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {

@@ -38,6 +38,10 @@ pub struct Settings {
     pub peers: PeerSettings,
     /// The rules for logins, by virtual host. A host without an entry has the default ones.
     pub logins: BTreeMap<String, Policy>,
+    /// Rules and plug-ins that select stanzas.
+    pub inspector: Option<Arc<dyn crate::extension::Inspector>>,
+    /// Webhooks and plug-ins that want events.
+    pub observer: Option<Arc<dyn crate::extension::Observer>>,
 }
 
 impl Settings {
@@ -70,6 +74,8 @@ impl Default for Settings {
             scram_iterations: SCRAM_ITERATIONS_MIN,
             peers: PeerSettings::default(),
             logins: BTreeMap::new(),
+            inspector: None,
+            observer: None,
         }
     }
 }

@@ -18,6 +18,7 @@
 //! | [`writes`], [`recent`] | pending writes to the message store; deduplication |
 //! | [`session`] | a bound session as the cluster knows it |
 //! | [`hooks`], [`module`], `timers` | the module API |
+//! | [`extension`] | the ports of plug-ins, webhooks and rules |
 //! | [`service`] | addresses that belong to no account: rooms |
 //! | `testing` (feature) | a world of accounts in memory, and transcripts |
 
@@ -28,6 +29,7 @@ pub mod archive_ids;
 mod delivery_class;
 pub mod engine;
 mod errors;
+pub mod extension;
 pub mod hooks;
 pub mod host;
 pub mod log;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::extension::EventKind;
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
@@ -108,6 +109,17 @@ impl SpamReports {
             }])
             .await?;
         context.count("spam_reports", "reported", new.len());
+        for report in &new {
+            let field = |name| report.attribute(name).unwrap_or_default().to_owned();
+            context.emit(EventKind::Report, || {
+                vec![
+                    ("reporter", field("by")),
+                    ("sender", field("jid")),
+                    ("reason", field("reason")),
+                    ("body", report.text()),
+                ]
+            });
+        }
         if !new.is_empty() {
             self.notify(context, &new);
         }

@@ -30,6 +30,11 @@ impl Router {
         self.send(shard, Parcel::One(arrived));
     }
 
+    /// Routes a stanza that a plug-in or a rule has made. Nobody retransmits it if this router fails.
+    pub fn send_generated(self: &Arc<Self>, stanza: Arc<Envelope>) {
+        self.route(Arrived { stanza, ingress: None, guard: AckGuard::none() });
+    }
+
     /// Routes a stanza that nothing waits for, unless the lanes are crowded.
     pub fn route_best_effort(self: &Arc<Self>, stanza: Arc<Envelope>) {
         match self.lanes.is_crowded() {

@@ -5,6 +5,7 @@
 //! | [`command`] | `vesta …`: what each command does |
 //! | [`config`] | the configuration file, its documentation, its checks |
 //! | [`compose`] | the roles, put together from the configuration |
+//! | [`extension`] | binaries with modules of their own |
 //! | `chat_page` | the installation of Converse.js |
 //! | `kubernetes` | the calls to the Kubernetes API |
 //! | [`telemetry`] | logs, and the export of traces, metrics and logs |
@@ -14,6 +15,9 @@ mod clock;
 pub mod command;
 pub mod compose;
 pub mod config;
+pub mod extension;
 mod kubernetes;
 mod signals;
 pub mod telemetry;
+
+pub use extension::{Builder, Extension};

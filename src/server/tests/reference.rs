@@ -59,6 +59,8 @@ fn metric_rows(roles: Roles) -> BTreeSet<String> {
     sources.router.durable("crash", true);
     sources.router.service("any", 0, 0);
     sources.router.module_event("any", "any", 0);
+    vesta_plugins::metrics::add_samples("any");
+    drop(vesta_bridges::Status::new("any", "irc", "any"));
     let registry = sources.registry(roles, Path::new("/"));
     prometheus_client::encoding::text::encode(&mut text, &registry).expect("writing to a string succeeds");
     let lines_with = |prefix| -> BTreeMap<_, _> {
@@ -91,6 +93,7 @@ fn metrics_page() -> String {
         ("Every process", &manager & &router),
         ("Connection managers", &manager - &router),
         ("Session routers", &router - &manager),
+        ("Bridges", &(&metric_rows(Roles::All) - &router) - &manager),
     ];
     let tables = tables.map(|(title, rows)| {
         format!(

@@ -3,6 +3,7 @@
 
 mod administration;
 mod backpressure;
+mod bridges;
 mod clients;
 mod contacts;
 mod databases;
@@ -20,6 +21,7 @@ mod messenger;
 mod monitoring;
 mod operations;
 mod peers;
+mod plugins;
 mod recovery;
 mod released;
 mod removal;

@@ -6,21 +6,27 @@ use serde_json::Value;
 
 /// Each crate with all that it may use of the workspace; what only its tests use is in brackets.
 const EDGES: &[(&str, &str)] = &[
-    ("vesta-admin", "vesta-engine vesta-identity vesta-modules vesta-router vesta-storage vesta-wire vesta-xmpp"),
+    (
+        "vesta-admin",
+        "vesta-engine vesta-identity vesta-modules vesta-plugins vesta-router vesta-storage vesta-wire vesta-xmpp",
+    ),
+    ("vesta-bridges", "vesta-client vesta-common vesta-xmpp"),
     ("vesta-client", "vesta-xmpp"),
     ("vesta-common", ""),
     ("vesta-connection-manager", "vesta-common vesta-telemetry vesta-wire vesta-xmpp [vesta-client]"),
     ("vesta-engine", "vesta-xmpp"),
+    ("vesta-example-extension", "vesta-server"),
     ("vesta-identity", "vesta-common vesta-engine vesta-xmpp"),
     ("vesta-loadtest", "vesta-client vesta-xmpp"),
     ("vesta-modules", "vesta-engine vesta-xmpp"),
+    ("vesta-plugins", "vesta-common vesta-engine vesta-xmpp"),
     (
         "vesta-router",
         "vesta-engine vesta-telemetry vesta-wire vesta-xmpp [vesta-connection-manager vesta-modules vesta-storage vesta-tests]",
     ),
     (
         "vesta-server",
-        "vesta-admin vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-modules vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
+        "vesta-admin vesta-bridges vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-modules vesta-plugins vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
     ),
     ("vesta-storage", "vesta-engine vesta-telemetry vesta-xmpp"),
     ("vesta-telemetry", ""),
@@ -77,9 +83,9 @@ fn crates_use_only_those_that_they_may() {
 }
 
 #[test]
-fn only_binaries_and_tests_use_the_client_library() {
+fn only_binaries_bridges_and_tests_use_the_client_library() {
     for (name, [used, _]) in edges() {
-        let may = ["vesta-server", "vesta-tests", "vesta-loadtest"].contains(&name.as_str());
+        let may = ["vesta-bridges", "vesta-server", "vesta-tests", "vesta-loadtest"].contains(&name.as_str());
         assert!(may || !used.contains("vesta-client"), "{name} uses vesta-client");
     }
 }

@@ -98,7 +98,7 @@ struct Test {
 }
 
 #[derive(Serialize, JsonSchema)]
-pub(super) struct Step {
+pub(crate) struct Step {
     step: usize,
     /// `done`, or `failed`.
     outcome: &'static str,
@@ -106,7 +106,7 @@ pub(super) struct Step {
 }
 
 impl Step {
-    pub(super) fn new((step, outcome): (usize, std::result::Result<String, String>)) -> Self {
+    pub(crate) fn new((step, outcome): (usize, std::result::Result<String, String>)) -> Self {
         Self {
             step,
             outcome: if outcome.is_ok() { "done" } else { "failed" },

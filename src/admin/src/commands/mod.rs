@@ -6,6 +6,7 @@ pub(crate) mod archive;
 mod cluster;
 mod devices;
 mod domains;
+mod extensions;
 pub(crate) mod federation;
 mod forms;
 mod groups;
@@ -41,6 +42,8 @@ pub(crate) fn all() -> Registry {
         federation::register,
         domains::register,
         identity::register,
+        extensions::register,
+        crate::bridges::register,
         access::register,
     ] {
         register(&mut registry);
@@ -49,7 +52,7 @@ pub(crate) fn all() -> Registry {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Nothing {}
+pub(crate) struct Nothing {}
 
 #[derive(Deserialize, JsonSchema)]
 struct OneAccount {

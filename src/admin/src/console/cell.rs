@@ -35,7 +35,8 @@ pub(super) fn number(value: f64) -> String {
 
 fn badge(text: &str) -> &'static str {
     match text {
-        "active" | "online" | "chat" | "ready" | "healthy" | "valid" | "done" | "connected" => "badge good",
+        "active" | "online" | "chat" | "ready" | "healthy" | "valid" | "done" | "connected" | "working"
+        | "delivered" => "badge good",
         "away" | "xa" | "detached" | "leaving" | "changing" | "expiring" | "warn" | "started" | "file"
         | "connecting" => "badge caution",
         "locked" | "dnd" | "unreachable" | "not ready" | "degraded" | "expired" | "error" | "outcast" | "failing" => {

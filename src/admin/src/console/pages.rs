@@ -232,6 +232,37 @@ pub(super) static PAGES: &[Page] = &[
         ..PAGE
     },
     Page {
+        path: "/rules", title: "Rules", section: "Extend", icon: "M3 5h18l-7 8v6l-4 2v-8z", actions: &["rule.add"],
+        panels: &[Panel { row_actions: &["rule.set"], bulk_actions: &["rule.enable", "rule.disable", "rule.remove"], ..panel("rule.list") }],
+        ..PAGE
+    },
+    Page {
+        path: "/plugins", title: "Plug-ins", section: "Extend", icon: "M9 3v5M15 3v5M6 8h12v4a6 6 0 0 1-12 0zM12 18v3", actions: &["plugin.add"],
+        panels: &[Panel {
+            hidden: &["senders", "recipients", "namespaces", "events", "authenticates"], row_actions: &["plugin.set"],
+            bulk_actions: &["plugin.enable", "plugin.disable", "plugin.remove"], ..panel("plugin.list")
+        }],
+        ..PAGE
+    },
+    Page {
+        path: "/webhooks", title: "Webhooks", section: "Extend", icon: "M3 11 21 3l-8 18-2-8z", actions: &["webhook.add"],
+        panels: &[Panel {
+            link: Some("/webhook"), row_actions: &["webhook.set"],
+            bulk_actions: &["webhook.enable", "webhook.disable", "webhook.remove"], ..panel("webhook.list")
+        }],
+        ..PAGE
+    },
+    Page {
+        path: "/webhook", title: "name", parent: Some("/webhooks"), actions: &["webhook.test", "webhook.retry"],
+        panels: &[live("webhook.deliveries")],
+        ..PAGE
+    },
+    Page {
+        path: "/bridges", title: "Bridges", section: "Extend", icon: "M2 17h20M5 17V7M19 17V7M5 7c3 8 11 8 14 0",
+        panels: &[live("bridge.list")],
+        ..PAGE
+    },
+    Page {
         path: "/cluster", title: "Cluster", section: "Server", icon: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.1M8 17h.1",
         actions: &["cluster.size", "cluster.restart", "cluster.shutdown"],
         panels: &[

@@ -5,7 +5,7 @@
 
 mod fields;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
@@ -40,7 +40,7 @@ pub enum Effect {
 }
 
 /// What a handler is given beside its input.
-pub(crate) struct Call {
+pub struct Call {
     pub(crate) admin: Arc<Admin>,
     pub(crate) caller: Caller,
 }
@@ -83,9 +83,20 @@ pub struct Command {
 
 /// Collects the commands.
 #[derive(Default)]
-pub(crate) struct Registry(Vec<Command>);
+pub struct Registry(Vec<Command>);
 
-static REGISTRY: LazyLock<Vec<Command>> = LazyLock::new(|| crate::commands::all().0);
+static EXTENSION: OnceLock<fn(&mut Registry)> = OnceLock::new();
+
+static REGISTRY: LazyLock<Vec<Command>> = LazyLock::new(|| {
+    let mut registry = crate::commands::all();
+    EXTENSION.get().inspect(|register| register(&mut registry));
+    registry.0
+});
+
+/// Adds the commands of a binary's own extensions. It works once, before the first use of the registry.
+pub fn extend(register: fn(&mut Registry)) {
+    EXTENSION.get_or_init(|| register);
+}
 
 /// All commands.
 pub fn commands() -> &'static [Command] {
@@ -108,7 +119,7 @@ fn schema<T: JsonSchema>(settings: SchemaSettings) -> Value {
 impl Registry {
     /// `route` is a method and a path. A GET reads, a DELETE is destructive, and the others change something. `text` is the title,
     /// and then the details after a full stop.
-    pub(crate) fn add<I, O, F>(
+    pub fn add<I, O, F>(
         &mut self,
         name: &'static str,
         route: &'static str,

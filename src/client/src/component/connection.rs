@@ -3,15 +3,16 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use futures_util::StreamExt;
 use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, StanzaError, StanzaType, StreamError, escape_into, ns};
 
 use super::{Component, Message, Presence, Request, Response};
+use crate::connection::COMMANDS_MAX;
 use crate::pending::Pending;
 use crate::{Config, Error, Stream, stanza};
 
@@ -57,12 +58,17 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
     let own = component.config.account.with_resource("component")?;
     let (mut waiting, mut requests) = (std::collections::VecDeque::new(), FuturesUnordered::new());
     let mut running = component.handlers.connect.as_ref().map(|handler| handler(component.link(), ()));
-    let mut keepalive = tokio::time::interval(KEEPALIVE);
+    let (mut keepalive, mut commands) = (tokio::time::interval(KEEPALIVE), Vec::new());
     loop {
         while running.is_none()
             && let Some(stanza) = waiting.pop_front()
         {
             running = handle(component, stanza);
+            // A handler that does not wait has finished before a later response is seen.
+            if let Some(outcome) = running.as_mut().and_then(FutureExt::now_or_never) {
+                running = None;
+                log_failure(component, outcome);
+            }
         }
         tokio::select! {
             item = reader.next(), if waiting.len() < WAITING_MAX && writer.has_room() => {
@@ -79,19 +85,25 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
             }
             Some(outcome) = OptionFuture::from(running.as_mut()) => {
                 running = None;
-                if let Err(error) = outcome {
-                    tracing::warn!(component = %component.link.domain, %error, "a handler has failed");
-                }
+                log_failure(component, outcome);
             }
             Some(response) = requests.next() => response.iter().for_each(|it| writer.push_stanza(it)),
-            Some((stanza, reply)) = component.commands.recv(), if writer.has_room() => {
-                if reply.is_none_or(|reply| pending.add(&stanza, 0, reply)) {
-                    writer.push_stanza(&stanza);
+            1.. = component.commands.recv_many(&mut commands, COMMANDS_MAX), if writer.has_room() => {
+                for (stanza, reply) in commands.drain(..) {
+                    if reply.is_none_or(|reply| pending.add(&stanza, 0, reply)) {
+                        writer.push_stanza(&stanza);
+                    }
                 }
             }
             written = writer.write(), if !writer.is_done() => written?,
             _ = keepalive.tick() => writer.push(b" "),
         }
+    }
+}
+
+fn log_failure(component: &Component, outcome: Result<(), Error>) {
+    if let Err(error) = outcome {
+        tracing::warn!(component = %component.link.domain, %error, "a handler has failed");
     }
 }
 

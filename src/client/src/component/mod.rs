@@ -84,6 +84,8 @@ pub type Response = Result<Option<Element>, StanzaError>;
 
 type Handler<I, O = Result<(), Error>> = Arc<dyn Fn(Link, I) -> BoxFuture<'static, O> + Send + Sync>;
 
+type ErrorHandler = Box<dyn Fn(&Error) + Send + Sync>;
+
 fn boxed<I, F: Future + Send + 'static>(
     handler: impl Fn(Link, I) -> F + Send + Sync + 'static,
 ) -> Handler<I, F::Output> {
@@ -117,22 +119,37 @@ impl Link {
     /// # Errors
     /// The response is an error, it does not come in time, or the connection is lost before it.
     pub async fn request(&self, kind: IqType, to: Jid, payload: &Element) -> Result<Option<Element>, Error> {
+        let iq = Envelope::iq(kind, &random::id(), Some(payload)).with_to(to);
+        let exchange = async { self.send_request(iq).await?.await };
+        tokio::time::timeout(self.timeout, exchange).await.map_err(|_| Error::TimedOut("the request"))?
+    }
+
+    /// Queues an IQ request, which may be from any address of the domain. The returned future gives the payload of its result, so
+    /// that several requests can be sent in order without waiting.
+    ///
+    /// # Errors
+    /// The component has ended. The future fails as [`Link::request`] does.
+    pub async fn send_request(
+        &self,
+        iq: Envelope,
+    ) -> Result<impl Future<Output = Result<Option<Element>, Error>> + use<>, Error> {
         let (reply, answer) = oneshot::channel();
-        let exchange = async {
-            self.queue(Envelope::iq(kind, &random::id(), Some(payload)).with_to(to), Some(reply)).await?;
-            answer.await.map_err(|_| Error::NotConnected)?
-        };
-        let iq = tokio::time::timeout(self.timeout, exchange).await.map_err(|_| Error::TimedOut("the request"))??.iq;
-        match stanza::error(&iq).filter(|_| iq.kind.is_error()) {
-            Some(error) => Err(error.into()),
-            None => Ok(iq.payload_element()?),
-        }
+        self.queue(iq, Some(reply)).await?;
+        let answer = tokio::time::timeout(self.timeout, answer);
+        Ok(async move {
+            let iq = answer.await.map_err(|_| Error::TimedOut("the request"))?.map_err(|_| Error::NotConnected)??.iq;
+            match stanza::error(&iq).filter(|_| iq.kind.is_error()) {
+                Some(error) => Err(error.into()),
+                None => Ok(iq.payload_element()?),
+            }
+        })
     }
 }
 
 #[derive(Default)]
 struct Handlers {
     connect: Option<Handler<()>>,
+    disconnect: Option<ErrorHandler>,
     message: Option<Handler<Message>>,
     presence: Option<Handler<Presence>>,
     requests: Vec<(String, Handler<Request, Response>)>,
@@ -216,6 +233,13 @@ impl Component {
         self
     }
 
+    /// Is called when the connection is lost, or an attempt to connect fails.
+    #[must_use]
+    pub fn on_disconnect(mut self, handler: impl Fn(&Error) + Send + Sync + 'static) -> Self {
+        self.handlers.disconnect = Some(Box::new(handler));
+        self
+    }
+
     /// Handles messages.
     #[must_use]
     pub fn on_message<F>(mut self, handler: impl Fn(Link, Message) -> F + Send + Sync + 'static) -> Self
@@ -270,6 +294,7 @@ impl Component {
                 }
                 Err(error) => error,
             };
+            self.handlers.disconnect.iter().for_each(|handler| handler(&error));
             let backoff = self.config.reconnect.as_ref().filter(|_| error.may_pass());
             let Some(pause) = backoff.and_then(|backoff| backoff.pause(attempt, random::number())) else {
                 return Err(error);

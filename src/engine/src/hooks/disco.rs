@@ -33,7 +33,7 @@ pub struct DiscoItem {
 #[derive(Clone, Debug, Default)]
 pub struct Disco {
     identities: Vec<Identity>,
-    features: BTreeSet<&'static str>,
+    features: BTreeSet<String>,
     items: Vec<DiscoItem>,
     forms: Vec<Element>,
 }
@@ -52,8 +52,8 @@ impl Disco {
     }
 
     /// Adds a feature. Adding it twice is the same as once.
-    pub fn feature(&mut self, feature: &'static str) -> &mut Self {
-        self.features.insert(feature);
+    pub fn feature(&mut self, feature: &str) -> &mut Self {
+        self.features.insert(feature.into());
         self
     }
 
@@ -75,8 +75,8 @@ impl Disco {
     }
 
     /// The features, in order.
-    pub fn features(&self) -> impl Iterator<Item = &'static str> + '_ {
-        self.features.iter().copied()
+    pub fn features(&self) -> impl Iterator<Item = &str> {
+        self.features.iter().map(String::as_str)
     }
 
     /// The items.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use vesta_xmpp::Envelope;
 
 use crate::Session;
+use crate::extension::{EventKind, address, body_of};
 use crate::hooks::{Context, MessageDelivered, MessageSent};
 use crate::ports::Sessions;
 
@@ -32,6 +33,10 @@ pub(super) async fn delivered(context: &mut Context<'_>, stanza: Arc<Envelope>, 
 
 /// A message was stored offline. Sessions with a negative priority will not get it, but may want a copy (XEP-0280 §7).
 pub(super) async fn stored_offline(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    context.emit(EventKind::OfflineMessage, || {
+        let body = body_of(&stanza).unwrap_or_default();
+        vec![("account", context.account.jid.to_string()), ("sender", address(&stanza.from)), ("body", body)]
+    });
     watch(context, &stanza).await;
     let (declining, targets): (Sessions, Sessions) =
         context.sessions().into_iter().partition(|session| session.declines_messages());

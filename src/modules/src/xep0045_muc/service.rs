@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_engine::admin_requests;
+use vesta_engine::extension::EventKind;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::log::{LogQuery, View};
 use vesta_engine::service::{Outgoing, Service, is_service_itself};
@@ -203,6 +204,12 @@ impl Rooms {
         let secret = context.random_id();
         let room = Room::new(context.account.jid.clone(), owner, secret, self.surroundings(context).await?);
         context.write(room.keep_all().write).await?;
+        context.emit(EventKind::RoomCreated, || {
+            vec![
+                ("room", context.account.jid.to_string()),
+                ("owner", owner.map(BareJid::to_string).unwrap_or_default()),
+            ]
+        });
         Ok(room)
     }
 

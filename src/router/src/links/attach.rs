@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tracing::Instrument;
 use vesta_engine::SessionKey;
+use vesta_engine::extension::Decision;
 use vesta_engine::hooks::Activity;
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{Announced, Inbound, OLDEST, Relay, RelayKind, RequestId, ToManager, ToRouter, VERSION};
@@ -285,7 +286,15 @@ fn inbound(
                 Arc::make_mut(&mut stanza).flags.set(Flags::REPEATED);
             }
             let guard = AckGuard::of_session(&leading, ingress, trace);
-            Work::Outbound { ingress, stanza: postmarked(router, stanza, ingress), guard }
+            return leading.inspect(&sender.jid, stanza, move |leading, sender, decision| {
+                let work = match decision {
+                    Decision::Pass(stanza) => {
+                        Work::Outbound { ingress, stanza: postmarked(&leading.router, stanza, ingress), guard }
+                    }
+                    Decision::Stop(answer) => Work::Rejected { session: key, answer, guard },
+                };
+                leading.submit_or_refuse(sender, work);
+            });
         }
         Inbound::Rejected(answer) => Work::Rejected { session: key, answer, guard: guard() },
         Inbound::Resumable(resumable) => {
@@ -293,7 +302,8 @@ fn inbound(
         }
         Inbound::Ended(reason) => {
             let said_by = Some((handle.clone(), sequence));
-            Work::StreamEnded { session: session.number, epoch, reason, said_by }
+            return leading
+                .submit_last(&sender.jid, Work::StreamEnded { session: session.number, epoch, reason, said_by });
         }
     };
     leading.submit_or_refuse(&sender.jid, work);

@@ -7,7 +7,7 @@ use vesta_connection_manager::check_certificate;
 use vesta_wire::tls::NodeTls;
 
 use super::{Failure, output};
-use crate::compose::{host_certificates, node_tls_files};
+use crate::compose::{Roles, host_certificates, node_tls_files};
 use crate::config::{ConfigError, Settings, document, environment, load, secrets};
 
 /// The subcommands of `vesta config`.
@@ -37,7 +37,10 @@ impl ConfigAction {
                 secrets::storage(&settings)?;
                 secrets::redis(&settings)?;
                 secrets::openfire(&settings)?;
-                crate::compose::authentication::policies(&settings)?;
+                crate::compose::authentication::policies(
+                    &settings,
+                    &crate::compose::plugins(&settings, Roles::All, Default::default())?,
+                )?;
                 crate::compose::authentication::client_cas(&settings)?;
                 if settings.components.external.iter().any(|it| it.secret.is_some() || it.secret_file.is_some()) {
                     secrets::components(&settings)?;
@@ -46,6 +49,7 @@ impl ConfigAction {
                         "vesta: warning: the components have no secrets, so only a connection manager can use this configuration"
                     );
                 }
+                settings.bridges.prepare(None).map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
                 crate::compose::trust(&settings)?;
                 secrets::otlp_headers(&settings)?;
                 for host in &settings.hosts {

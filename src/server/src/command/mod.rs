@@ -1,6 +1,7 @@
 //! The command line.
 
 mod ban;
+mod bridge;
 mod certificates;
 mod chat_page;
 mod check;
@@ -44,6 +45,8 @@ enum Action {
     ConnectionManager(RunArguments),
     /// Run a cluster's session router, which routes stanzas and uses the database.
     SessionRouter(RunArguments),
+    /// Run the bridges to IRC, MQTT or Matrix, as components of any XMPP server.
+    Bridge(bridge::BridgeArguments),
     /// Administer a running server: accounts, sessions, rooms, domains, settings, access and the cluster.
     Ctl(ctl::Ctl),
     /// Print or check the configuration.
@@ -159,6 +162,7 @@ impl Command {
             Action::Serve(arguments) => serve::run(&arguments, Roles::All),
             Action::ConnectionManager(arguments) => serve::run(&arguments, Roles::ConnectionManager),
             Action::SessionRouter(arguments) => serve::run(&arguments, Roles::SessionRouter),
+            Action::Bridge(arguments) => arguments.run(),
             Action::Ctl(ctl) => ctl.run(),
             Action::Config(action) => action.run(),
             Action::Check(action) => action.run(),

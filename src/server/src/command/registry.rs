@@ -23,7 +23,11 @@ const MARKER: &str = "generated-command";
 const OLDER_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
 
-const SUBJECTS: [(&str, &str); 13] = [
+const SUBJECTS: [(&str, &str); 17] = [
+    ("plugin", "Manage gRPC plug-ins"),
+    ("webhook", "Manage webhooks and their deliveries"),
+    ("rule", "Manage the rules that filter stanzas"),
+    ("bridge", "Inspect the bridges to other networks"),
     ("ldap", "Set up, test and synchronize a directory"),
     ("oidc", "Set up and test single sign-on"),
     ("federation", "Inspect and test the streams to other servers and components"),
@@ -61,11 +65,16 @@ fn argument(field: &Field) -> Arg {
 }
 
 pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
-    let subjects = SUBJECTS.map(|(name, about)| {
+    let group = |(name, about): (&'static str, &'static str)| {
         clap::Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
-    });
-    commands().iter().fold(ctl.subcommands(subjects), |ctl, command| {
+    };
+    commands().iter().fold(ctl.subcommands(SUBJECTS.map(group)), |ctl, command| {
         let (subject, verb) = command.name.split_once('.').expect("a command's name has two words");
+        let ctl = if ctl.find_subcommand(subject).is_some() {
+            ctl
+        } else {
+            ctl.subcommand(group((subject, "Commands of an extension")))
+        };
         ctl.mut_subcommand(subject, |subject| {
             // A password is read from the terminal or from standard input.
             let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);

@@ -51,8 +51,10 @@ pub async fn start(
         store: parts.store.clone(),
         configuration: Arc::new(configuration),
         warnings: crate::telemetry::warnings::recent,
+        hub: engines.hub.clone(),
     });
     engines.service_administration.connect(&admin);
+    engines.bridge_reports.connect(&admin);
     if let Err(error) = admin.refresh_settings().await {
         tracing::warn!(%error, "cannot read the run-time settings; retrying");
     }
@@ -104,6 +106,10 @@ impl Configuration for RouterConfiguration {
         let effective = self.applied.lock().1.clone();
         let config = Authentication::of(&effective, effective.hosts.iter().find(|it| it.domain == host)?).ok()?;
         Some(IdentitySettings { ldap: config.ldap, oidc: config.oidc })
+    }
+
+    fn plugins(&self) -> vesta_plugins::Config {
+        self.applied.lock().1.plugins.clone()
     }
 
     fn apply(&self, entries: &[Entry]) -> Result<(), String> {

@@ -11,6 +11,7 @@ use vesta_engine::Engine;
 use vesta_engine::login::{self, PasswordRules, Policy};
 use vesta_identity::ldap::Ldap;
 use vesta_identity::oidc::Oidc;
+use vesta_plugins::Extensions;
 
 use crate::config::authentication::{Authentication, Provider, TlsVersion};
 use crate::config::{ConfigError, Settings};
@@ -25,7 +26,7 @@ fn invalid(key: &'static str) -> impl Fn(String) -> ConfigError {
 ///
 /// # Errors
 /// A file that they name is unusable.
-pub fn policies(settings: &Settings) -> Result<BTreeMap<String, Policy>, ConfigError> {
+pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeMap<String, Policy>, ConfigError> {
     let (mut policies, mut deny_lists) = (BTreeMap::new(), BTreeMap::new());
     for host in &settings.hosts {
         let config = Authentication::of(settings, host)?;
@@ -34,6 +35,7 @@ pub fn policies(settings: &Settings) -> Result<BTreeMap<String, Policy>, ConfigE
                 Provider::Internal => login::Provider::Internal,
                 Provider::Certificate => login::Provider::Certificate,
                 Provider::Anonymous => login::Provider::Anonymous,
+                Provider::Plugin => login::Provider::External(plugins.clone()),
                 Provider::Ldap => login::Provider::External(Arc::new(
                     Ldap::new(&config.ldap, &host.domain).map_err(invalid("authentication.ldap"))?,
                 )),
@@ -114,7 +116,7 @@ pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, engin
         let features = engine.hooks(&host.domain).map_or(&[][..], |hooks| &hooks.bind_features);
         manager.bind_flags.extend(features.iter().map(|(namespace, slot)| (namespace.to_string(), slot.0)));
         let login = &mut manager.host_offers.entry(host.domain.clone()).or_default().login;
-        let has_external_passwords = config.has(Provider::Ldap);
+        let has_external_passwords = config.has(Provider::Ldap) || config.has(Provider::Plugin);
         login.scram = config.has(Provider::Internal) && !has_external_passwords;
         login.plain = config.has(Provider::Internal) || has_external_passwords;
         login.bearer = config.has(Provider::Oidc).then(|| config.oidc.error_challenge());

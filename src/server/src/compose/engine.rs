@@ -2,24 +2,30 @@
 
 use std::sync::Arc;
 
+use vesta_admin::bridges::BridgeReports;
 use vesta_admin::xep0133::ServiceAdministration;
+use vesta_engine::module::Module;
 use vesta_engine::{Engine, Host, Timestamp};
+use vesta_plugins::{Extensions, Hub, webhook};
 
 use super::{ComposeError, Roles};
 use crate::config::authentication::{Authentication, Provider};
-use crate::config::{Settings, load, secrets};
+use crate::config::{ConfigError, Settings, load, secrets};
 
 /// What all engines of a process have in common.
 #[derive(Clone)]
 pub struct EngineBuilder {
     pub roles: Roles,
     pub service_administration: Arc<ServiceAdministration>,
+    pub bridge_reports: Arc<BridgeReports>,
+    pub hub: Arc<Hub>,
     started_at: Timestamp,
 }
 
 impl EngineBuilder {
     pub fn new(roles: Roles) -> Self {
-        Self { roles, service_administration: Arc::default(), started_at: crate::clock::now() }
+        let (service_administration, bridge_reports, hub) = Default::default();
+        Self { roles, service_administration, bridge_reports, hub, started_at: crate::clock::now() }
     }
 
     /// The engine, with each host's modules. A connection manager only reads its features, and has no access to the modules' secrets.
@@ -27,7 +33,7 @@ impl EngineBuilder {
     /// # Errors
     /// A host's modules are misconfigured.
     pub fn build(&self, settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
-        let mut hosts = Vec::new();
+        let (mut hosts, plugins) = (Vec::new(), plugins(settings, self.roles, self.hub.clone())?);
         for host in &settings.hosts {
             let mut config = load::modules_of(&settings.modules, host)?;
             if config.upload.url.is_empty() {
@@ -41,18 +47,40 @@ impl EngineBuilder {
             config.components.external = super::peers::components_of(settings, &host.domain);
             let mut modules = vesta_modules::all(&config, self.started_at);
             // Before the capabilities, which hash the features of all other modules.
-            modules.insert(modules.len().saturating_sub(1), self.service_administration.clone());
-            hosts.push((Host { domain: host.domain.clone() }, modules));
+            let (host, at) = (Host { domain: host.domain.clone() }, modules.len().saturating_sub(1));
+            let own: [Arc<dyn Module>; 3] =
+                [self.service_administration.clone(), self.bridge_reports.clone(), plugins.clone()];
+            modules.splice(at..at, own.into_iter().chain(crate::extension::modules(settings, &host)?));
+            hosts.push((host, modules));
         }
         let engine = vesta_engine::engine::Settings {
             roster_items_max: settings.limits.roster_items,
             scram_iterations: settings.authentication.scram_iterations,
             logins: match self.roles {
                 Roles::ConnectionManager => Default::default(),
-                _ => super::authentication::policies(settings)?,
+                _ => super::authentication::policies(settings, &plugins)?,
             },
+            inspector: plugins.inspector(),
+            observer: plugins.observer(),
             peers: super::peers::engine_settings(settings, self.roles)?,
         };
         Ok(Arc::new(Engine::new(engine, hosts)))
     }
+}
+
+/// The enabled plug-ins, webhooks and rules. A connection manager needs only the plug-ins' namespaces.
+///
+/// # Errors
+/// An entry, or a file that it names, is unusable.
+pub fn plugins(settings: &Settings, roles: Roles, hub: Arc<Hub>) -> Result<Arc<Extensions>, ConfigError> {
+    let (mut config, invalid) = (settings.plugins.clone(), |reason| ConfigError::Invalid { key: "plugins", reason });
+    if roles == Roles::ConnectionManager {
+        config = vesta_plugins::Config { grpc: config.grpc, ..Default::default() };
+        config.grpc.iter_mut().for_each(|plugin| (plugin.url, plugin.secret_file) = ("http://unused".into(), None));
+    }
+    for entry in config.webhooks.iter().filter(|it| it.enabled) {
+        webhook::Sender::new(entry, &config)
+            .map_err(|reason| invalid(format!("the webhook {}: {reason}", entry.name)))?;
+    }
+    Extensions::new(&config, settings.hosts.iter().map(|it| it.domain.clone()).collect(), hub).map_err(invalid)
 }

@@ -49,6 +49,11 @@ impl MetricSources {
             self.router.register(&mut registry);
             vesta_storage::metrics::register(&mut registry);
             vesta_identity::metrics::register(&mut registry);
+            vesta_plugins::metrics::register(&mut registry);
+            crate::extension::register_metrics(&mut registry);
+        }
+        if roles == Roles::All {
+            vesta_bridges::register_metrics(&mut registry);
         }
         registry.register_collector(Box::new(self.expiry.clone()));
         registry.register_collector(Box::new(Queues(queues(roles))));

@@ -22,6 +22,7 @@ mod web;
 use std::path::PathBuf;
 
 pub use self::redis::RedisReputation;
+pub use engine::plugins;
 pub use expiry::CertificateExpiry;
 pub use identity::{node_name, node_tls_files};
 pub use manager::host_certificates;

@@ -113,6 +113,12 @@ impl Node {
         router_metrics: Arc<RouterMetrics>,
     ) -> Result<(), ComposeError> {
         self.serve_http().await?;
+        if roles != Roles::All
+            && self.settings.bridges.clone().components().any(|it| crate::config::bridges::is_local(it))
+        {
+            let reason = "a cluster's nodes run no bridges; run `vesta bridge` with a file of its own".into();
+            return Err(ComposeError::Setting { key: "bridges", reason });
+        }
         match roles {
             Roles::All => self.start_all(manager_metrics, router_metrics).await,
             Roles::SessionRouter => self.start_router(router_metrics).await,
@@ -122,6 +128,8 @@ impl Node {
 
     async fn start_all(&mut self, metrics: Metrics, router_metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
         let engine = self.engines.build(&self.settings)?;
+        let bridges =
+            self.settings.bridges.prepare(None).map_err(|reason| ComposeError::Setting { key: "bridges", reason })?;
         let store = router::open_store(&self.settings, &self.data, true).await?;
         let dialers = Dialers { raft: Arc::new(Alone), forward: Arc::new(Alone), cluster: Arc::new(Alone) };
         let config = router::alone(&self.settings);
@@ -136,6 +144,12 @@ impl Node {
         let dialer = Arc::new(LocalDialer(Arc::new(Acceptor(parts.router.clone()))));
         self.open_to_clients(&engine, None, dialer, metrics)?.ready().await;
         self.synchronized.cancelled().await;
+        for bridge in bridges {
+            self.spawn(async {
+                let error = bridge.await;
+                tracing::error!(error, "a bridge has ended; correct its configuration and restart")
+            });
+        }
         Ok(())
     }
 

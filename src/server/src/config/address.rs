@@ -1,34 +1,11 @@
 //! Listen addresses as people write them: `127.0.0.1:5222`, `[::1]:5222`, `localhost:5222`, and `:5222`, `*:5222` or `5222` for all
-//! interfaces. Also address ranges.
+//! interfaces.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use ipnet::IpNet;
-use schemars::JsonSchema;
 use serde::de::Error;
-use serde::{Deserialize, Deserializer, Serialize};
-
-/// An address range in CIDR notation, or a single address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(try_from = "String", into = "String")]
-#[schemars(with = "String")]
-pub struct IpRange(pub IpNet);
-
-impl TryFrom<String> for IpRange {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        let text = text.trim();
-        let range = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
-        range.map(Self).map_err(|_| format!("{text:?} is not an IP address or a range such as \"10.0.0.0/24\""))
-    }
-}
-
-impl From<IpRange> for String {
-    fn from(range: IpRange) -> Self {
-        range.0.to_string()
-    }
-}
+use serde::{Deserialize, Deserializer};
+pub use vesta_common::address::IpRange;
 
 enum Address {
     Exact(SocketAddr),

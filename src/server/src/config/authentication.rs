@@ -14,8 +14,8 @@ use super::{ConfigError, Settings};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Authentication {
-    /// Who vouches for users, in the order in which they are asked: `internal` (Vesta's own passwords), `ldap`, `oidc`, `certificate`
-    /// and `anonymous`. With `ldap`, clients send their password by PLAIN instead of SCRAM. `anonymous` must stand alone.
+    /// Who vouches for users, in the order in which they are asked: `internal` (Vesta's own passwords), `ldap`, `oidc`, `plugin`,
+    /// `certificate` and `anonymous`. With `ldap` or `plugin`, clients send their password by PLAIN instead of SCRAM. `anonymous` must stand alone.
     pub providers: Vec<Provider>,
     /// SCRAM iterations for new passwords, at least 10000. Clients compute them at each login. The same for all hosts.
     pub scram_iterations: u32,
@@ -55,6 +55,8 @@ pub enum Provider {
     Ldap,
     /// An OpenID provider.
     Oidc,
+    /// The gRPC plug-ins that check passwords.
+    Plugin,
     /// Client certificates.
     Certificate,
     /// Guests.

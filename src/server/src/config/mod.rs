@@ -5,6 +5,7 @@
 
 pub mod address;
 pub mod authentication;
+pub mod bridges;
 pub mod document;
 pub mod headers;
 pub mod live;

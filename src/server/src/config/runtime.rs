@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use toml::{Table, Value};
 use vesta_admin::registry::text_of;
-use vesta_admin::settings::{Entry, HOST, SECRETS, Setting, Source};
+use vesta_admin::settings::{Entry, HOST, PLUGIN_LISTS, SECRETS, Setting, Source};
 
 use super::Settings;
 use super::authentication::Authentication;
@@ -91,6 +91,18 @@ fn set_if_missing(table: &mut Table, key: &str, value: &str) {
     }
 }
 
+/// Adds a row to its list in `[plugins]`, unless the file has an entry of that name.
+fn append_plugin(table: &mut Table, entry: &Entry) -> Result<(), String> {
+    let value: Value = serde_json::from_str(&entry.value).map_err(|error| format!("{}: {error}", entry.scope))?;
+    if let Value::Table(plugins) = table.entry("plugins").or_insert(Value::Table(Table::new()))
+        && let Value::Array(list) = plugins.entry(&entry.key).or_insert(Value::Array(Vec::new()))
+        && list.iter().all(|other| other.get("name") != value.get("name"))
+    {
+        list.push(value);
+    }
+    Ok(())
+}
+
 /// The file's own table of a host.
 fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Table> {
     file.explicit.0.get("hosts")?.get(file.hosts.iter().position(|host| host.domain == domain)?)?.as_table()
@@ -120,6 +132,9 @@ pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
         Value::Array(file.hosts.iter().map(|host| &host.domain).chain(added.map(|it| &it.scope)).map(host).collect()),
     );
     changes("").iter().for_each(|entry| set_if_missing(&mut table, &entry.key, &entry.value));
+    for entry in entries.iter().filter(|it| PLUGIN_LISTS.contains(&it.key.as_str())) {
+        append_plugin(&mut table, entry)?;
+    }
     normalize(&mut table, root());
     let settings: Settings =
         Value::Table(table).try_into().map_err(|error: toml::de::Error| error.to_string().trim().replace('\n', " "))?;

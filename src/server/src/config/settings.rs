@@ -58,6 +58,13 @@ pub struct Settings {
     pub telemetry: Telemetry,
     /// Protocol extensions (XEPs). A virtual host can override each key in its own `modules` table.
     pub modules: vesta_modules::Config,
+    /// gRPC plug-ins, webhooks and rules. The console can add more.
+    pub plugins: vesta_plugins::Config,
+    /// Bridges to other networks. `vesta serve` runs them all, and `vesta bridge` those of one protocol.
+    pub bridges: vesta_bridges::Config,
+    /// One table for each extension that is compiled into this binary.
+    #[schemars(with = "BTreeMap<String, BTreeMap<String, String>>")]
+    pub extensions: toml::Table,
     /// The keys that the file and the environment set.
     #[serde(skip)]
     pub explicit: Explicit,
@@ -85,6 +92,9 @@ impl Default for Settings {
             console: Console::default(),
             telemetry: Telemetry::default(),
             modules: vesta_modules::Config::default(),
+            plugins: Default::default(),
+            bridges: Default::default(),
+            extensions: Default::default(),
             explicit: Explicit::default(),
         }
     }

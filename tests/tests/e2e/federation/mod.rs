@@ -1,10 +1,10 @@
 //! Other servers and external components.
 
-mod components;
+pub mod components;
 mod faults;
 mod interop;
 mod servers;
-mod user;
+pub mod user;
 
 use std::net::SocketAddr;
 

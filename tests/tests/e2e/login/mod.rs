@@ -21,7 +21,7 @@ fn text(element: &Element) -> String {
 }
 
 /// A user who may send their password by PLAIN.
-fn user(access: &Access, name: &str, password: &str) -> Config {
+pub fn user(access: &Access, name: &str, password: &str) -> Config {
     Config {
         password: password.into(),
         mechanisms: Mechanism::ALL.to_vec(),
@@ -34,7 +34,7 @@ fn agent(id: &str) -> UserAgent {
 }
 
 /// The mechanism of a successful login, or the condition of a failed one.
-async fn outcome(config: &Config) -> String {
+pub async fn outcome(config: &Config) -> String {
     match Box::pin(Stream::connect(config)).await {
         Ok((stream, _)) => stream.mechanism().into(),
         Err(Error::Negotiation(Failure::Authentication(failure))) => failure.condition.name().into(),
@@ -56,7 +56,7 @@ fn mechanisms(features: &Element) -> Vec<String> {
     features.child(ns::SASL, "mechanisms").into_iter().flat_map(Element::children).map(Element::text).collect()
 }
 
-async fn json(access: &Access, command: &str) -> Value {
+pub async fn json(access: &Access, command: &str) -> Value {
     let arguments: Vec<_> = ["--json"].into_iter().chain(command.split(' ')).collect();
     serde_json::from_str(&access.administer(&arguments, "").await).expect("JSON")
 }

@@ -10,12 +10,14 @@
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
 //! | `fan_out`, `departures` | broadcasts; ended sessions |
 //! | `peers` | queues for other servers and components, and their stanzas |
+//! | `held` | stanzas that wait for a plug-in |
 //! | `forwarding` | what goes to the next leader |
 
 mod departures;
 mod events;
 mod fan_out;
 mod forwarding;
+mod held;
 mod offline;
 pub mod peers;
 mod ports;
@@ -66,6 +68,7 @@ pub struct ShardLeader {
     lifecycle: Lifecycle,
     queues: Queues,
     departures: departures::Departures,
+    held: held::Held,
     offline: offline::Deferred,
     writes: writes::Writes,
     peers: peers::Peers,
@@ -97,6 +100,7 @@ impl ShardLeader {
             lifecycle: Lifecycle { since, hands_over, tasks, cancel, handed_on },
             queues: Queues::default(),
             departures: Default::default(),
+            held: Default::default(),
             offline: Default::default(),
             writes: Default::default(),
             peers: Default::default(),

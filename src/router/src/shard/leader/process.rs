@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use vesta_engine::engine::Undelivered;
+use vesta_engine::extension::EventKind;
 use vesta_engine::ports::{RoutingPorts, SessionPorts, Undecided};
 use vesta_engine::recent::Name;
 use vesta_engine::{Account, DomainKind, Session, SessionChange, SessionKey, Slot};
@@ -56,7 +57,10 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
         Work::Bind { manager, request, resource, stream, details, trace } => {
             let span = Span::child_of(trace);
             let bound = bind(leader, account, &manager, resource, stream, *details).await;
-            if let Ok(Some(_)) = bound {
+            if let Ok(Some(session)) = &bound {
+                engine.settings().emit(EventKind::Login, || {
+                    vec![("account", account.jid.to_string()), ("session", session.jid.to_string())]
+                });
                 leader.router.inspection.usage.logged_in(leader.shard, &account.jid);
             }
             let shard = ("vesta.shard", Value::Number(leader.shard.0.into()));

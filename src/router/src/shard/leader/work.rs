@@ -25,7 +25,7 @@ pub enum Work {
         stanza: Arc<Envelope>,
         guard: AckGuard,
     },
-    /// A client sent an invalid stanza.
+    /// A client sent an invalid stanza, or one that a rule or plug-in has stopped.
     Rejected {
         session: SessionKey,
         /// The error to answer with, if any.

@@ -20,13 +20,14 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
+use vesta_engine::extension::Decision;
 use vesta_engine::{DomainKind, Timestamp};
 use vesta_wire::attach::{RequestId, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
 use vesta_wire::peers::{PEERS_VERSION, PeerCall, PeerReply};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope};
+use vesta_xmpp::{BareJid, Envelope, Jid};
 
 use self::task::Event;
 use super::{ShardLeader, Work, overloaded};
@@ -157,14 +158,21 @@ impl ShardLeader {
         self.router.metrics.peers.count("received", stanzas.len());
         for (ingress, stanza) in stanzas {
             // The domain may have been denied since its stream began.
-            let sender = stanza.from.as_ref().and_then(|from| engine.routes().kind(from.domain()));
-            if matches!(sender, Some(DomainKind::Remote | DomainKind::Component)) {
-                self.router.route(Arrived {
-                    stanza: postmarked(&self.router, stanza, ingress),
-                    ingress: Some(ingress),
-                    guard: guard.clone(),
-                });
-            }
+            let is_peer = |from: &Jid| {
+                matches!(engine.routes().kind(from.domain()), Some(DomainKind::Remote | DomainKind::Component))
+            };
+            let Some(sender) = stanza.from.clone().filter(is_peer) else { continue };
+            let guard = guard.clone();
+            self.inspect(&sender, stanza, move |leader, _, decision| match decision {
+                Decision::Pass(stanza) => {
+                    let stanza = postmarked(&leader.router, stanza, ingress);
+                    leader.router.route(Arrived { stanza, ingress: Some(ingress), guard });
+                }
+                Decision::Stop(answer) => {
+                    answer.into_iter().for_each(|answer| leader.router.send_generated(answer));
+                    guard.done();
+                }
+            });
         }
         guard.done();
         let leader = self.clone();

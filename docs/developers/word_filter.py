@@ -1,0 +1,27 @@
+"""A plug-in that masks words in messages: python word_filter.py ADDRESS WORD..."""
+
+import re
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import plugin_pb2
+import plugin_pb2_grpc
+
+
+class WordFilter(plugin_pb2_grpc.PluginServicer):
+    def __init__(self, words: list[str]) -> None:
+        self.pattern = re.compile(rf"\b({'|'.join(map(re.escape, words))})\b", re.IGNORECASE)
+
+    def Filter(self, request: plugin_pb2.Stanza, context: grpc.ServicerContext) -> plugin_pb2.Decision:
+        body, count = self.pattern.subn("***", request.body)
+        return plugin_pb2.Decision(body=body) if count else plugin_pb2.Decision()
+
+
+if __name__ == "__main__":
+    server = grpc.server(ThreadPoolExecutor(8))
+    plugin_pb2_grpc.add_PluginServicer_to_server(WordFilter(sys.argv[2:]), server)
+    server.add_insecure_port(sys.argv[1])
+    server.start()
+    print("listening", flush=True)
+    server.wait_for_termination()

@@ -1,0 +1,111 @@
+//! Plug-ins, webhooks and rules. Each entry is one row of the run-time settings, so a change reaches all nodes within seconds.
+
+mod plugins;
+mod rules;
+mod webhooks;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::registry::{Call, Input, Registry};
+use crate::types::{Done, done};
+
+pub(super) fn register(registry: &mut Registry) {
+    plugins::register(registry);
+    webhooks::register(registry);
+    rules::register(registry);
+}
+
+/// One list of `[plugins]`.
+trait List {
+    /// One of [`crate::settings::PLUGIN_LISTS`].
+    const KEY: &str;
+    const NOUN: &str;
+
+    fn has(config: &vesta_plugins::Config, name: &str) -> bool;
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Named {
+    /// Its name.
+    name: String,
+}
+
+fn scope<L: List>(name: &str) -> String {
+    format!("{}/{name}", L::KEY)
+}
+
+/// The stored entry, if there is one.
+async fn stored<L: List>(call: &Call, name: &str) -> Result<Option<Input>> {
+    call.refresh_settings().await?;
+    let scope = scope::<L>(name);
+    match call.entries().await?.iter().find(|it| it.scope == scope) {
+        Some(entry) => {
+            serde_json::from_str(&entry.value).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
+        }
+        None if L::has(&call.configuration.plugins(), name) => Err(ErrorKind::Conflict
+            .because(format!("the configuration file defines the {} {name}, so change it there", L::NOUN))),
+        None => Ok(None),
+    }
+}
+
+async fn existing<L: List>(call: &Call, name: &str) -> Result<Input> {
+    stored::<L>(call, name).await?.ok_or_else(|| missing(format!("{} {name}", L::NOUN)))
+}
+
+async fn save<L: List>(call: &Call, name: &str, entry: Input) -> Result<()> {
+    call.put_entry(&scope::<L>(name), L::KEY, Some(&Value::from(entry).to_string())).await
+}
+
+/// A form as an entry, without its empty fields.
+fn entry_of(form: &impl Serialize) -> Result<(String, Input)> {
+    let Ok(Value::Object(mut entry)) = serde_json::to_value(form) else {
+        return Err(invalid("the input is not an object"));
+    };
+    entry.retain(|_, value| !value.is_null());
+    Ok((entry.get("name").and_then(Value::as_str).unwrap_or_default().to_owned(), entry))
+}
+
+async fn add<L: List>(call: Call, form: impl Serialize) -> Result<Done> {
+    let (name, entry) = entry_of(&form)?;
+    if stored::<L>(&call, &name).await?.is_some() {
+        return Err(ErrorKind::Conflict.because(format!("the {} {name} exists already", L::NOUN)));
+    }
+    save::<L>(&call, &name, entry).await?;
+    done(format!("Added the {} {name}.", L::NOUN))
+}
+
+/// Replaces an entry. It keeps its secret unless a new one is given, and stays enabled or disabled.
+async fn replace<L: List>(call: Call, form: impl Serialize) -> Result<Done> {
+    let (name, mut entry) = entry_of(&form)?;
+    for (key, value) in
+        existing::<L>(&call, &name).await?.into_iter().filter(|(key, _)| key == "secret" || key == "enabled")
+    {
+        entry.entry(key).or_insert(value);
+    }
+    save::<L>(&call, &name, entry).await?;
+    done(format!("Changed the {} {name}.", L::NOUN))
+}
+
+async fn switch<L: List, const ENABLED: bool>(call: Call, Named { name }: Named) -> Result<Done> {
+    let mut entry = existing::<L>(&call, &name).await?;
+    entry.insert("enabled".into(), ENABLED.into());
+    save::<L>(&call, &name, entry).await?;
+    done(format!("{} the {} {name}.", if ENABLED { "Enabled" } else { "Disabled" }, L::NOUN))
+}
+
+async fn remove<L: List>(call: Call, Named { name }: Named) -> Result<Done> {
+    existing::<L>(&call, &name).await?;
+    call.put_entry(&scope::<L>(&name), L::KEY, None).await?;
+    done(format!("Removed the {} {name}.", L::NOUN))
+}
+
+/// Writes a password field's real value, for the stored entry.
+fn expose<S: serde::Serializer>(
+    secret: &Option<crate::types::Password>,
+    serializer: S,
+) -> std::result::Result<S::Ok, S::Error> {
+    secret.as_ref().map(|it| String::from_utf8_lossy(it.expose())).serialize(serializer)
+}

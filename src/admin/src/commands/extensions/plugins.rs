@@ -1,0 +1,118 @@
+//! gRPC plug-ins.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_plugins::config::{OnFailure, Plugin};
+use vesta_plugins::hub::PluginStatus;
+
+use super::{List, add, remove, replace, switch};
+use crate::access::Role::{Administrator, Operator};
+use crate::commands::Nothing;
+use crate::error::Result;
+use crate::peers::Request;
+use crate::registry::{Call, Registry};
+use crate::types::{Page, Password, Period};
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add("plugin.list", "GET /plugins", Operator, "Plug-ins", list);
+    let text = "Add plug-in. It sees the stanzas that it selects, and can send as any user.";
+    registry.add("plugin.add", "POST /plugins", Administrator, text, |call, form: Form| add::<Plugins>(call, form));
+    let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
+    registry.add("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: Form| {
+        replace::<Plugins>(call, form)
+    });
+    registry.add("plugin.enable", "POST /plugins/{name}/enable", Administrator, "Enable", switch::<Plugins, true>);
+    registry.add("plugin.disable", "POST /plugins/{name}/disable", Administrator, "Disable", switch::<Plugins, false>);
+    registry.add("plugin.remove", "DELETE /plugins/{name}", Administrator, "Remove", remove::<Plugins>);
+}
+
+struct Plugins;
+
+impl List for Plugins {
+    const KEY: &str = "grpc";
+    const NOUN: &str = "plug-in";
+
+    fn has(config: &vesta_plugins::Config, name: &str) -> bool {
+        config.grpc.iter().any(|it| it.name == name)
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct Form {
+    /// Its name, of lower-case letters, digits, - and _. Plug-ins filter in the order of their names.
+    name: String,
+    /// Its address, such as `http://127.0.0.1:50051`.
+    url: String,
+    /// The stanzas that it filters: message, chat, groupchat, presence, subscribe or iq.
+    kinds: Option<Vec<String>>,
+    /// Filter only stanzas from these bare JIDs or domains.
+    senders: Option<Vec<String>>,
+    /// Filter only stanzas to these bare JIDs or domains.
+    recipients: Option<Vec<String>>,
+    /// How long one call may take. Default: 1s.
+    timeout: Option<Period>,
+    /// If a call fails, open (the default) lets the stanza pass, and closed rejects it.
+    on_failure: Option<OnFailure>,
+    /// The namespaces of the IQ requests that it answers.
+    namespaces: Option<Vec<String>>,
+    /// The events that it receives: account.created, login, message.offline, room.created or report.
+    events: Option<Vec<String>>,
+    /// Whether it checks passwords, at hosts with the provider plugin.
+    authenticates: Option<bool>,
+    /// A bearer token for each call.
+    #[serde(serialize_with = "super::expose")]
+    secret: Option<Password>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Row {
+    name: String,
+    /// `working`, `failing` or `disabled`.
+    status: &'static str,
+    url: String,
+    kinds: Vec<String>,
+    senders: Vec<String>,
+    recipients: Vec<String>,
+    timeout: Period,
+    on_failure: OnFailure,
+    namespaces: Vec<String>,
+    events: Vec<String>,
+    authenticates: bool,
+    /// Calls of all routers since they started.
+    calls: u64,
+    failures: u64,
+    /// Why it is failing.
+    description: Option<String>,
+}
+
+async fn list(call: Call, _: Nothing) -> Result<Page<Row>> {
+    let routers: Vec<BTreeMap<String, PluginStatus>> = call.gather(Request::Plugins).await?;
+    let row = |plugin: Plugin| {
+        let Plugin { name, url, kinds, senders, recipients, on_failure, namespaces, events, authenticates, .. } =
+            plugin;
+        let seen = || routers.iter().filter_map(|statuses| statuses.get(&name));
+        let (calls, failures) = (seen().map(|it| it.calls).sum(), seen().map(|it| it.failures).sum());
+        let description = seen().find_map(|it| it.error.clone()).filter(|_| plugin.enabled);
+        let status = if plugin.enabled { description.as_ref().map_or("working", |_| "failing") } else { "disabled" };
+        let timeout = Period(plugin.timeout.0);
+        Row {
+            name,
+            status,
+            url,
+            kinds,
+            senders,
+            recipients,
+            timeout,
+            on_failure,
+            namespaces,
+            events,
+            authenticates,
+            calls,
+            failures,
+            description,
+        }
+    };
+    Ok(call.configuration.plugins().grpc.into_iter().map(row).collect())
+}

@@ -1,0 +1,83 @@
+//! Built-in rules.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_plugins::config::{Action, Rule};
+
+use super::{List, add, remove, replace, switch};
+use crate::access::Role::{Administrator, Operator};
+use crate::commands::Nothing;
+use crate::error::Result;
+use crate::registry::{Call, Registry};
+use crate::types::Page;
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add("rule.list", "GET /rules", Operator, "Rules", list);
+    let text = "Add rule. A stanza must meet all its conditions.";
+    registry.add("rule.add", "POST /rules", Administrator, text, |call, form: Form| add::<Rules>(call, form));
+    registry.add("rule.set", "PUT /rules/{name}", Administrator, "Edit. Replaces all fields.", |call, form: Form| {
+        replace::<Rules>(call, form)
+    });
+    registry.add("rule.enable", "POST /rules/{name}/enable", Administrator, "Enable", switch::<Rules, true>);
+    registry.add("rule.disable", "POST /rules/{name}/disable", Administrator, "Disable", switch::<Rules, false>);
+    registry.add("rule.remove", "DELETE /rules/{name}", Administrator, "Remove", remove::<Rules>);
+}
+
+struct Rules;
+
+impl List for Rules {
+    const KEY: &str = "rules";
+    const NOUN: &str = "rule";
+
+    fn has(config: &vesta_plugins::Config, name: &str) -> bool {
+        config.rules.iter().any(|it| it.name == name)
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct Form {
+    /// Its name, of lower-case letters, digits, - and _. Rules apply in the order of their names.
+    name: String,
+    /// What it does.
+    action: Action,
+    /// A regular expression, searched in any letter case in the body, subject and status.
+    pattern: Option<String>,
+    /// message (the default), chat, groupchat, presence, subscribe or iq.
+    kinds: Option<Vec<String>>,
+    /// Bare JIDs, domains, *.DOMAIN or group:NAME@DOMAIN. Default: everyone.
+    senders: Option<Vec<String>>,
+    /// The same for the recipient.
+    recipients: Option<Vec<String>>,
+    /// The error's text for reject, or the replacement for mask.
+    text: Option<String>,
+    /// Accounts that get a message for each match.
+    notify: Option<Vec<String>>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Row {
+    name: String,
+    enabled: bool,
+    action: Action,
+    pattern: Option<String>,
+    kinds: Vec<String>,
+    senders: Vec<String>,
+    recipients: Vec<String>,
+    text: Option<String>,
+    notify: Vec<String>,
+}
+
+async fn list(call: Call, _: Nothing) -> Result<Page<Row>> {
+    let row = |Rule { name, enabled, action, kinds, senders, recipients, pattern, text, notify }| Row {
+        name,
+        enabled,
+        action,
+        pattern,
+        kinds,
+        senders,
+        recipients,
+        text,
+        notify,
+    };
+    Ok(call.configuration.plugins().rules.into_iter().map(row).collect())
+}

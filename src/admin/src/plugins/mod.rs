@@ -1,0 +1,101 @@
+//! The tasks behind plug-ins, webhooks and rules. They are restarted when their entries change.
+
+pub(crate) mod webhooks;
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::task::JoinSet;
+use vesta_plugins::Config;
+use vesta_plugins::grpc::Client;
+use vesta_xmpp::Jid;
+
+use crate::Admin;
+use crate::access::Caller;
+use crate::error::{Result, optional};
+use crate::registry::text_of;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How long a change of a group takes to reach the rules.
+const GROUPS_INTERVAL: Duration = Duration::from_secs(10);
+
+pub(crate) fn start(admin: &Arc<Admin>) {
+    admin.router.spawn(follow(admin.clone()));
+    admin.router.spawn(route_outbox(admin.clone()));
+    admin.router.spawn(webhooks::enqueue(admin.clone(), admin.hub.events()));
+}
+
+async fn follow(admin: Arc<Admin>) {
+    let (mut current, mut streams, mut senders, mut groups) =
+        (Config::default(), JoinSet::new(), JoinSet::new(), JoinSet::new());
+    loop {
+        let config = admin.configuration.plugins();
+        if config.grpc != current.grpc {
+            streams.shutdown().await;
+            for plugin in config.grpc.iter().filter(|it| it.enabled) {
+                match Client::new(plugin, config.ca_file.as_deref(), admin.hub.clone()) {
+                    Ok(client) => drop(streams.spawn(client.stay_attached())),
+                    Err(error) => tracing::error!(error, "cannot attach a plug-in; correct its entry"),
+                }
+            }
+        }
+        if config.webhooks != current.webhooks {
+            senders.shutdown().await;
+            for webhook in config.webhooks.iter().filter(|it| it.enabled) {
+                senders.spawn(webhooks::deliver(admin.clone(), webhook.clone(), config.clone()));
+            }
+        }
+        if config.rules != current.rules {
+            groups.shutdown().await;
+            groups.spawn(follow_groups(admin.clone(), config.groups().into_iter().collect()));
+        }
+        current = config;
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+async fn follow_groups(admin: Arc<Admin>, groups: Vec<String>) {
+    while !groups.is_empty() {
+        let pause = match members(&admin, &groups).await {
+            Ok(members) => {
+                admin.hub.set_groups(members);
+                GROUPS_INTERVAL
+            }
+            Err(error) => {
+                tracing::debug!(%error, "cannot read the groups that rules name; retrying");
+                POLL_INTERVAL
+            }
+        };
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// A group that does not exist has no members.
+async fn members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, HashSet<String>>> {
+    let mut all = HashMap::new();
+    for (name, domain) in groups.iter().filter_map(|it| it.rsplit_once('@')) {
+        let members = optional(
+            admin.list(&Caller::ctl(), "group.show", json!({ "domain": domain, "name": name }), usize::MAX).await,
+        )?;
+        all.insert(format!("{name}@{domain}"), members.iter().flatten().map(|it| text_of(&it["account"])).collect());
+    }
+    Ok(all)
+}
+
+/// Routes the stanzas that plug-ins and rules send.
+async fn route_outbox(admin: Arc<Admin>) {
+    let (Some(mut outbox), Ok(default)) = (admin.hub.take_outbox(), Jid::parse(&admin.config.default_domain)) else {
+        return;
+    };
+    admin.router.founded().await;
+    while let Some(mut stanza) = outbox.recv().await {
+        let from = stanza.from.get_or_insert_with(|| default.clone());
+        if admin.check_host(from.domain()).is_ok() {
+            admin.router.send_generated(stanza.into());
+        } else {
+            tracing::warn!(%from, "dropped a plug-in's stanza, because its sender is not at a virtual host");
+        }
+    }
+}

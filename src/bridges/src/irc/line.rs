@@ -1,0 +1,124 @@
+//! IRC lines (RFC 2812, IRCv3 tags), and the conversion of their text.
+
+use vesta_common::text::truncated;
+
+/// The most lines that one XMPP message becomes.
+const LINES_MAX: usize = 16;
+
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Line {
+    /// The sender's nickname, or empty for the server.
+    pub(super) nick: String,
+    pub(super) command: String,
+    pub(super) parameters: Vec<String>,
+}
+
+impl Line {
+    /// A line that is not UTF-8 is read as Latin-1.
+    pub(super) fn parse(bytes: &[u8]) -> Self {
+        let text =
+            str::from_utf8(bytes).map_or_else(|_| bytes.iter().map(|it| char::from(*it)).collect(), str::to_owned);
+        let mut rest = text.trim_end_matches(['\r', '\n']);
+        let mut take = |sigil| {
+            let (word, after) = rest.strip_prefix(sigil)?.split_once(' ')?;
+            rest = after.trim_start();
+            Some(word)
+        };
+        let (_tags, source) = (take('@'), take(':').unwrap_or_default());
+        let (middle, trailing) =
+            rest.split_once(" :").map_or((rest, None), |(middle, trailing)| (middle, Some(trailing)));
+        let mut words = middle.split(' ').filter(|it| !it.is_empty()).chain(trailing).map(str::to_owned);
+        let nick = source.split(['!', '@']).next().filter(|it| !it.contains('.')).unwrap_or_default();
+        Self {
+            nick: nick.into(),
+            command: words.next().unwrap_or_default().to_ascii_uppercase(),
+            parameters: words.collect(),
+        }
+    }
+
+    pub(super) fn get(&self, at: usize) -> &str {
+        self.parameters.get(at).map_or("", String::as_str)
+    }
+
+    pub(super) fn last(&self) -> &str {
+        self.parameters.last().map_or("", String::as_str)
+    }
+}
+
+/// Whether a text can be a parameter other than the last.
+pub(super) fn is_word(text: &str) -> bool {
+    !text.is_empty()
+        && text.len() <= 200
+        && !text.starts_with(':')
+        && !text.contains(|it: char| it.is_control() || it == ' ' || it == ',')
+}
+
+/// Text without line breaks, CTCP and formatting, so it cannot become a command.
+pub(super) fn one_line(text: &str) -> String {
+    text.chars().filter_map(|it| if it.is_control() { it.is_whitespace().then_some(' ') } else { Some(it) }).collect()
+}
+
+/// Splits text at line breaks, and at spaces or characters so that no piece exceeds `bytes_max`.
+pub(super) fn split(text: &str, bytes_max: usize) -> Vec<String> {
+    let mut pieces = Vec::new();
+    for line in text.split(['\r', '\n']).map(one_line) {
+        let mut rest = line.trim_end();
+        while !rest.is_empty() {
+            if pieces.len() == LINES_MAX {
+                pieces.push("[…]".into());
+                return pieces;
+            }
+            let fitting = truncated(rest, bytes_max.max(8));
+            let end = fitting
+                .rfind(' ')
+                .filter(|at| fitting.len() < rest.len() && *at > fitting.len() / 2)
+                .unwrap_or(fitting.len());
+            pieces.push(rest[..end].to_owned());
+            rest = rest[end..].trim_start();
+        }
+    }
+    pieces
+}
+
+/// A message's text for XMPP, without colors and other formatting. `None` for CTCP other than an action.
+pub(super) fn plain_text(text: &str) -> Option<String> {
+    let text = match text.strip_prefix('\u{1}') {
+        Some(request) => format!("/me {}", request.strip_prefix("ACTION ")?),
+        None => text.to_owned(),
+    };
+    let mut parts = text.split('\u{3}');
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let digits = |text: &str| text.bytes().take(2).take_while(u8::is_ascii_digit).count();
+        let rest = &part[digits(part)..];
+        let background = rest.strip_prefix(',').filter(|it| digits(part) > 0 && digits(it) > 0);
+        plain.push_str(background.map_or(rest, |it| &it[digits(it)..]));
+    }
+    Some(one_line(&plain)).filter(|it| !it.trim().is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_are_read_with_tags_and_in_latin_1() {
+        let line = Line::parse(b"@time=1 :Ann!a@h.example privmsg  #c :caf\xe9 :) \r\n");
+        assert_eq!((&*line.nick, &*line.command, line.get(0), line.get(1)), ("Ann", "PRIVMSG", "#c", "café :) "));
+        assert_eq!(Line::parse(b":irc.example 001 x").nick, "");
+        assert_eq!(Line::parse(b""), Line::default());
+    }
+
+    #[test]
+    fn pieces_fit_and_hold_no_control_character() {
+        let pieces = split(&format!("a\rQUIT\n\n\u{1}b\0 {}", "é".repeat(9_000)), 101);
+        assert_eq!((&*pieces[0], &*pieces[1], pieces.len()), ("a", "QUIT", LINES_MAX + 1));
+        assert!(pieces.iter().all(|it| it.len() <= 101 && !it.contains(char::is_control)));
+    }
+
+    #[test]
+    fn formatting_is_removed() {
+        assert_eq!(plain_text("\u{1}ACTION \u{3}04,12is\u{3}, \u{2}red\u{1}").unwrap(), "/me is, red");
+        assert_eq!(plain_text("\u{1}VERSION\u{1}"), None);
+    }
+}

@@ -1,0 +1,64 @@
+//! Registration, with SASL PLAIN or a server password.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+
+use super::line::Line;
+use super::{Config, write};
+
+/// The length of one part of a SASL response.
+const CHUNK: usize = 400;
+const NICK_ATTEMPTS_MAX: u32 = 9;
+
+pub(super) struct Login {
+    nick: String,
+    attempts: u32,
+    /// The SASL response, until the server has accepted it.
+    sasl: Option<String>,
+}
+
+impl Login {
+    pub(super) fn begin(config: &Config, password: Option<&str>, output: &mut Vec<u8>) -> Self {
+        let sasl = config
+            .account
+            .as_ref()
+            .zip(password)
+            .map(|(account, password)| BASE64_STANDARD.encode(format!("\0{account}\0{password}")));
+        match (&sasl, password) {
+            (Some(_), _) => write(output, "CAP REQ :sasl"),
+            (None, Some(password)) => write(output, &format!("PASS :{password}")),
+            (None, None) => {}
+        }
+        write(output, &format!("NICK {}\r\nUSER vesta 0 * :XMPP bridge", config.nick));
+        Self { nick: config.nick.clone(), attempts: 0, sasl }
+    }
+
+    /// Returns the nickname when the registration is complete.
+    pub(super) fn step(&mut self, line: &Line, output: &mut Vec<u8>) -> Result<Option<String>, String> {
+        match (line.command.as_str(), &self.sasl) {
+            ("CAP", Some(_)) if line.get(1) == "ACK" => write(output, "AUTHENTICATE PLAIN"),
+            ("CAP" | "001", Some(_)) => return Err("the server offers no SASL".into()),
+            ("AUTHENTICATE", Some(response)) => {
+                let chunks =
+                    (0..=response.len()).step_by(CHUNK).map(|at| &response[at..response.len().min(at + CHUNK)]);
+                chunks.for_each(|chunk| {
+                    write(output, &format!("AUTHENTICATE {}", if chunk.is_empty() { "+" } else { chunk }))
+                });
+            }
+            ("903", _) => {
+                self.sasl = None;
+                write(output, "CAP END");
+            }
+            ("433" | "437", _) if self.attempts < NICK_ATTEMPTS_MAX => {
+                self.attempts += 1;
+                write(output, &format!("NICK {}{}", self.nick, self.attempts));
+            }
+            ("432" | "433" | "437" | "464" | "465" | "902" | "904" | "905" | "906", _) => {
+                return Err(format!("the login is refused: {}", line.last()));
+            }
+            ("001", None) => return Ok(Some(line.get(0).to_owned())),
+            _ => {}
+        }
+        Ok(None)
+    }
+}

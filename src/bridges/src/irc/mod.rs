@@ -1,0 +1,218 @@
+//! IRC. One connection relays for all XMPP occupants, and each IRC user is an occupant of the room.
+//!
+//! `line` has the format, `login` the registration, and `relay` the mapping. This file does the I/O and keeps to the flood limit.
+
+mod line;
+mod login;
+mod relay;
+
+use std::convert::Infallible;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tokio::io::AsyncReadExt;
+use tokio::time::{Instant, sleep_until};
+use vesta_common::quantity::Period;
+use vesta_common::secret::{self, Hidden};
+
+use self::line::{Line, is_word};
+use self::login::Login;
+use self::relay::{Channel, Relay};
+use crate::net::{self, Endpoint};
+use crate::protocol::Protocol;
+use crate::xmpp::{ComponentConfig, Events, RoomConfig, Xmpp};
+
+/// A longer line is skipped. IRCv3 allows 8,191 bytes of tags and 512 more.
+const LINE_BYTES_MAX: usize = 8_703;
+/// How often the bridge pings the server and retries its joins. Three intervals of silence end the connection.
+const PING_INTERVAL: Duration = Duration::from_secs(30);
+
+/// A bridge to one IRC network.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schemars(rename = "IrcBridge")]
+pub struct Config {
+    /// The XMPP side: `{ domain = "irc.example.com" }`, and for `vesta bridge` also `server` and `secret_file`.
+    pub component: ComponentConfig,
+    /// The IRC server: `ircs://HOST[:PORT]`, or `irc://HOST[:PORT]` without TLS.
+    pub url: String,
+    /// PEM file with its CA. Default: the system's.
+    pub ca_file: Option<PathBuf>,
+    /// The bridge's nickname. Default: `xmpp`.
+    pub nick: String,
+    /// The account for SASL PLAIN. Without it, a password is sent as the server password.
+    pub account: Option<String>,
+    /// The password.
+    pub password: Option<Hidden>,
+    /// File that contains the password, instead of `password`.
+    pub password_file: Option<PathBuf>,
+    /// How many lines are sent at once. Default: 4.
+    pub burst: u32,
+    /// The time between further lines. Default: 1 s.
+    pub line_interval: Period,
+    /// Whether the channel gets a notice when someone joins or leaves the room. Default: `true`.
+    pub announce_joins: bool,
+    /// `[{ room = "garden@rooms.example.com", channel = "#garden" }]`, each perhaps with `room_password` and `channel_key`.
+    pub links: Vec<Link>,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        let (component, url, ca_file, account, password, password_file, links) = Default::default();
+        let (nick, line_interval) = ("xmpp".into(), Period::seconds(1));
+        Self {
+            component,
+            url,
+            ca_file,
+            nick,
+            account,
+            password,
+            password_file,
+            burst: 4,
+            line_interval,
+            announce_joins: true,
+            links,
+        }
+    }
+}
+
+/// A room and its channel.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schemars(rename = "IrcLink")]
+pub struct Link {
+    /// The room's address.
+    pub room: String,
+    /// The room's password.
+    pub room_password: Option<Hidden>,
+    /// The channel's name.
+    pub channel: String,
+    /// The channel's key.
+    pub channel_key: Option<Hidden>,
+}
+
+pub(crate) struct Irc {
+    config: Config,
+    endpoint: Endpoint,
+    password: Option<String>,
+    relay: Relay,
+}
+
+impl Protocol for Irc {
+    const NAME: &'static str = "irc";
+    type Config = Config;
+
+    fn endpoints(config: &Config) -> (&ComponentConfig, &str) {
+        (&config.component, &config.url)
+    }
+
+    fn new(config: &Config) -> Result<(Self, Vec<RoomConfig>), String> {
+        let endpoint = Endpoint::parse(&config.url, [("irc", 6667), ("ircs", 6697)], config.ca_file.as_deref())?;
+        let password = secret::resolve(config.password.as_ref(), config.password_file.as_deref())?;
+        if !is_word(&config.nick) || config.nick.len() > 30 || config.burst == 0 {
+            return Err("nick must be one word of at most 30 bytes, and burst at least 1".into());
+        }
+        if password.as_ref().map_or(config.account.is_some(), |it| it.contains(char::is_control)) {
+            return Err("an account needs a password, and that must be one line".into());
+        }
+        let (mut rooms, mut channels) = (Vec::new(), Vec::<Channel>::new());
+        for Link { room, room_password, channel, channel_key } in &config.links {
+            let room = RoomConfig::new(room, room_password.as_ref())?;
+            if !is_word(channel)
+                || !channel.starts_with(['#', '&', '+', '!'])
+                || channel_key.as_ref().is_some_and(|it| !is_word(&it.0))
+            {
+                return Err(format!("{channel:?} is not a channel such as \"#garden\", or its key is not one word"));
+            }
+            if channels.iter().any(|it| it.room == room.room || it.name.eq_ignore_ascii_case(channel)) {
+                return Err(format!("{} or {channel} is linked twice", room.room));
+            }
+            channels.push(Channel::new(room.room.clone(), channel, channel_key.as_ref()));
+            rooms.push(room);
+        }
+        Ok((
+            Self { config: config.clone(), endpoint, password, relay: Relay::new(channels, config.announce_joins) },
+            rooms,
+        ))
+    }
+
+    async fn session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
+        let outcome = self.converse(xmpp, events).await;
+        self.relay.disconnected(xmpp);
+        outcome
+    }
+}
+
+impl Irc {
+    async fn converse(&mut self, xmpp: &Xmpp, events: &mut Events) -> Result<Infallible, String> {
+        let (mut connection, mut output, mut input) = (self.endpoint.connect().await?, Vec::new(), Vec::new());
+        let mut login = Some(Login::begin(&self.config, self.password.as_deref(), &mut output));
+        let (interval, mut is_skipping) = (self.config.line_interval.0, false);
+        // When the server's flood counter is empty again. It may run ahead of now by the burst.
+        let (mut drained, mut heard, allowance) = (Instant::now(), Instant::now(), interval * (self.config.burst - 1));
+        let mut ticks = tokio::time::interval_at(heard + PING_INTERVAL, PING_INTERVAL);
+        loop {
+            net::send(&mut *connection, &mut output).await?;
+            input.reserve(4_096);
+            tokio::select! {
+                read = connection.read_buf(&mut input) => {
+                    net::check_read(read)?;
+                    heard = Instant::now();
+                    while let Some(end) = input.iter().position(|it| *it == b'\n') {
+                        let line = Line::parse(input.drain(..=end).as_slice());
+                        if !std::mem::take(&mut is_skipping) {
+                            self.on_line(xmpp, &line, &mut login, &mut output)?;
+                        }
+                    }
+                    if input.len() > LINE_BYTES_MAX {
+                        xmpp.status.drop_message("an IRC line is too long");
+                        (input, is_skipping) = (Vec::new(), true);
+                    }
+                }
+                Some(event) = events.recv(), if login.is_none() && self.relay.lines.is_empty() => self.relay.on_event(xmpp, event),
+                () = sleep_until(drained.checked_sub(allowance).unwrap_or(heard)), if login.is_none() && !self.relay.lines.is_empty() => {
+                    drained = drained.max(Instant::now()) + interval;
+                    self.relay.lines.pop_front().iter().for_each(|line| write(&mut output, line));
+                }
+                _ = ticks.tick() => {
+                    if heard.elapsed() > 3 * PING_INTERVAL {
+                        return Err("the server does not answer".into());
+                    }
+                    write(&mut output, "PING :vesta");
+                    if login.is_none() {
+                        self.relay.join_channels();
+                    }
+                }
+            }
+        }
+    }
+
+    fn on_line(
+        &mut self,
+        xmpp: &Xmpp,
+        line: &Line,
+        login: &mut Option<Login>,
+        output: &mut Vec<u8>,
+    ) -> Result<(), String> {
+        match (line.command.as_str(), login.as_mut()) {
+            ("PING", _) => write(output, &format!("PONG :{}", line::one_line(line.last()))),
+            ("ERROR", _) => return Err(format!("the server ends the connection: {}", line.last())),
+            (_, None) => self.relay.on_line(xmpp, line),
+            (_, Some(state)) => {
+                if let Some(nick) = state.step(line, output)? {
+                    (*login, self.relay.nick) = (None, nick);
+                    self.relay.join_channels();
+                    xmpp.status.connected();
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn write(output: &mut Vec<u8>, line: &str) {
+    output.extend([line.as_bytes(), b"\r\n"].concat());
+}

@@ -1,0 +1,221 @@
+//! The mapping between channels and rooms.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use vesta_common::secret::Hidden;
+use vesta_common::text::{for_xml, truncated};
+use vesta_xmpp::{BareJid, Element, MessageType, ns};
+
+use super::line::{Line, is_word, one_line, plain_text, split};
+use crate::xmpp::{Action, Event, Person, RoomEvent, Xmpp, message};
+
+/// What is left of a line's 512 bytes after the prefix that the server adds, with a user name and host at their longest.
+const LINE_BYTES: usize = 400;
+const MEMBERS_MAX: usize = 20_000;
+
+pub(super) struct Channel {
+    pub(super) room: BareJid,
+    pub(super) name: String,
+    key: Option<Hidden>,
+    is_joined: bool,
+    /// In lower case.
+    members: BTreeSet<String>,
+}
+
+fn person(nick: &str) -> Person {
+    Person { id: nick.to_ascii_lowercase(), name: nick.into() }
+}
+
+impl Channel {
+    pub(super) fn new(room: BareJid, name: &str, key: Option<&Hidden>) -> Self {
+        Self { room, name: name.into(), key: key.cloned(), is_joined: false, members: BTreeSet::new() }
+    }
+
+    fn add(&mut self, xmpp: &Xmpp, nick: &str) {
+        if self.members.len() < MEMBERS_MAX {
+            self.members.insert(nick.to_ascii_lowercase());
+            // A long list of names must leave room for messages.
+            if xmpp.capacity() > 5_000 {
+                xmpp.try_queue(Action::join(&self.room, person(nick)));
+            }
+        }
+    }
+
+    /// Returns whether they were a member.
+    fn remove(&mut self, xmpp: &Xmpp, nick: &str) -> bool {
+        self.members
+            .take(&nick.to_ascii_lowercase())
+            .inspect(|id| _ = xmpp.try_queue(Action::leave(&self.room, id)))
+            .is_some()
+    }
+
+    fn clear(&mut self, xmpp: &Xmpp) {
+        self.is_joined = false;
+        std::mem::take(&mut self.members).iter().for_each(|id| _ = xmpp.try_queue(Action::leave(&self.room, id)));
+    }
+}
+
+pub(super) struct Relay {
+    channels: Vec<Channel>,
+    announces_joins: bool,
+    /// The bridge's current nickname.
+    pub(super) nick: String,
+    /// What waits for the flood limit: the lines of one event, and the bridge's own commands.
+    pub(super) lines: VecDeque<String>,
+}
+
+impl Relay {
+    pub(super) fn new(channels: Vec<Channel>, announces_joins: bool) -> Self {
+        Self { channels, announces_joins, nick: String::new(), lines: VecDeque::new() }
+    }
+
+    pub(super) fn join_channels(&mut self) {
+        for channel in self.channels.iter().filter(|it| !it.is_joined) {
+            let line =
+                format!("JOIN {} {}", channel.name, channel.key.as_ref().map_or("", |it| &it.0)).trim_end().to_owned();
+            if !self.lines.contains(&line) {
+                self.lines.push_front(line);
+            }
+        }
+    }
+
+    pub(super) fn disconnected(&mut self, xmpp: &Xmpp) {
+        self.channels.iter_mut().for_each(|channel| channel.clear(xmpp));
+    }
+
+    pub(super) fn on_line(&mut self, xmpp: &Xmpp, line: &Line) {
+        let (nick, own) = (line.nick.as_str(), self.nick.clone());
+        let is_own = |nick: &str| nick.eq_ignore_ascii_case(&own);
+        let name = line.get(match line.command.as_str() {
+            "353" => 2,
+            numeric if numeric.parse::<u16>().is_ok() => 1,
+            _ => 0,
+        });
+        let Some(channel) =
+            self.channels.iter_mut().find(|it| it.name.eq_ignore_ascii_case(name) && line.command != "QUIT")
+        else {
+            return self.on_user_line(xmpp, line);
+        };
+        match line.command.as_str() {
+            "JOIN" if is_own(nick) => {
+                channel.is_joined = true;
+                xmpp.status.set_problem(&channel.name, None);
+            }
+            "JOIN" => channel.add(xmpp, nick),
+            "353" => {
+                let names = line.last().split(' ').map(|it| it.trim_start_matches(['~', '&', '@', '%', '+']));
+                names.filter(|it| !it.is_empty() && !is_own(it)).for_each(|name| channel.add(xmpp, name));
+            }
+            "PART" | "KICK" => match if line.command == "KICK" { line.get(1) } else { nick } {
+                gone if is_own(gone) => {
+                    channel.clear(xmpp);
+                    xmpp.status.set_problem(&channel.name, Some(format!("removed from the channel: {}", line.last())));
+                }
+                gone => _ = channel.remove(xmpp, gone),
+            },
+            "PRIVMSG" | "NOTICE" if !is_own(nick) && !nick.is_empty() => {
+                if let Some(text) = plain_text(line.get(1)) {
+                    // Someone outside the channel gets no occupant, because nothing would remove it.
+                    let member = channel.members.contains(&nick.to_ascii_lowercase()).then(|| person(nick));
+                    let text = if member.is_some() { text } else { format!("<{nick}> {text}") };
+                    xmpp.try_queue(Action::say(&channel.room, member, message(MessageType::Groupchat, &text)));
+                }
+            }
+            "TOPIC" if !is_own(nick) => {
+                let mut change = message(MessageType::Groupchat, "");
+                change.append(
+                    &Element::new(ns::CLIENT, "subject")
+                        .with_text(for_xml(&plain_text(line.get(1)).unwrap_or_default())),
+                );
+                xmpp.try_queue(Action::say(&channel.room, None, change));
+            }
+            "403" | "405" | "471" | "473" | "474" | "475" | "477" => {
+                xmpp.status.set_problem(&channel.name, Some(format!("cannot join: {}", line.last())))
+            }
+            "404" | "442" | "482" => xmpp.status.drop_message(&format!("{}: {}", channel.name, line.last())),
+            _ => {}
+        }
+    }
+
+    /// A line that concerns no channel.
+    fn on_user_line(&mut self, xmpp: &Xmpp, line: &Line) {
+        let nick = line.nick.as_str();
+        match line.command.as_str() {
+            "NICK" if nick.eq_ignore_ascii_case(&self.nick) => self.nick = line.get(0).into(),
+            "NICK" | "QUIT" => {
+                for channel in &mut self.channels {
+                    if channel.remove(xmpp, nick) && line.command == "NICK" {
+                        channel.add(xmpp, line.get(0));
+                    }
+                }
+            }
+            "PRIVMSG" if is_word(nick) && line.get(0).eq_ignore_ascii_case(&self.nick) => {
+                let Some(text) = plain_text(line.get(1)) else { return };
+                let private = text.split_once(": ").and_then(|(to, text)| {
+                    let is_shared = |it: &&Channel| {
+                        it.members.contains(&nick.to_ascii_lowercase()) && xmpp.has_occupant(&it.room, to)
+                    };
+                    let room = &self.channels.iter().find(is_shared)?.room;
+                    let mut private = message(MessageType::Chat, text).with_to(room.with_resource(to).ok()?);
+                    private.append(&Element::new(ns::MUC_USER, "x"));
+                    Some(Action::say(room, Some(person(nick)), private))
+                });
+                match private {
+                    Some(action) => _ = xmpp.try_queue(action),
+                    None if self.lines.is_empty() => {
+                        self.lines.push_back(format!("NOTICE {nick} :Write \"NICKNAME: text\" to reach someone in a room that is linked with your channel."));
+                    }
+                    None => {}
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_event(&mut self, xmpp: &Xmpp, event: Event) {
+        let (room, nick, event) = match event {
+            Event::Room { room, nick, event } => (room, one_line(truncated(&nick, 60)), event),
+            // The answers bring the users back into the rooms.
+            Event::Connected => {
+                return self
+                    .lines
+                    .extend(self.channels.iter().filter(|it| it.is_joined).map(|it| format!("NAMES {}", it.name)));
+            }
+            Event::Chat { stanza, .. } => {
+                return xmpp.refuse(&stanza, "Send private messages through the linked room.");
+            }
+            Event::Presence { .. } | Event::Item { .. } => return,
+        };
+        let Some(channel) = self.channels.iter().find(|it| it.room == room).map(|it| it.name.clone()) else { return };
+        let (target, text) = match event {
+            RoomEvent::Joined if self.announces_joins => {
+                return self.lines.push_back(format!("NOTICE {channel} :* {nick} has joined"));
+            }
+            RoomEvent::Left if self.announces_joins => {
+                return self.lines.push_back(format!("NOTICE {channel} :* {nick} has left"));
+            }
+            RoomEvent::Subject(subject) => {
+                return self.lines.push_back(format!("TOPIC {channel} :{}", truncated(&one_line(&subject), 300)));
+            }
+            RoomEvent::Post(post) if post.is_text() && post.replaces.is_some() => {
+                (channel, format!("{} (edited)", post.body))
+            }
+            RoomEvent::Post(post) if post.is_text() && !nick.is_empty() => (channel, post.body),
+            RoomEvent::Private { to, body }
+                if is_word(&to) && self.channels.iter().any(|it| it.members.contains(&to)) =>
+            {
+                (to, body)
+            }
+            _ => return,
+        };
+        // Each line names its author, so no text can pass for someone else's or be a command to a bot.
+        let (start, text, end) = match text.strip_prefix("/me ") {
+            Some(action) => (format!("PRIVMSG {target} :\u{1}ACTION <{nick}> "), action, "\u{1}"),
+            None => (format!("PRIVMSG {target} :<{nick}> "), text.as_str(), ""),
+        };
+        self.lines.extend(
+            split(text, LINE_BYTES.saturating_sub(start.len())).iter().map(|piece| format!("{start}{piece}{end}")),
+        );
+        xmpp.status.sent.inc();
+    }
+}

@@ -1,0 +1,65 @@
+//! Bridges to other networks. Each is an external component (XEP-0114), so it works with any XMPP server.
+//!
+//! | module | subject |
+//! |---|---|
+//! | `xmpp` | the shared core: the connection, rooms, confirmed delivery, and loop prevention |
+//! | `protocol` | what a protocol implements, and its reconnection |
+//! | `status` | metrics, and the report for the console |
+//! | `names`, `recent`, `net` | addresses for foreign names; a bounded map; TCP and TLS |
+//! | [`irc`], [`mqtt`], [`matrix`] | one protocol each |
+//!
+//! A new protocol is a folder that implements `Protocol`, and a list in [`Config`].
+
+pub mod irc;
+pub mod matrix;
+pub mod mqtt;
+mod names;
+mod net;
+mod protocol;
+mod recent;
+mod status;
+mod xmpp;
+
+use futures_util::future::BoxFuture;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub use self::status::{Status, register_metrics};
+pub use self::xmpp::ComponentConfig;
+
+/// The bridges.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// One table per IRC network.
+    pub irc: Vec<irc::Config>,
+    /// One table per MQTT broker.
+    pub mqtt: Vec<mqtt::Config>,
+    /// One table per Matrix homeserver.
+    pub matrix: Vec<matrix::Config>,
+}
+
+/// A bridge that is ready to run. It ends only with an error that no retry can fix.
+pub type Bridge = BoxFuture<'static, String>;
+
+impl Config {
+    /// Each bridge's component.
+    pub fn components(&mut self) -> impl Iterator<Item = &mut ComponentConfig> {
+        let Self { irc, mqtt, matrix } = self;
+        irc.iter_mut()
+            .map(|it| &mut it.component)
+            .chain(mqtt.iter_mut().map(|it| &mut it.component))
+            .chain(matrix.iter_mut().map(|it| &mut it.component))
+    }
+
+    /// Checks the bridges of one protocol, or all, and reads their files. Nothing connects until they are awaited.
+    ///
+    /// # Errors
+    /// The first problem, with the bridge's domain.
+    pub fn prepare(&self, only: Option<&str>) -> Result<Vec<Bridge>, String> {
+        let mut bridges = protocol::prepare::<irc::Irc>(&self.irc, only)?;
+        bridges.extend(protocol::prepare::<mqtt::Mqtt>(&self.mqtt, only)?);
+        bridges.extend(protocol::prepare::<matrix::Matrix>(&self.matrix, only)?);
+        Ok(bridges)
+    }
+}

@@ -1,0 +1,111 @@
+//! The homeserver's client API, as an application service uses it.
+
+use std::time::Duration;
+
+use reqwest::{Method, RequestBuilder, StatusCode};
+use serde::Serialize;
+use serde_json::Value;
+use url::Url;
+use vesta_common::http::{self, Allowed};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+
+#[derive(Debug)]
+pub(super) enum Failure {
+    /// The same request may succeed later.
+    Temporary(String),
+    /// The homeserver's `errcode`, and its text.
+    Refused(String, String),
+}
+
+impl From<Failure> for String {
+    fn from(failure: Failure) -> String {
+        match failure {
+            Failure::Temporary(reason) => reason,
+            Failure::Refused(code, text) => format!("{code}: {text}"),
+        }
+    }
+}
+
+/// Turns the refusal with this code into `None`.
+pub(super) fn unless<T>(code: &str, outcome: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match outcome {
+        Err(Failure::Refused(refusal, _)) if refusal == code => Ok(None),
+        outcome => outcome.map(Some),
+    }
+}
+
+pub(super) struct Api {
+    client: http::Client,
+    base: Url,
+    token: String,
+}
+
+impl Api {
+    pub(super) fn new(url: &str, ca: Option<&std::path::Path>, token: String) -> Result<Self, String> {
+        let base =
+            Url::parse(url).ok().filter(|it| ["http", "https"].contains(&it.scheme()) && it.password().is_none());
+        let base = base.ok_or("the URL must begin with https:// or http://")?;
+        let allowed = Allowed { host: base.host_str().map(str::to_owned), ..Allowed::default() };
+        Ok(Self { client: http::Client::new(allowed, ca, TIMEOUT)?, base, token })
+    }
+
+    /// A request to `/_matrix/PATH`, as `user` or as the bridge itself. Each segment is escaped.
+    pub(super) fn request(&self, method: Method, path: &[&str], user: Option<&str>) -> Result<RequestBuilder, Failure> {
+        let mut url = self.base.clone();
+        url.path_segments_mut()
+            .iter_mut()
+            .for_each(|segments| _ = segments.pop_if_empty().push("_matrix").extend(path));
+        user.iter().for_each(|user| _ = url.query_pairs_mut().append_pair("user_id", user));
+        Ok(self.client.request(method, url.as_str()).map_err(Failure::Temporary)?.bearer_auth(&self.token))
+    }
+
+    pub(super) async fn send(request: RequestBuilder) -> Result<Value, Failure> {
+        let (status, body) = http::send(request, RESPONSE_BYTES_MAX).await.map_err(Failure::Temporary)?;
+        let body: Value =
+            serde_json::from_slice(&body).map_err(|_| Failure::Temporary(format!("HTTP {status} without JSON")))?;
+        let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
+        match status {
+            _ if status.is_success() => Ok(body),
+            StatusCode::UNAUTHORIZED => {
+                Err(Failure::Temporary("the homeserver does not know this bridge; install its registration".into()))
+            }
+            _ if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS => {
+                Err(Failure::Refused(text("errcode"), text("error")))
+            }
+            _ => Err(Failure::Temporary(format!("HTTP {status}: {}", text("error")))),
+        }
+    }
+
+    pub(super) async fn get(&self, path: &[&str]) -> Result<Value, Failure> {
+        Self::send(self.request(Method::GET, &[&["client", "v3"], path].concat(), None)?).await
+    }
+
+    pub(super) async fn call(
+        &self,
+        method: Method,
+        path: &[&str],
+        user: Option<&str>,
+        body: &(impl Serialize + Sync),
+    ) -> Result<Value, Failure> {
+        Self::send(self.request(method, &[&["client", "v3"], path].concat(), user)?.json(body)).await
+    }
+
+    /// Sends an event, and returns its id. The homeserver ignores a repeated `transaction`.
+    pub(super) async fn send_event<C>(
+        &self,
+        room: &str,
+        user: Option<&str>,
+        transaction: &str,
+        content: &C,
+    ) -> Result<String, Failure>
+    where
+        C: ruma_events::MessageLikeEventContent + Sync,
+    {
+        let sent = self
+            .call(Method::PUT, &["rooms", room, "send", &content.event_type().to_string(), transaction], user, content)
+            .await?;
+        Ok(sent["event_id"].as_str().unwrap_or_default().to_owned())
+    }
+}

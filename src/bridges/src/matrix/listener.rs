@@ -1,0 +1,119 @@
+//! The application service's HTTP listener.
+
+use std::sync::Arc;
+
+use aws_lc_rs::constant_time::verify_slices_are_equal;
+use axum::body::{Body, to_bytes};
+use axum::extract::{Path, Request, State};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post, put};
+use axum::{Json, Router};
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{Service, sign};
+use crate::xmpp::Xmpp;
+
+/// A hundred events of the largest size.
+const TRANSACTION_BYTES_MAX: usize = 8 << 20;
+/// The types that a browser may show in place of a download.
+const INLINE: [&str; 6] = ["image/png", "image/jpeg", "image/gif", "image/webp", "audio/", "video/"];
+
+type Shared = State<(Arc<Service>, Arc<Xmpp>)>;
+
+pub(super) fn routes(service: Arc<Service>, xmpp: Arc<Xmpp>) -> Router {
+    Router::new()
+        .route("/_matrix/app/v1/transactions/{id}", put(transaction))
+        .route("/_matrix/app/v1/ping", post(transaction))
+        .route("/media/{signature}/{server}/{id}/{name}", get(media))
+        .fallback(async || error(StatusCode::NOT_FOUND, "M_NOT_FOUND"))
+        .with_state((service, xmpp))
+}
+
+fn error(status: StatusCode, code: &str) -> Response {
+    (status, Json(json!({ "errcode": code }))).into_response()
+}
+
+impl Service {
+    fn is_signature(&self, purpose: &str, given: &[u8]) -> bool {
+        verify_slices_are_equal(sign(&self.key, purpose).as_bytes(), given).is_ok()
+    }
+
+    /// The link through which anyone can fetch one file, although the homeserver asks for a login.
+    pub(super) fn media_url(&self, server: &str, id: &str, name: &str) -> Option<String> {
+        let mut url =
+            url::Url::parse(&self.config.public_url.clone().unwrap_or_else(|| self.config.callback_url())).ok()?;
+        let name = Some(vesta_common::text::truncated(name, 200))
+            .filter(|it| !it.trim_matches('.').is_empty())
+            .unwrap_or("file");
+        url.path_segments_mut().ok()?.pop_if_empty().extend([
+            "media",
+            &sign(&self.key, &format!("media {server}/{id}")),
+            server,
+            id,
+            name,
+        ]);
+        Some(url.into())
+    }
+}
+
+/// Responds once the XMPP server has confirmed the events, so the homeserver repeats them until then.
+async fn transaction(State((service, xmpp)): Shared, request: Request) -> Response {
+    let token = request.headers().get(header::AUTHORIZATION).and_then(|it| it.as_bytes().strip_prefix(b"Bearer "));
+    if !token.is_some_and(|token| service.is_signature("hs_token", token)) {
+        return error(StatusCode::FORBIDDEN, "M_FORBIDDEN");
+    }
+    let Ok(body) = to_bytes(request.into_body(), TRANSACTION_BYTES_MAX).await else {
+        return error(StatusCode::PAYLOAD_TOO_LARGE, "M_TOO_LARGE");
+    };
+    // Event by event, so that one that cannot be read does not block the rest for ever.
+    #[derive(serde::Deserialize)]
+    struct Transaction {
+        #[serde(default)]
+        events: Vec<ruma_common::serde::Raw<Value>>,
+    }
+    let Ok(Transaction { events }) = serde_json::from_slice(&body) else {
+        return error(StatusCode::BAD_REQUEST, "M_NOT_JSON");
+    };
+    for event in events {
+        match serde_json::from_str(event.json().get()) {
+            Ok(event) => service.to_xmpp(&xmpp, event).await,
+            Err(_) => xmpp.status.drop_message("a Matrix event cannot be read"),
+        }
+    }
+    xmpp.flush().await;
+    Json(json!({})).into_response()
+}
+
+async fn media(
+    State((service, _)): Shared,
+    Path((signature, server, id, _)): Path<(String, String, String, String)>,
+) -> Response {
+    if !service.is_signature(&format!("media {server}/{id}"), signature.as_bytes()) {
+        return error(StatusCode::NOT_FOUND, "M_NOT_FOUND");
+    }
+    let download = async {
+        service
+            .api
+            .request(Method::GET, &["client", "v1", "media", "download", &server, &id], None)
+            .ok()?
+            .send()
+            .await
+            .ok()
+    };
+    let Some(response) = download.await.filter(|it| it.status().is_success()) else {
+        return error(StatusCode::BAD_GATEWAY, "M_UNKNOWN");
+    };
+    let kind = response
+        .headers()
+        .get(header::CONTENT_TYPE)
+        .and_then(|it| it.to_str().ok())
+        .filter(|it| INLINE.iter().any(|safe| it.starts_with(safe)));
+    let headers = [
+        (header::CONTENT_TYPE, kind.unwrap_or("application/octet-stream").to_owned()),
+        (header::CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'".into()),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff".into()),
+    ];
+    (headers, Body::new(reqwest::Body::from(response))).into_response()
+}

@@ -1,0 +1,205 @@
+//! From room messages to Matrix events. Each request's transaction id follows from the message, so a repetition adds nothing.
+
+use reqwest::Method;
+use reqwest::header::CONTENT_TYPE;
+use ruma_common::{EventId, OwnedMxcUri};
+use ruma_events::reaction::ReactionEventContent;
+use ruma_events::relation::{Annotation, Reply};
+use ruma_events::room::message::{
+    FileMessageEventContent, ImageMessageEventContent, MessageType, Relation, ReplacementMetadata,
+    RoomMessageEventContent,
+};
+use serde_json::json;
+use vesta_common::text::truncated;
+use vesta_xmpp::sasl::Hash;
+
+use super::api::{Api, Failure, unless};
+use super::{Linked, PREFIX, Service};
+use crate::names::{escape, hex};
+use crate::xmpp::{Event, Post, RoomEvent, Xmpp};
+
+/// A larger file stays a link.
+const FILE_BYTES_MAX: usize = 20 << 20;
+/// An event has at most 64 KiB, and an edit holds its text twice.
+const TEXT_BYTES_MAX: usize = 24_000;
+
+fn digest(parts: &[&str]) -> String {
+    hex(&Hash::Sha256.of(parts.join("\0").as_bytes())[..12])
+}
+
+impl Service {
+    pub(super) async fn to_matrix(&self, xmpp: &Xmpp, event: &Event) -> Result<(), Failure> {
+        let (room, nick, post) = match event {
+            Event::Room { room, nick, event: RoomEvent::Post(post) } => (room, nick, post),
+            Event::Chat { stanza, .. } => {
+                xmpp.refuse(stanza, "This bridge carries only linked rooms.");
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+        let link = self
+            .link(|it| it.room == *room)
+            .ok_or_else(|| Failure::Refused("M_FORBIDDEN".into(), "the room is not linked".into()))?;
+        let transaction = if post.stanza_id.is_empty() {
+            crate::xmpp::new_id()
+        } else {
+            digest(&[room.as_str(), nick, &post.stanza_id, &post.body])
+        };
+        if nick.is_empty() {
+            // The room itself announces a moderator's retraction.
+            let target = post.retracts.as_ref().and_then(|id| self.state.lock().events.get(id).cloned());
+            return match target {
+                Some((event, author)) => self.redact(&link, &author, &event, &transaction).await,
+                None => Ok(()),
+            };
+        }
+        let user = self.user(&link, nick).await?;
+        let event_of = |stanza_id: &str| {
+            xmpp.own_id_of(stanza_id).or_else(|| self.state.lock().events.get(stanza_id).map(|it| it.0.clone()))
+        };
+        let unknown =
+            || Failure::Refused("M_NOT_FOUND".into(), "it refers to a message that the bridge does not know".into());
+        match (&post.retracts, &post.reactions) {
+            (Some(target), _) => {
+                self.redact(&link, &user, &event_of(target).ok_or_else(unknown)?, &transaction).await?
+            }
+            (_, Some((target, wanted))) => {
+                self.react(&link, &user, &event_of(target).ok_or_else(unknown)?, wanted, &transaction).await?
+            }
+            _ => self.post(&link, &user, post, post.reply_to.as_deref().and_then(event_of), &transaction).await?,
+        }
+        xmpp.status.sent.inc();
+        Ok(())
+    }
+
+    /// The Matrix user of an occupant, registered and in the room.
+    async fn user(&self, link: &Linked, nick: &str) -> Result<String, Failure> {
+        let name =
+            format!("{}_{}", escape(&truncated(nick, 20).to_lowercase()), &digest(&[link.room.as_str(), nick])[..12]);
+        let (user, api) = (self.user_id(&name), &self.api);
+        if self.state.lock().joined.get(&(link.id.clone(), user.clone())) != Some(&true) {
+            let registration = json!({ "type": "m.login.application_service", "username": format!("{PREFIX}{name}"), "inhibit_login": true });
+            unless("M_USER_IN_USE", api.call(Method::POST, &["register"], None, &registration).await)?;
+            api.call(
+                Method::PUT,
+                &["profile", &user, "displayname"],
+                Some(&user),
+                &json!({ "displayname": truncated(nick, 200) }),
+            )
+            .await?;
+            // A public room needs no invitation, and a member cannot be invited.
+            unless(
+                "M_FORBIDDEN",
+                api.call(Method::POST, &["rooms", &link.id, "invite"], None, &json!({ "user_id": user })).await,
+            )?;
+            api.call(Method::POST, &["join", &link.id], Some(&user), &json!({})).await?;
+            self.state.lock().joined.insert((link.id.clone(), user.clone()), true);
+        }
+        Ok(user)
+    }
+
+    async fn post(
+        &self,
+        link: &Linked,
+        user: &str,
+        post: &Post,
+        reply_to: Option<String>,
+        transaction: &str,
+    ) -> Result<(), Failure> {
+        let whole = if reply_to.is_some() { &post.text } else { &post.body };
+        let text = if whole.len() > TEXT_BYTES_MAX {
+            format!("{} […]", truncated(whole, TEXT_BYTES_MAX))
+        } else {
+            whole.clone()
+        };
+        let file = match post.file.as_ref().filter(|url| **url == text.trim()) {
+            Some(url) => self
+                .copy_file(user, url)
+                .await
+                .inspect_err(|reason| tracing::info!(reason, "a file for Matrix stays a link"))
+                .ok(),
+            None => None,
+        };
+        let mut content = RoomMessageEventContent::new(file.unwrap_or_else(|| match text.strip_prefix("/me ") {
+            Some(action) => MessageType::emote_plain(action),
+            None => MessageType::text_plain(&text),
+        }));
+        let own_key = |id: &str| format!("{user} {id}");
+        let replaced =
+            post.replaces.as_ref().and_then(|id| EventId::parse(&self.state.lock().events.get(&own_key(id))?.0).ok());
+        content.relates_to =
+            reply_to.and_then(|it| EventId::parse(it).ok()).map(|it| Relation::Reply(Reply::with_event_id(it)));
+        if let Some(original) = replaced.clone() {
+            content = content.make_replacement(ReplacementMetadata::new(original, None));
+        }
+        let sent = self.api.send_event(&link.id, Some(user), transaction, &content).await?;
+        let (event, mut state) = (replaced.map_or(sent.clone(), |it| it.to_string()), self.state.lock());
+        for key in [own_key(&post.id), post.stanza_id.clone()] {
+            state.events.insert(key, (event.clone(), user.into()));
+        }
+        state.stanza_ids.insert(sent, post.stanza_id.clone());
+        Ok(())
+    }
+
+    /// Copies a file to the homeserver. A user has named the URL, so private addresses are refused (T47).
+    async fn copy_file(&self, user: &str, url: &str) -> Result<MessageType, String> {
+        let (status, bytes) = vesta_common::http::send(self.files.request(Method::GET, url)?, FILE_BYTES_MAX).await?;
+        if !status.is_success() {
+            return Err(format!("HTTP {status}"));
+        }
+        let name = url.split(['?', '#']).next().and_then(|it| it.rsplit('/').next()).unwrap_or_default();
+        let name = percent_encoding::percent_decode_str(name).decode_utf8_lossy().into_owned();
+        let image = match bytes[..] {
+            [0x89, b'P', b'N', b'G', ..] => Some("image/png"),
+            [0xff, 0xd8, 0xff, ..] => Some("image/jpeg"),
+            [b'G', b'I', b'F', b'8', ..] => Some("image/gif"),
+            [b'R', b'I', b'F', b'F', _, _, _, _, b'W', b'E', b'B', b'P', ..] => Some("image/webp"),
+            _ => None,
+        };
+        let upload = self
+            .api
+            .request(Method::POST, &["media", "v3", "upload"], Some(user))?
+            .header(CONTENT_TYPE, image.unwrap_or("application/octet-stream"));
+        let uri = OwnedMxcUri::from(Api::send(upload.body(bytes)).await?["content_uri"].as_str().unwrap_or_default());
+        Ok(match image {
+            Some(_) => MessageType::Image(ImageMessageEventContent::plain(name, uri)),
+            None => MessageType::File(FileMessageEventContent::plain(name, uri)),
+        })
+    }
+
+    async fn redact(&self, link: &Linked, user: &str, event: &str, transaction: &str) -> Result<(), Failure> {
+        self.api
+            .call(Method::PUT, &["rooms", &link.id, "redact", event, transaction], Some(user), &json!({}))
+            .await
+            .map(drop)
+    }
+
+    /// Matrix has one event per reaction, so the difference to the sender's earlier reactions is sent.
+    async fn react(
+        &self,
+        link: &Linked,
+        user: &str,
+        target: &str,
+        wanted: &[String],
+        transaction: &str,
+    ) -> Result<(), Failure> {
+        let (key, Ok(target)) = ((target.to_owned(), user.to_owned()), EventId::parse(target)) else { return Ok(()) };
+        let before = self.state.lock().reactions.get(&key).cloned().unwrap_or_default();
+        let (mut kept, removed): (Vec<_>, Vec<_>) =
+            before.into_iter().partition(|(reaction, _)| wanted.contains(reaction));
+        for (_, event) in removed {
+            self.redact(link, user, &event, &digest(&[transaction, &event])).await?;
+        }
+        for reaction in wanted {
+            if kept.iter().all(|(other, _)| other != reaction) {
+                let content = ReactionEventContent::new(Annotation::new(target.clone(), reaction.clone()));
+                kept.push((
+                    reaction.clone(),
+                    self.api.send_event(&link.id, Some(user), &digest(&[transaction, reaction]), &content).await?,
+                ));
+            }
+        }
+        self.state.lock().reactions.insert(key, kept);
+        Ok(())
+    }
+}

@@ -1,0 +1,201 @@
+//! From Matrix events to room messages. A message's id in XMPP is its event's id.
+
+use ruma_common::{OwnedEventId, OwnedUserId};
+use ruma_events::reaction::ReactionEventContent;
+use ruma_events::room::MediaSource;
+use ruma_events::room::message::sanitize::remove_plain_reply_fallback;
+use ruma_events::room::message::{MessageType as Content, Relation, RoomMessageEventContent};
+use serde::Deserialize;
+use serde_json::Value;
+use vesta_common::text::{for_xml, truncated};
+use vesta_xmpp::{Element, Envelope, MessageType, ns};
+
+use super::{Linked, Service};
+use crate::xmpp::{Action, OOB, Person, REPLY, Xmpp, message};
+
+/// What all events have. The content's type depends on `kind`.
+#[derive(Deserialize)]
+pub(super) struct Event {
+    #[serde(rename = "type")]
+    kind: String,
+    event_id: OwnedEventId,
+    room_id: String,
+    sender: OwnedUserId,
+    state_key: Option<String>,
+    redacts: Option<String>,
+    #[serde(default)]
+    content: Value,
+}
+
+fn with(mut message: Envelope, children: impl IntoIterator<Item = Element>) -> Envelope {
+    children.into_iter().for_each(|child| message.append(&child));
+    message
+}
+
+fn store_hint() -> Element {
+    Element::new(ns::HINTS, "store")
+}
+
+impl Service {
+    pub(super) async fn to_xmpp(&self, xmpp: &Xmpp, event: Event) {
+        let Some(link) = self.link(|it| it.id == event.room_id) else { return };
+        let id = for_xml(event.event_id.as_str());
+        if event.kind == "m.room.member" {
+            return self.on_membership(xmpp, &link, &event).await;
+        }
+        if self.is_own_user(event.sender.as_str()) || self.state.lock().authors.get(&id).is_some() {
+            return;
+        }
+        let sender = self.person(&link, &event.sender).await;
+        let said = match event.kind.as_str() {
+            "m.room.encryption" if event.state_key.is_some() => return self.refuse_encrypted(xmpp, &link.id).await,
+            "m.room.message" => self.message(xmpp, &sender, event.content).await.map(|it| (sender.clone(), it)),
+            "m.reaction" => self.reaction(xmpp, &sender, &id, event.content).await.map(|it| (sender.clone(), it)),
+            "m.room.redaction" => {
+                self.redaction(xmpp, event.redacts.as_deref().or(event.content["redacts"].as_str()).unwrap_or_default())
+                    .await
+            }
+            _ => return,
+        };
+        match said {
+            Some((person, message)) => {
+                _ = xmpp
+                    .queue(Action::say(&link.room, Some(person), Envelope { id: Some(id.as_str().into()), ..message }))
+                    .await
+            }
+            None => xmpp
+                .status
+                .drop_message("a Matrix event is malformed, or refers to a message that the bridge does not know"),
+        }
+        self.state.lock().authors.insert(id, sender);
+    }
+
+    /// Someone who leaves or is renamed leaves the room, and is back with their next message.
+    async fn on_membership(&self, xmpp: &Xmpp, link: &Linked, event: &Event) {
+        let (Some(user), is_joined) = (&event.state_key, event.content["membership"] == "join") else { return };
+        let key = (link.id.clone(), user.clone());
+        if *user == self.user_id("bridge")
+            && (event.content["membership"] == "leave" || event.content["membership"] == "ban")
+        {
+            self.state.lock().links.retain(|_, it| it.id != link.id);
+        } else if self.is_own_user(user) {
+            self.state.lock().joined.insert(key, is_joined);
+        } else {
+            let name = truncated(event.content["displayname"].as_str().unwrap_or_default(), 100);
+            let is_renamed = self.state.lock().names.get(&key).is_some_and(|it| it != name);
+            self.state.lock().names.insert(key, name.into());
+            if is_renamed || !is_joined {
+                xmpp.queue(Action::leave(&link.room, user.trim_start_matches('@'))).await;
+            }
+        }
+    }
+
+    async fn person(&self, link: &Linked, user: &OwnedUserId) -> Person {
+        let key = (link.id.clone(), user.to_string());
+        if self.state.lock().names.get(&key).is_none()
+            && let Ok(member) = self.api.get(&["rooms", &link.id, "state", "m.room.member", user.as_str()]).await
+        {
+            self.state
+                .lock()
+                .names
+                .insert(key.clone(), truncated(member["displayname"].as_str().unwrap_or_default(), 100).into());
+        }
+        let name = self.state.lock().names.get(&key).cloned().filter(|it| !it.trim().is_empty());
+        Person {
+            id: user.as_str().trim_start_matches('@').into(),
+            name: name.unwrap_or_else(|| user.localpart().into()),
+        }
+    }
+
+    /// The room's id of the message that an event stands for.
+    async fn stanza_id(&self, xmpp: &Xmpp, event: &str) -> Option<String> {
+        // It may still be on its way.
+        xmpp.flush().await;
+        xmpp.stanza_id_of(event).or_else(|| self.state.lock().stanza_ids.get(event).cloned())
+    }
+
+    async fn message(&self, xmpp: &Xmpp, sender: &Person, content: Value) -> Option<Envelope> {
+        let RoomMessageEventContent { mut msgtype, relates_to, .. } = serde_json::from_value(content).ok()?;
+        let (mut relation, mut reply_to) = (None, None);
+        match relates_to {
+            Some(Relation::Replacement(edit)) => {
+                let is_foreign =
+                    self.state.lock().authors.get(edit.event_id.as_str()).is_some_and(|author| author.id != sender.id);
+                msgtype = Some(edit.new_content.msgtype).filter(|_| !is_foreign)?;
+                relation = Some(Element::new(ns::CORRECTION, "replace").with("id", for_xml(edit.event_id.as_str())));
+            }
+            Some(Relation::Reply(reply)) => reply_to = Some(reply.in_reply_to.event_id),
+            Some(Relation::Thread(thread)) => reply_to = thread.in_reply_to.map(|it| it.event_id),
+            _ => {}
+        }
+        if let Some(event) = reply_to {
+            relation = self.stanza_id(xmpp, event.as_str()).await.map(|id| Element::new(REPLY, "reply").with("id", id));
+        }
+        let file = match &msgtype {
+            Content::Image(it) => Some((&it.source, it.filename(), it.caption())),
+            Content::File(it) => Some((&it.source, it.filename(), it.caption())),
+            Content::Audio(it) => Some((&it.source, it.filename(), it.caption())),
+            Content::Video(it) => Some((&it.source, it.filename(), it.caption())),
+            _ => None,
+        };
+        let (text, attachment) = match (file, &msgtype) {
+            (Some((MediaSource::Plain(uri), name, caption)), _) => {
+                let (server, id) = uri.parts().ok()?;
+                let url = self.media_url(server.as_str(), id, name)?;
+                let attachment = Element::new(OOB, "x").with_child(Element::new(OOB, "url").with_text(&url));
+                (caption.map_or(url.clone(), |caption| format!("{caption}\n{url}")), Some(attachment))
+            }
+            (Some(_), _) => return None,
+            (None, Content::Emote(it)) => (format!("/me {}", it.body), None),
+            (None, other) if relation.is_some() => (remove_plain_reply_fallback(other.body()).to_owned(), None),
+            (None, other) => (other.body().to_owned(), None),
+        };
+        Some(with(message(MessageType::Groupchat, &text), relation.into_iter().chain(attachment)))
+    }
+
+    async fn reaction(&self, xmpp: &Xmpp, sender: &Person, id: &str, content: Value) -> Option<Envelope> {
+        let annotation = serde_json::from_value::<ReactionEventContent>(content).ok()?.relates_to;
+        self.state.lock().reaction_targets.insert(id.into(), annotation.event_id.to_string());
+        let added = (for_xml(truncated(&annotation.key, 64)), id.to_owned());
+        self.change_reactions(xmpp, sender, annotation.event_id.as_str(), |all| {
+            all.extend((all.len() < 20).then_some(added))
+        })
+        .await
+    }
+
+    /// XMPP always names all of one sender's reactions to a message.
+    async fn change_reactions(
+        &self,
+        xmpp: &Xmpp,
+        sender: &Person,
+        target: &str,
+        change: impl FnOnce(&mut Vec<(String, String)>),
+    ) -> Option<Envelope> {
+        let (stanza_id, key) = (self.stanza_id(xmpp, target).await?, (target.to_owned(), sender.id.clone()));
+        let mut state = self.state.lock();
+        let mut all = state.reactions.get(&key).cloned().unwrap_or_default();
+        change(&mut all);
+        let reactions = all.iter().map(|(reaction, _)| Element::new(ns::REACTIONS, "reaction").with_text(reaction));
+        let reactions = Element::new(ns::REACTIONS, "reactions").with("id", stanza_id).with_children(reactions);
+        state.reactions.insert(key, all);
+        Some(with(message(MessageType::Groupchat, ""), [reactions, store_hint()]))
+    }
+
+    /// The homeserver has checked the right to redact, so the author's occupant retracts.
+    async fn redaction(&self, xmpp: &Xmpp, target: &str) -> Option<(Person, Envelope)> {
+        let author = self.state.lock().authors.get(target).cloned()?;
+        let reacted_to = self.state.lock().reaction_targets.get(target).cloned();
+        let message = match reacted_to {
+            Some(reacted_to) => {
+                self.change_reactions(xmpp, &author, &reacted_to, |all| all.retain(|(_, event)| event != target))
+                    .await?
+            }
+            None => {
+                let retract = Element::new(ns::RETRACTION, "retract").with("id", self.stanza_id(xmpp, target).await?);
+                let fallback = Element::new("urn:xmpp:fallback:0", "fallback").with("for", ns::RETRACTION);
+                with(message(MessageType::Groupchat, "/me has retracted a message."), [retract, fallback, store_hint()])
+            }
+        };
+        Some((author, message))
+    }
+}

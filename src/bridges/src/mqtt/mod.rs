@@ -1,0 +1,356 @@
+//! MQTT 3.1.1 and 5, as a client with a persistent session.
+//!
+//! `packet` has the format, and `route` the mapping. This file does the I/O and the acknowledgements: a QoS 1 message is acknowledged
+//! when the XMPP server has confirmed all that it has become, and the bridge's own are repeated until the broker acknowledges them.
+
+mod packet;
+mod route;
+
+use std::collections::{HashMap, VecDeque};
+use std::convert::Infallible;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tokio::io::AsyncReadExt;
+use tokio::time::Instant;
+use vesta_common::secret::{self, Hidden};
+use vesta_xmpp::{BareJid, Element, Envelope, PresenceType, StanzaType, ns};
+
+use self::packet::{Credentials, Input, KEEP_ALIVE_SECONDS, Message, PAYLOAD_BYTES_MAX, Packet};
+pub use self::route::RouteConfig;
+use self::route::{Route, Target};
+use crate::net::{self, Endpoint};
+use crate::protocol::Protocol;
+use crate::recent::Recent;
+use crate::xmpp::{Action, ComponentConfig, Event, Events, RoomConfig, Xmpp};
+
+/// The most own messages that wait for the broker's acknowledgement.
+const WINDOW: u16 = 20;
+/// The most echoes that are expected at one time.
+const ECHOES_MAX: usize = 10_000;
+/// Published messages have lower packet ids.
+const SUBSCRIBE_ID: u16 = u16::MAX;
+const TICK: Duration = Duration::from_secs(KEEP_ALIVE_SECONDS as u64 / 3);
+
+/// The protocol's version.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "MqttVersion")]
+pub enum Version {
+    /// MQTT 3.1.1.
+    #[serde(rename = "3.1.1")]
+    V3,
+    /// MQTT 5.
+    #[default]
+    #[serde(rename = "5")]
+    V5,
+}
+
+/// A bridge to one broker.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schemars(rename = "MqttBridge")]
+pub struct Config {
+    /// The XMPP side: `{ domain = "mqtt.example.com" }`, and for `vesta bridge` also `server` and `secret_file`.
+    pub component: ComponentConfig,
+    /// The broker: `mqtts://HOST[:PORT]`, or `mqtt://HOST[:PORT]` without TLS.
+    pub url: String,
+    /// PEM file with its CA. Default: the system's.
+    pub ca_file: Option<PathBuf>,
+    /// `"5"` (default) or `"3.1.1"`.
+    pub version: Version,
+    /// The name of the session at the broker. Default: the bridge's domain.
+    pub client_id: Option<String>,
+    /// The user name.
+    pub user: Option<String>,
+    /// The password.
+    pub password: Option<Hidden>,
+    /// File that contains the password, instead of `password`.
+    pub password_file: Option<PathBuf>,
+    /// A topic that holds `online` while the bridge is connected, and `offline` as its last will.
+    pub status_topic: Option<String>,
+    /// `[{ subscribe = "alarms/#", publish = "commands", room = "alarms@rooms.example.com" }]`. In place of `room`, a route can have
+    /// `node`, `chat` or `presence`.
+    pub routes: Vec<RouteConfig>,
+}
+
+pub(crate) struct Mqtt {
+    version: Version,
+    endpoint: Endpoint,
+    connect: Vec<u8>,
+    status_topic: Option<String>,
+    routes: Vec<Route>,
+    /// Whether this process has subscribed, and to which nodes it still must.
+    has_subscribed: bool,
+    nodes_to_subscribe: Vec<usize>,
+    /// The bridge's own QoS 1 messages that the broker has not acknowledged.
+    unacked: VecDeque<Message>,
+    last_id: u16,
+    /// How many copies of its own messages an MQTT 3.1.1 broker will send back.
+    echoes: HashMap<(String, Vec<u8>), u32>,
+    /// The last payload of each status topic, and of each topic that the bridge has retained.
+    statuses: Recent<String, Vec<u8>>,
+    retained: Recent<String, Vec<u8>>,
+}
+
+/// The state of one connection.
+#[derive(Default)]
+struct Session {
+    output: Vec<u8>,
+    /// Zero until the broker has accepted the connection.
+    window: usize,
+    /// Received packet ids, each with the action that must be finished first.
+    to_acknowledge: VecDeque<(u16, u64)>,
+}
+
+impl Session {
+    fn write(&mut self, packet: Result<Vec<u8>, impl std::fmt::Display>) -> Result<(), String> {
+        self.output.extend(packet.map_err(|error| format!("cannot encode a packet: {error}"))?);
+        Ok(())
+    }
+}
+
+impl Protocol for Mqtt {
+    const NAME: &'static str = "mqtt";
+    type Config = Config;
+
+    fn endpoints(config: &Config) -> (&ComponentConfig, &str) {
+        (&config.component, &config.url)
+    }
+
+    fn new(config: &Config) -> Result<(Self, Vec<RoomConfig>), String> {
+        let endpoint = Endpoint::parse(&config.url, [("mqtt", 1883), ("mqtts", 8883)], config.ca_file.as_deref())?;
+        let password = secret::resolve(config.password.as_ref(), config.password_file.as_deref())?;
+        let (client_id, will_topic) =
+            (config.client_id.as_ref().unwrap_or(&config.component.domain), config.status_topic.as_deref());
+        if will_topic.is_some_and(|it| !route::is_topic(it)) {
+            return Err("status_topic is not a topic without wildcards".into());
+        }
+        let connect = config.version.connect(&Credentials {
+            client_id,
+            user: config.user.as_deref(),
+            password: password.as_deref(),
+            will_topic,
+        });
+        let connect = connect.map_err(|error| format!("the client id, user or password is unusable: {error}"))?;
+        let routes = config.routes.iter().map(Route::new).collect::<Result<Vec<_>, _>>()?;
+        let rooms = routes
+            .iter()
+            .filter_map(|it| if let Target::Room(room) = &it.target { Some(room.clone()) } else { None })
+            .collect();
+        let (has_subscribed, nodes_to_subscribe, unacked, last_id, echoes, statuses, retained) = Default::default();
+        let (version, status_topic) = (config.version, config.status_topic.clone());
+        Ok((
+            Self {
+                version,
+                endpoint,
+                connect,
+                status_topic,
+                routes,
+                has_subscribed,
+                nodes_to_subscribe,
+                unacked,
+                last_id,
+                echoes,
+                statuses,
+                retained,
+            },
+            rooms,
+        ))
+    }
+
+    async fn session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
+        let (mut connection, mut input, mut finished) =
+            (self.endpoint.connect().await?, Input::default(), xmpp.finished());
+        let (mut session, mut heard) = (Session { output: self.connect.clone(), ..Session::default() }, Instant::now());
+        let mut ticks = tokio::time::interval_at(heard + TICK, TICK);
+        loop {
+            let has_room = || xmpp.capacity() > 1_000;
+            while has_room()
+                && let Some(packet) = input.next(self.version)?
+            {
+                self.on_packet(xmpp, packet, &mut session).await?;
+            }
+            let confirmed = *finished.borrow_and_update();
+            while let Some((id, _)) = session.to_acknowledge.pop_front_if(|(_, action)| *action <= confirmed) {
+                session.write(self.version.acknowledge(id))?;
+            }
+            net::send(&mut *connection, &mut session.output).await?;
+            input.bytes.reserve(32 * 1024);
+            tokio::select! {
+                read = connection.read_buf(&mut input.bytes), if has_room() => {
+                    net::check_read(read)?;
+                    heard = Instant::now();
+                }
+                _ = finished.changed() => {}
+                Some(event) = events.recv(), if self.unacked.len() < session.window => self.on_event(xmpp, event, &mut session).await?,
+                _ = ticks.tick() => {
+                    // While the bridge does not read, it cannot hear the broker.
+                    if !has_room() {
+                        heard = Instant::now();
+                    } else if heard.elapsed() > 4 * TICK {
+                        return Err("the broker does not answer".into());
+                    }
+                    session.output.extend(self.version.ping());
+                    self.subscribe_to_nodes(xmpp).await;
+                }
+            }
+        }
+    }
+}
+
+impl Mqtt {
+    fn filters(&self) -> Vec<(&str, bool)> {
+        self.routes.iter().filter_map(|it| Some((it.filter.as_deref()?, it.is_acknowledged))).collect()
+    }
+
+    async fn on_packet(&mut self, xmpp: &Xmpp, packet: Packet, session: &mut Session) -> Result<(), String> {
+        match packet {
+            Packet::Connected { window, has_session } => {
+                session.window = window.min(WINDOW).into();
+                let must_subscribe = !(self.filters().is_empty() || has_session && self.has_subscribed);
+                if must_subscribe {
+                    self.echoes.clear();
+                    session.write(self.version.subscribe(SUBSCRIBE_ID, &self.filters()))?;
+                } else {
+                    xmpp.status.connected();
+                }
+                for message in self.unacked.clone() {
+                    self.publish(&message, true, session)?;
+                }
+                if let Some(topic) = self.status_topic.clone() {
+                    self.publish(
+                        &Message { topic, payload: b"online".into(), retain: true, id: None },
+                        false,
+                        session,
+                    )?;
+                }
+            }
+            Packet::Subscribed { refused } => {
+                if let Some((filter, _)) = refused.first().and_then(|at| self.filters().get(*at).copied()) {
+                    return Err(format!("the broker refuses the subscription to {filter}"));
+                }
+                self.has_subscribed = true;
+                xmpp.status.connected();
+            }
+            Packet::Acknowledged { id, refusal } => {
+                self.unacked.retain(|it| it.id != Some(id));
+                refusal.iter().for_each(|reason| xmpp.status.drop_message(&format!("the broker refuses it: {reason}")));
+            }
+            Packet::Publish(message) => {
+                let mut last = 0;
+                for action in self.actions(xmpp, &message) {
+                    last = xmpp.queue(action).await;
+                }
+                session.to_acknowledge.extend(message.id.map(|id| (id, last)));
+            }
+            Packet::Other => {}
+        }
+        Ok(())
+    }
+
+    fn actions(&mut self, xmpp: &Xmpp, message: &Message) -> Vec<Action> {
+        if message.payload.len() > PAYLOAD_BYTES_MAX {
+            xmpp.status.drop_message("an MQTT payload is larger than 64 KiB");
+            return Vec::new();
+        }
+        if self.is_echo(message) {
+            return Vec::new();
+        }
+        let routes = || self.routes.iter().filter(|it| it.takes(&message.topic));
+        if routes().any(|it| matches!(it.target, Target::Presence(_))) {
+            self.statuses.insert(message.topic.clone(), message.payload.iter().copied().take(200).collect());
+        }
+        routes().flat_map(|it| it.to_xmpp(xmpp, message)).collect()
+    }
+
+    fn is_echo(&mut self, message: &Message) -> bool {
+        if message.retain {
+            return self.retained.get(&message.topic) == Some(&fingerprint(&message.payload));
+        }
+        let key = (!self.echoes.is_empty()).then(|| (message.topic.clone(), fingerprint(&message.payload)));
+        let Some((key, count)) = key.and_then(|key| self.echoes.remove_entry(&key)) else { return false };
+        self.echoes.extend((count > 1).then(|| (key, count - 1)));
+        true
+    }
+
+    fn publish(&mut self, message: &Message, is_repeated: bool, session: &mut Session) -> Result<(), String> {
+        if self.version == Version::V3 && self.routes.iter().any(|it| it.takes(&message.topic)) {
+            // A broker that forbids the topic sends nothing back.
+            if self.echoes.len() >= ECHOES_MAX {
+                self.echoes.clear();
+            }
+            *self.echoes.entry((message.topic.clone(), fingerprint(&message.payload))).or_default() += 1;
+        }
+        if message.retain {
+            self.retained.insert(message.topic.clone(), fingerprint(&message.payload));
+        }
+        session.write(self.version.publish(message, is_repeated))
+    }
+
+    async fn on_event(&mut self, xmpp: &Xmpp, event: Event, session: &mut Session) -> Result<(), String> {
+        // A reply goes to the route that its recipient belongs to.
+        let is_addressed = |route: &&Route| matches!(&event, Event::Chat { to, .. } if route.takes(to));
+        let mut routes = self.routes.iter().filter(is_addressed).chain(&self.routes);
+        match (routes.find_map(|it| Some((it.to_mqtt(&event)?, it.is_acknowledged))), event) {
+            (Some((message, _)), _) if message.payload.len() > PAYLOAD_BYTES_MAX => {
+                xmpp.status.drop_message("a message for MQTT is larger than 64 KiB")
+            }
+            (Some((mut message, is_acknowledged)), _) => {
+                self.last_id = self.last_id % (SUBSCRIBE_ID - 1) + 1;
+                message.id = is_acknowledged.then_some(self.last_id);
+                self.publish(&message, false, session)?;
+                self.unacked.extend(is_acknowledged.then_some(message));
+                xmpp.status.sent.inc();
+            }
+            (None, Event::Chat { stanza, .. }) => xmpp.refuse(&stanza, "No route of this bridge lets you publish."),
+            (None, Event::Presence { from, to, kind }) => self.answer_presence(xmpp, &from, &to, kind),
+            (None, Event::Connected) => {
+                self.nodes_to_subscribe = (0..self.routes.len()).collect();
+                self.subscribe_to_nodes(xmpp).await;
+            }
+            (None, _) => {}
+        }
+        Ok(())
+    }
+
+    fn answer_presence(&self, xmpp: &Xmpp, account: &BareJid, topic: &str, kind: PresenceType) {
+        let may_watch = self
+            .routes
+            .iter()
+            .any(|it| it.takes(topic) && matches!(&it.target, Target::Presence(all) if all.contains(account)));
+        let Some(from) = xmpp.address_of(topic) else { return };
+        if kind == PresenceType::Subscribe {
+            let answer = Envelope::new(StanzaType::Presence(if may_watch {
+                PresenceType::Subscribed
+            } else {
+                PresenceType::Unsubscribed
+            }));
+            xmpp.try_queue(Action::send(answer.with_from(from.to_bare()).with_to(account.clone())));
+        }
+        if let Some(status) = self.statuses.get(topic).filter(|_| may_watch) {
+            xmpp.try_queue(Action::send(route::presence(status).with_from(from).with_to(account.clone())));
+        }
+    }
+
+    /// Subscribes to the nodes whose items are published. Those that fail are tried again at the next tick.
+    async fn subscribe_to_nodes(&mut self, xmpp: &Xmpp) {
+        for at in std::mem::take(&mut self.nodes_to_subscribe) {
+            let Route { target: Target::Node(service, node), topic: Some(_), .. } = &self.routes[at] else { continue };
+            let subscribe = Element::new(ns::PUBSUB, "subscribe").with("node", node).with("jid", xmpp.own.as_str());
+            let request = Element::new(ns::PUBSUB, "pubsub").with_child(subscribe);
+            let problem = match tokio::time::timeout(TICK / 2, xmpp.request(service, &request)).await {
+                Ok(outcome) => outcome.err().map(|error| format!("cannot subscribe: {error}")),
+                Err(_) => Some("cannot subscribe: no answer".into()),
+            };
+            self.nodes_to_subscribe.extend(problem.is_some().then_some(at));
+            xmpp.status.set_problem(&format!("{service}/{node}"), problem);
+        }
+    }
+}
+
+fn fingerprint(payload: &[u8]) -> Vec<u8> {
+    vesta_xmpp::sasl::Hash::Sha256.of(payload).to_vec()
+}

@@ -1,0 +1,237 @@
+//! The mapping between topics and XMPP.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_common::secret::Hidden;
+use vesta_common::text::{for_xml, is_xml_char, truncated};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
+
+use super::packet::Message;
+use crate::xmpp::{Action, Event, Person, RoomConfig, RoomEvent, Xmpp, message};
+
+/// The namespace of a pubsub item's payload.
+const NAMESPACE: &str = "urn:vesta:mqtt";
+const OFFLINE: [&str; 6] = ["", "0", "false", "offline", "disconnected", "lost"];
+
+/// One route. It has exactly one of `node`, `room`, `chat` and `presence`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct RouteConfig {
+    /// The topic filter whose messages go to XMPP. It may have `+` and `#`.
+    pub subscribe: Option<String>,
+    /// The topic that XMPP messages go to.
+    pub publish: Option<String>,
+    /// 0 or 1. Default: 1.
+    pub qos: Option<u8>,
+    /// A pubsub node, as `SERVICE/NODE`.
+    pub node: Option<String>,
+    /// A room.
+    pub room: Option<String>,
+    /// The room's password.
+    pub room_password: Option<Hidden>,
+    /// Accounts that get chat messages, and may publish.
+    pub chat: Vec<String>,
+    /// Accounts that see each topic as a contact's presence.
+    pub presence: Vec<String>,
+}
+
+pub(super) enum Target {
+    Node(Jid, String),
+    Room(RoomConfig),
+    Chat(Vec<BareJid>),
+    Presence(Vec<BareJid>),
+}
+
+pub(super) struct Route {
+    pub(super) filter: Option<String>,
+    pub(super) topic: Option<String>,
+    pub(super) is_acknowledged: bool,
+    pub(super) target: Target,
+}
+
+/// MQTT §4.7.
+fn matches(filter: &str, topic: &str) -> bool {
+    let mut levels = topic.split('/');
+    if topic.starts_with('$') && filter.starts_with(['+', '#']) {
+        return false;
+    }
+    for wanted in filter.split('/') {
+        if wanted == "#" {
+            return true;
+        }
+        if !levels.next().is_some_and(|level| wanted == "+" || wanted == level) {
+            return false;
+        }
+    }
+    levels.next().is_none()
+}
+
+/// Brokers close the connection over a wildcard or a control character in a topic.
+pub(super) fn is_topic(topic: &str) -> bool {
+    let is_refused = |it: char| {
+        it.is_control()
+            || "+#".contains(it)
+            || u32::from(it) & 0xfffe == 0xfffe
+            || ('\u{fdd0}'..='\u{fdef}').contains(&it)
+    };
+    (1..=1_024).contains(&topic.len()) && !topic.contains(is_refused) && topic.matches('/').count() < 100
+}
+
+fn is_filter(filter: &str) -> bool {
+    let levels = filter.strip_suffix("/#").unwrap_or(filter).split('/');
+    filter == "#" || is_topic(&Vec::from_iter(levels.map(|it| if it == "+" { "any" } else { it })).join("/"))
+}
+
+/// The payload as text, if XML can hold it.
+fn text_of(payload: &[u8]) -> Option<&str> {
+    str::from_utf8(payload).ok().filter(|text| text.chars().all(|it| is_xml_char(it) && it != '\r'))
+}
+
+fn readable(payload: &[u8]) -> String {
+    let text = str::from_utf8(payload).ok().filter(|text| text.chars().all(is_xml_char));
+    text.map_or_else(|| format!("base64:{}", BASE64_STANDARD.encode(payload)), str::to_owned)
+}
+
+/// The presence that a status topic's payload stands for.
+pub(super) fn presence(payload: &[u8]) -> Envelope {
+    let status = readable(payload);
+    let is_offline = OFFLINE.iter().any(|it| it.eq_ignore_ascii_case(status.trim()));
+    let mut presence = Envelope::new(StanzaType::Presence(if is_offline {
+        PresenceType::Unavailable
+    } else {
+        PresenceType::Available
+    }));
+    presence.append(&Element::new(ns::CLIENT, "status").with_text(truncated(&status, 200)));
+    presence
+}
+
+impl Route {
+    pub(super) fn new(config: &RouteConfig) -> Result<Self, String> {
+        let accounts = |list: &[String]| {
+            list.iter()
+                .map(|it| BareJid::parse(it.trim()).map_err(|_| format!("{it:?} is not an account")))
+                .collect::<Result<_, _>>()
+        };
+        let target = match (&config.node, &config.room, &config.chat[..], &config.presence[..]) {
+            (Some(node), None, [], []) => {
+                let parts =
+                    node.split_once('/').and_then(|(service, node)| Some((Jid::parse(service).ok()?, node.to_owned())));
+                let (service, node) =
+                    parts.ok_or_else(|| format!("{node:?} is not a node such as pubsub.example.com/sensors"))?;
+                Target::Node(service, node)
+            }
+            (None, Some(room), [], []) => Target::Room(RoomConfig::new(room, config.room_password.as_ref())?),
+            (None, None, chat @ [_, ..], []) => Target::Chat(accounts(chat)?),
+            (None, None, [], watchers @ [_, ..]) if config.publish.is_none() => Target::Presence(accounts(watchers)?),
+            _ => {
+                return Err(
+                    "a route needs exactly one of node, room, chat and presence, and presence cannot publish".into()
+                );
+            }
+        };
+        match (&config.subscribe, &config.publish, config.qos) {
+            (None, None, _) => Err("a route needs subscribe, publish or both".into()),
+            (Some(filter), ..) if !is_filter(filter) => Err(format!("{filter:?} is not a topic filter")),
+            (_, Some(topic), _) if !is_topic(topic) => Err(format!("{topic:?} is not a topic without wildcards")),
+            (.., Some(2..)) => Err("qos must be 0 or 1".into()),
+            (filter, topic, qos) => {
+                Ok(Self { filter: filter.clone(), topic: topic.clone(), is_acknowledged: qos != Some(0), target })
+            }
+        }
+    }
+
+    pub(super) fn takes(&self, topic: &str) -> bool {
+        self.filter.as_ref().is_some_and(|filter| matches(filter, topic))
+    }
+
+    /// What a message becomes. A retained one is old, so it is only an item or a presence.
+    pub(super) fn to_xmpp(&self, xmpp: &Xmpp, Message { topic, payload, retain, id }: &Message) -> Vec<Action> {
+        let to_each = |accounts: &[BareJid], stanza: Envelope| match xmpp.address_of(topic) {
+            Some(from) => accounts
+                .iter()
+                .map(|to| Action::send(stanza.clone().with_from(from.clone()).with_to(to.clone())))
+                .collect(),
+            None => {
+                xmpp.status.drop_message("an MQTT topic is too long for an address");
+                Vec::new()
+            }
+        };
+        let actions = match &self.target {
+            Target::Node(service, node) => {
+                let (item, request) = (Element::new(ns::PUBSUB, "item").with("id", for_xml(topic)), |verb| {
+                    Element::new(ns::PUBSUB, verb).with("node", node)
+                });
+                let content =
+                    Element::new(NAMESPACE, "message").with("topic", for_xml(topic)).with("by", xmpp.own.domain());
+                let content = match text_of(payload) {
+                    Some(text) => content.with_text(text),
+                    None => content.with("encoding", "base64").with_text(BASE64_STANDARD.encode(payload)),
+                };
+                let request = match payload.is_empty() {
+                    true => request("retract").with("notify", "true").with_child(item),
+                    false => request("publish").with_child(item.with_child(content)),
+                };
+                let iq = Envelope {
+                    id: None,
+                    ..Envelope::iq(IqType::Set, "", Some(&Element::new(ns::PUBSUB, "pubsub").with_child(request)))
+                };
+                vec![Action::send(iq.with_from(xmpp.own.clone()).with_to(service.clone()))]
+            }
+            Target::Presence(accounts) => to_each(accounts, presence(payload)),
+            _ if *retain || payload.is_empty() => Vec::new(),
+            Target::Chat(accounts) => to_each(accounts, message(MessageType::Chat, &readable(payload))),
+            Target::Room(RoomConfig { room, .. }) => {
+                vec![Action::say(
+                    room,
+                    Some(Person { id: topic.clone(), name: topic.clone() }),
+                    message(MessageType::Groupchat, &readable(payload)),
+                )]
+            }
+        };
+        // Retracting a missing item is an error that lasts.
+        actions.into_iter().map(|it: Action| it.insisting(id.is_some() && !payload.is_empty())).collect()
+    }
+
+    /// The message that an event becomes, if this route publishes it. It has no packet id yet.
+    pub(super) fn to_mqtt(&self, event: &Event) -> Option<Message> {
+        let publish = |topic: &str, payload, retain| Some(Message { topic: topic.into(), payload, retain, id: None });
+        let topic = self.topic.as_deref()?;
+        match (&self.target, event) {
+            (Target::Room(linked), Event::Room { room, event: RoomEvent::Post(post), .. })
+                if linked.room == *room && post.is_text() =>
+            {
+                publish(topic, post.body.clone().into(), false)
+            }
+            (Target::Chat(accounts), Event::Chat { from, body, .. }) if accounts.contains(&from.to_bare()) => {
+                publish(topic, body.clone().into(), false)
+            }
+            (Target::Node(own_service, own_node), Event::Item { service, node, payload })
+                if (own_service, own_node) == (service, node) =>
+            {
+                // An item may name a topic below the route's.
+                let named = payload.attribute("topic").filter(|it| {
+                    payload.namespace() == NAMESPACE && is_topic(it) && it.starts_with(&format!("{topic}/"))
+                });
+                let bytes = match payload.attribute("encoding") {
+                    Some("base64") => BASE64_STANDARD.decode(payload.text().trim()).ok()?,
+                    _ if payload.children().next().is_none() && !payload.text().is_empty() => payload.text().into(),
+                    _ => payload.to_bytes("").into(),
+                };
+                publish(named.unwrap_or(topic), bytes, true)
+            }
+            _ => None,
+        }
+    }
+}
+
+#[test]
+fn filters_follow_the_specification() {
+    for (filter, topic, expected) in
+        [("a/#", "a", true), ("a/+", "a/", true), ("a/+", "a/b/c", false), ("#", "$SYS/x", false), ("+/b", "a", false)]
+    {
+        assert!(is_filter(filter) && matches(filter, topic) == expected, "{filter} {topic}");
+    }
+    assert!(["a/#/b", "a+", "", "a#"].iter().all(|it| !is_filter(it)));
+}

@@ -1,0 +1,38 @@
+//! Foreign names as localparts. The result is also valid in a Matrix user id.
+
+use std::fmt::Write;
+
+/// The localpart of the bridge itself, which no foreign name gets.
+pub(crate) const OWN: &str = "bridge";
+
+/// Keeps `a-z0-9._-`, writes `/` as `+`, and any other byte as `=` and two hexadecimal digits.
+pub(crate) fn escape(name: &str) -> String {
+    if name == OWN {
+        return "=62ridge".into();
+    }
+    name.bytes().fold(String::new(), |mut local, byte| {
+        match byte {
+            b'a'..=b'z' | b'0'..=b'9' | b'.' | b'_' | b'-' => local.push(byte.into()),
+            b'/' => local.push('+'),
+            _ => write!(local, "={byte:02x}").expect("writing to a string succeeds"),
+        }
+        local
+    })
+}
+
+pub(crate) fn unescape(local: &str) -> String {
+    percent_encoding::percent_decode_str(&local.replace('+', "/").replace('=', "%")).decode_utf8_lossy().into()
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[test]
+fn names_come_back_and_are_valid_localparts() {
+    for name in ["bridge", "Home/+kitchen/°C", "a=2b b@c", "100%"] {
+        let local = escape(name);
+        assert_eq!(vesta_xmpp::jid::prepare_local(&local).unwrap(), local);
+        assert!(local != OWN && unescape(&local) == name, "{local}");
+    }
+}

@@ -1,0 +1,68 @@
+//! What a protocol implements, and the loop that reconnects it.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use vesta_client::Backoff;
+
+use crate::xmpp::{self, ComponentConfig, Events, RoomConfig, Xmpp};
+use crate::{Bridge, Status};
+
+/// The pauses between attempts to connect, on both sides.
+pub(crate) const BACKOFF: Backoff =
+    Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(30), attempts_max: None };
+/// After a connection that has lasted this long, the pauses begin again with the shortest.
+const STABLE: Duration = Duration::from_secs(60);
+
+/// The other network's side of a bridge. Its value outlives connections, and holds what must survive them.
+pub(crate) trait Protocol: Sized + Send + 'static {
+    const NAME: &'static str;
+    type Config;
+
+    /// Its component, and the other network's URL.
+    fn endpoints(config: &Self::Config) -> (&ComponentConfig, &str);
+
+    /// Checks the configuration. Also returns the rooms that the bridge stays in.
+    fn new(config: &Self::Config) -> Result<(Self, Vec<RoomConfig>), String>;
+
+    /// Connects, calls [`Status::connected`], and relays in both directions until the connection fails.
+    fn session(
+        &mut self,
+        xmpp: &Arc<Xmpp>,
+        events: &mut Events,
+    ) -> impl Future<Output = Result<Infallible, String>> + Send;
+}
+
+pub(crate) fn prepare<P: Protocol>(configs: &[P::Config], only: Option<&str>) -> Result<Vec<Bridge>, String> {
+    let prepare = |config: &P::Config| {
+        let (component, url) = P::endpoints(config);
+        let named = |reason: String| format!("the {} bridge {:?}: {reason}", P::NAME, component.domain);
+        let (protocol, rooms) = P::new(config).map_err(named)?;
+        let (xmpp, events, connection) =
+            xmpp::prepare(component, rooms, Status::new(&component.domain, P::NAME, url)).map_err(named)?;
+        let domain = component.domain.clone();
+        Ok(Box::pin(async move {
+            tokio::select! {
+                error = connection => format!("the XMPP server refuses the bridge {domain}: {error}"),
+                never = reconnect(protocol, &xmpp, events) => match never {},
+            }
+        }) as Bridge)
+    };
+    configs.iter().filter(|_| only.is_none_or(|name| name == P::NAME)).map(prepare).collect()
+}
+
+async fn reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<Xmpp>, mut events: Events) -> Infallible {
+    let mut attempt = 0;
+    loop {
+        let started = Instant::now();
+        let Err(reason) = protocol.session(xmpp, &mut events).await;
+        xmpp.status.disconnected(reason);
+        if started.elapsed() > STABLE {
+            attempt = 0;
+        }
+        tokio::time::sleep(BACKOFF.pause(attempt, fastrand::u64(..)).unwrap_or(BACKOFF.longest)).await;
+        attempt += 1;
+    }
+}

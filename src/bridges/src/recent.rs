@@ -1,0 +1,41 @@
+//! A map that forgets its oldest entries.
+
+use std::borrow::Borrow;
+use std::collections::{HashMap, VecDeque};
+use std::hash::Hash;
+
+const ENTRIES_MAX: usize = 20_000;
+
+pub(crate) struct Recent<K, V> {
+    entries: HashMap<K, V>,
+    order: VecDeque<K>,
+}
+
+impl<K, V> Default for Recent<K, V> {
+    fn default() -> Self {
+        Self { entries: HashMap::new(), order: VecDeque::new() }
+    }
+}
+
+impl<K: Clone + Eq + Hash, V> Recent<K, V> {
+    /// Returns whether the key is new.
+    pub(crate) fn insert(&mut self, key: K, value: V) -> bool {
+        let is_new = self.entries.insert(key.clone(), value).is_none();
+        if is_new {
+            self.order.push_back(key);
+        }
+        if self.order.len() > ENTRIES_MAX
+            && let Some(oldest) = self.order.pop_front()
+        {
+            self.entries.remove(&oldest);
+        }
+        is_new
+    }
+
+    pub(crate) fn get<Q: Eq + Hash + ?Sized>(&self, key: &Q) -> Option<&V>
+    where
+        K: Borrow<Q>,
+    {
+        self.entries.get(key)
+    }
+}

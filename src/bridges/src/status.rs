@@ -1,0 +1,114 @@
+//! A bridge's metrics and problems.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use tokio::sync::watch;
+use vesta_common::text::{for_xml, truncated};
+use vesta_xmpp::Element;
+
+use crate::xmpp::NAMESPACE;
+
+type Labels = [(&'static str, String); 2];
+
+static MESSAGES: LazyLock<Family<Labels, Counter>> = LazyLock::new(Family::default);
+static CONNECTED: LazyLock<Family<Labels, Gauge>> = LazyLock::new(Family::default);
+
+/// Registers the metrics of all bridges in this process.
+pub fn register_metrics(registry: &mut Registry) {
+    registry.register(
+        "vesta_bridge_messages",
+        "Messages that a bridge has received for XMPP, sent to its network, or dropped",
+        MESSAGES.clone(),
+    );
+    registry.register(
+        "vesta_bridge_connected",
+        "1 while a bridge is connected to this side: xmpp or remote",
+        CONNECTED.clone(),
+    );
+}
+
+/// The state of one bridge.
+pub struct Status {
+    domain: String,
+    pub(crate) protocol: &'static str,
+    remote: String,
+    pub(crate) received: Counter,
+    pub(crate) sent: Counter,
+    dropped: Counter,
+    pub(crate) xmpp_connected: Gauge,
+    remote_connected: Gauge,
+    /// By subject, which is a part of the configuration.
+    pub(crate) problems: watch::Sender<BTreeMap<String, String>>,
+}
+
+impl Status {
+    /// Starts the bridge's series.
+    pub fn new(domain: &str, protocol: &'static str, remote: &str) -> Self {
+        let labels = |name, value: &str| [("bridge", domain.to_owned()), (name, value.to_owned())];
+        let [received, sent, dropped] =
+            ["received", "sent", "dropped"].map(|it| MESSAGES.get_or_create_owned(&labels("outcome", it)));
+        let [xmpp_connected, remote_connected] =
+            ["xmpp", "remote"].map(|it| CONNECTED.get_or_create_owned(&labels("side", it)));
+        let problems = watch::Sender::new([(remote.to_owned(), "not connected yet".to_owned())].into());
+        Self {
+            domain: domain.into(),
+            protocol,
+            remote: remote.into(),
+            received,
+            sent,
+            dropped,
+            xmpp_connected,
+            remote_connected,
+            problems,
+        }
+    }
+
+    pub(crate) fn connected(&self) {
+        tracing::info!(bridge = self.domain, remote = self.remote, "the bridge is connected");
+        self.remote_connected.set(1);
+        self.set_problem(&self.remote, None);
+    }
+
+    pub(crate) fn disconnected(&self, reason: String) {
+        self.remote_connected.set(0);
+        self.set_problem(&self.remote, Some(reason));
+    }
+
+    /// Sets or clears a problem. A new one is logged.
+    pub(crate) fn set_problem(&self, subject: &str, problem: Option<String>) {
+        self.problems.send_if_modified(|problems| match problem {
+            None => problems.remove(subject).is_some(),
+            Some(problem) if problems.get(subject) == Some(&problem) => false,
+            Some(problem) => {
+                tracing::warn!(bridge = self.domain, subject, problem, "the bridge has a problem; it keeps trying");
+                problems.insert(subject.into(), problem);
+                true
+            }
+        });
+    }
+
+    /// Counts a message that is given up. The first ones are logged, and then ever fewer.
+    pub(crate) fn drop_message(&self, reason: &str) {
+        let count = self.dropped.inc() + 1;
+        if count <= 10 || count.is_power_of_two() {
+            tracing::warn!(bridge = self.domain, reason, count, "the bridge has dropped a message");
+        }
+    }
+
+    pub(crate) fn report(&self) -> Element {
+        let problems =
+            Vec::from_iter(self.problems.borrow().iter().map(|(subject, problem)| format!("{subject}: {problem}")));
+        let report = Element::new(NAMESPACE, "report").with("protocol", self.protocol).with("remote", &self.remote);
+        let counts = [("received", &self.received), ("sent", &self.sent), ("dropped", &self.dropped)];
+        let report =
+            counts.into_iter().fold(report, |report, (name, count)| report.with(name, count.get().to_string()));
+        report
+            .with("status", if problems.is_empty() { "connected" } else { "failing" })
+            .with_text(for_xml(truncated(&problems.join("\n"), 2_000)))
+    }
+}

@@ -1,0 +1,155 @@
+//! Turns stanzas into events. Nothing here waits, so a slow network never holds up joins and confirmations.
+
+use vesta_client::component::{Message, Presence};
+use vesta_client::stanza;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, PresenceType, StanzaError, ns};
+
+use super::rooms::Room;
+use super::{Post, State, Xmpp};
+use crate::names;
+
+#[derive(Debug)]
+pub(crate) enum Event {
+    /// The connection is new, and foreign people are in no room.
+    Connected,
+    /// `nick` is empty for the room itself.
+    Room { room: BareJid, nick: String, event: RoomEvent },
+    /// A message outside rooms, to the address of the foreign name `to`.
+    Chat { from: Jid, to: String, body: String, stanza: Box<Envelope> },
+    /// A subscription request or a probe, for the address of a foreign name.
+    Presence { from: BareJid, to: String, kind: PresenceType },
+    /// A pubsub item's payload.
+    Item { service: Jid, node: String, payload: Element },
+}
+
+#[derive(Debug)]
+pub(crate) enum RoomEvent {
+    Joined,
+    Left,
+    Subject(String),
+    Post(Box<Post>),
+    /// A private message to the foreign person with this id.
+    Private {
+        to: String,
+        body: String,
+    },
+}
+
+fn foreign_name(address: &Jid) -> String {
+    names::unescape(address.local().unwrap_or_default())
+}
+
+impl Xmpp {
+    /// Returns the response, if one is needed.
+    pub(super) fn on_message(&self, Message { from, to, kind, body, stanza }: Message) -> Option<Envelope> {
+        let (mut state, room, nick) =
+            (self.state.lock(), from.to_bare(), from.resource().unwrap_or_default().to_owned());
+        let event = match (kind, state.rooms.get(&room), body) {
+            (MessageType::Error, ..) => {
+                *state.bounces.get_mut(stanza.id.as_deref()?)? = stanza::error(&stanza);
+                return None;
+            }
+            (MessageType::Groupchat, Some(_), _) if to == self.own => {
+                let event = self.on_room_message(&mut state, &room, &stanza.to_element().ok()?)?;
+                self.emit(Event::Room { room, nick, event });
+                return None;
+            }
+            // An occupant that an earlier connection has left behind.
+            (MessageType::Groupchat, known, _) => {
+                let is_stale = known.is_none_or(|it| !it.has(&to));
+                return is_stale.then(|| stanza::presence(PresenceType::Unavailable, Some(from)).with_from(to));
+            }
+            (_, Some(_), Some(body)) if !nick.is_empty() && to != self.own => {
+                Event::Room { room, nick, event: RoomEvent::Private { to: foreign_name(&to), body } }
+            }
+            (_, Some(_), _) => return None,
+            (_, None, body) => match (stanza.to_element().ok()?.child(ns::PUBSUB_EVENT, "event"), body) {
+                (Some(event), _) => {
+                    self.on_items(&from, event.child(ns::PUBSUB_EVENT, "items")?);
+                    return None;
+                }
+                (None, body) => {
+                    Event::Chat { from, to: foreign_name(&to), body: body?, stanza: Box::new(stanza.clone()) }
+                }
+            },
+        };
+        let busy = StanzaError::new(Condition::ResourceConstraint).with_text("The other network does not keep up.");
+        if self.emit(event) { None } else { stanza.error(&busy) }
+    }
+
+    fn on_items(&self, service: &Jid, items: &Element) {
+        for payload in
+            items.children().flat_map(Element::children).filter(|it| it.attribute("by") != Some(self.own.domain()))
+        {
+            let node = items.attribute("node").unwrap_or_default().into();
+            self.emit(Event::Item { service: service.clone(), node, payload: payload.clone() });
+        }
+    }
+
+    fn on_room_message(&self, state: &mut State, address: &BareJid, message: &Element) -> Option<RoomEvent> {
+        let (post, room) = (Post::parse(message, address), state.rooms.get_mut(address)?);
+        if let Some(subject) = message.child(ns::CLIENT, "subject").map(Element::text).filter(|_| post.body.is_empty())
+        {
+            // The first subject comes with the join, and is no change.
+            let before = room.subject.replace(subject.clone());
+            return (before.is_some_and(|it| it != subject) && !self.is_marked(message))
+                .then_some(RoomEvent::Subject(subject));
+        }
+        if self.is_marked(message) {
+            if state.stanza_ids.get(&post.id).is_none() {
+                state.stanza_ids.insert(post.id.clone(), post.stanza_id.clone());
+                state.own_ids.insert(post.stanza_id, post.id);
+            }
+            return None;
+        }
+        let is_history = message.child(ns::DELAY, "delay").is_some();
+        let is_new = !post.is_empty()
+            && (room.note_message(message.attribute("from").unwrap_or_default(), &post) || !is_history);
+        is_new.then(|| RoomEvent::Post(post.into()))
+    }
+
+    pub(super) fn on_presence(&self, Presence { from, to, kind, stanza }: Presence) {
+        let mut state = self.state.lock();
+        let event = match state.rooms.get_mut(from.bare_str()) {
+            Some(room) => self.on_room_presence(room, &from, &to, kind, &stanza),
+            None => matches!(kind, PresenceType::Subscribe | PresenceType::Probe).then(|| Event::Presence {
+                from: from.to_bare(),
+                to: foreign_name(&to),
+                kind,
+            }),
+        };
+        if let Some(event) = event {
+            self.emit(event);
+        }
+    }
+
+    fn on_room_presence(
+        &self,
+        room: &mut Room,
+        from: &Jid,
+        to: &Jid,
+        kind: PresenceType,
+        stanza: &Envelope,
+    ) -> Option<Event> {
+        let (element, nick) = (stanza.to_element().ok()?, from.resource().unwrap_or_default());
+        let has_status = |code| {
+            element.child(ns::MUC_USER, "x").is_some_and(|x| x.children().any(|it| it.attribute("code") == Some(code)))
+        };
+        let event = match kind {
+            PresenceType::Error => return room.joined(to, Err(stanza::error(stanza)?)).and(None),
+            PresenceType::Available if has_status("110") => {
+                return room.joined(to, Ok((nick.into(), has_status("201")))).and(None);
+            }
+            PresenceType::Unavailable if has_status("110") => return room.seats.remove(to).and(None),
+            _ if *to != self.own || self.is_marked(&element) => return None,
+            // Those who are there already come before the bridge's own presence.
+            PresenceType::Available if room.occupants.insert(nick.into()) && room.seats.contains_key(to) => {
+                RoomEvent::Joined
+            }
+            PresenceType::Unavailable if room.occupants.remove(nick) => RoomEvent::Left,
+            _ => return None,
+        };
+        Some(Event::Room { room: from.to_bare(), nick: nick.into(), event })
+    }
+}

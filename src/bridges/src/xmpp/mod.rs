@@ -1,0 +1,227 @@
+//! The XMPP side of every bridge.
+//!
+//! A protocol queues [`Action`]s and reads [`Event`]s. Both queues are bounded. Everything that the bridge sends is marked with its
+//! domain, and nothing with that mark becomes an event, so nothing echoes.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `incoming`, `post` | from stanzas to events; the parts of a room message |
+//! | `outbox` | actions, repeated until the server confirms them |
+//! | `rooms` | the occupants that stand for the bridge and for foreign people |
+
+mod incoming;
+mod outbox;
+mod post;
+mod rooms;
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tokio::sync::{mpsc, watch};
+use vesta_client::component::{Component, Link};
+use vesta_client::{Error, Trust};
+use vesta_common::secret::{self, Hidden};
+use vesta_common::text::for_xml;
+use vesta_xmpp::payload::disco::Identity;
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
+
+pub(crate) use self::incoming::{Event, RoomEvent};
+pub(crate) use self::outbox::Action;
+pub(crate) use self::post::{OOB, Post, REPLY};
+pub(crate) use self::rooms::{Person, RoomConfig};
+use crate::net::Endpoint;
+use crate::recent::Recent;
+use crate::{Status, names, protocol};
+
+pub(crate) const NAMESPACE: &str = "urn:vesta:bridge";
+/// The most events, and the most actions, that wait (P7).
+const QUEUED_MAX: usize = 10_000;
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A bridge's connection to the XMPP server.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ComponentConfig {
+    /// The bridge's domain, such as `irc.example.com`.
+    pub domain: String,
+    /// The server's listener for components: `tcp://HOST:PORT` or `tls://HOST:PORT`. `vesta serve` needs only the domain.
+    pub server: Option<String>,
+    /// The component's shared secret.
+    pub secret: Option<Hidden>,
+    /// File that contains the secret, instead of `secret`.
+    pub secret_file: Option<PathBuf>,
+    /// PEM file with the CA of the server's certificate. Default: the system's.
+    pub ca_file: Option<PathBuf>,
+    /// The virtual host whose console shows the bridge. Default: the parent of its domain.
+    pub host: Option<String>,
+}
+
+pub(crate) type Events = mpsc::Receiver<Event>;
+
+#[derive(Default)]
+struct State {
+    rooms: HashMap<BareJid, rooms::Room>,
+    /// The errors for the messages of the current batch, by id.
+    bounces: HashMap<Box<str>, Option<StanzaError>>,
+    /// The ids of the bridge's own room messages and those that rooms have given them, in both directions.
+    stanza_ids: Recent<String, String>,
+    own_ids: Recent<String, String>,
+    /// The number of the last queued action.
+    queued: u64,
+}
+
+pub(crate) struct Xmpp {
+    pub(crate) status: Status,
+    /// The bridge's own address.
+    pub(crate) own: Jid,
+    link: Link,
+    state: Mutex<State>,
+    /// Counts connections and their ends, so it is odd while there is one.
+    connection: watch::Sender<u64>,
+    events: mpsc::Sender<Event>,
+    actions: mpsc::Sender<Action>,
+    /// How many actions are finished. They finish in order.
+    finished: watch::Sender<u64>,
+}
+
+/// Returns the handle, its events, and the future that does the work and ends if the server refuses the bridge.
+pub(crate) fn prepare(
+    config: &ComponentConfig,
+    rooms: Vec<RoomConfig>,
+    status: Status,
+) -> Result<(Arc<Xmpp>, Events, impl Future<Output = Error> + use<>), String> {
+    let server = config.server.as_deref().ok_or("set component.server, such as \"tcp://127.0.0.1:5275\"")?;
+    let server = Endpoint::parse(server, [("tcp", 5275), ("tls", 5276)], config.ca_file.as_deref())
+        .map_err(|it| format!("component.server: {it}"))?;
+    let secret = secret::resolve(config.secret.as_ref(), config.secret_file.as_deref())?
+        .ok_or("set component.secret or component.secret_file")?;
+    let own = Jid::from_parts(Some(names::OWN), &config.domain, Some(names::OWN))
+        .map_err(|error| format!("component.domain: {error}"))?;
+    let host =
+        config.host.as_deref().or(own.domain().split_once('.').map(|it| it.1)).and_then(|it| Jid::parse(it).ok());
+    let mut component =
+        Component::new(own.domain(), &secret, &server.host, server.port).map_err(|error| error.to_string())?;
+    if let Some(tls) = server.tls {
+        component = component.with_tls(Trust::Custom(tls));
+    }
+    let ((events, incoming), (actions, outgoing)) = (mpsc::channel(QUEUED_MAX), mpsc::channel(QUEUED_MAX));
+    let state = State {
+        rooms: rooms.into_iter().map(|it| (it.room.clone(), rooms::Room::new(it))).collect(),
+        ..State::default()
+    };
+    let (link, connection, finished) = (component.link(), watch::Sender::new(0), watch::Sender::new(0));
+    let xmpp = Arc::new(Xmpp { status, own, link, state: Mutex::new(state), connection, events, actions, finished });
+    let (component, handle) = (with_handlers(component, &xmpp), xmpp.clone());
+    let work = async move {
+        tokio::select! {
+            outcome = component.run() => outcome.err().unwrap_or(Error::Closed),
+            _ = async { tokio::join!(handle.run_outbox(outgoing), handle.stay_in_rooms(), handle.report_to(host)) } => Error::Closed,
+        }
+    };
+    Ok((xmpp, incoming, work))
+}
+
+fn with_handlers(component: Component, xmpp: &Arc<Xmpp>) -> Component {
+    let [connected, disconnected, messages, presence] = [(); 4].map(|()| xmpp.clone());
+    component
+        .with_reconnect(Some(protocol::BACKOFF))
+        .with_identity(Identity::new("gateway", xmpp.status.protocol))
+        .with_software("Vesta bridge", env!("CARGO_PKG_VERSION"))
+        .on_connect(move |link| {
+            connected.set_connected(None);
+            send_any(link, None)
+        })
+        .on_disconnect(move |error| disconnected.set_connected(Some(error)))
+        .on_message(move |link, message| send_any(link, messages.on_message(message)))
+        .on_presence(move |link, stanza| {
+            presence.on_presence(stanza);
+            send_any(link, None)
+        })
+}
+
+async fn send_any(link: Link, response: Option<Envelope>) -> Result<(), Error> {
+    match response {
+        Some(stanza) => link.send(stanza).await,
+        None => Ok(()),
+    }
+}
+
+/// A unique id for a stanza.
+pub(crate) fn new_id() -> String {
+    format!("{:032x}", fastrand::u128(..))
+}
+
+/// A message with a body, unless the text is empty. Characters that XML forbids are removed.
+pub(crate) fn message(kind: MessageType, text: &str) -> Envelope {
+    let mut message = Envelope::new(StanzaType::Message(kind));
+    if !text.is_empty() {
+        message.append(&Element::new(ns::CLIENT, "body").with_text(for_xml(text)));
+    }
+    message
+}
+
+impl Xmpp {
+    /// The address that stands for a foreign name, unless that is too long.
+    pub(crate) fn address_of(&self, name: &str) -> Option<Jid> {
+        Jid::from_parts(Some(&names::escape(name)), self.own.domain(), Some(self.status.protocol)).ok()
+    }
+
+    /// The id that a room has given to one of the bridge's messages.
+    pub(crate) fn stanza_id_of(&self, own_id: &str) -> Option<String> {
+        self.state.lock().stanza_ids.get(own_id).cloned()
+    }
+
+    /// The reverse of [`Xmpp::stanza_id_of`].
+    pub(crate) fn own_id_of(&self, stanza_id: &str) -> Option<String> {
+        self.state.lock().own_ids.get(stanza_id).cloned()
+    }
+
+    fn mark(&self) -> Element {
+        Element::new(NAMESPACE, "bridged").with("by", self.own.domain())
+    }
+
+    pub(crate) fn is_marked(&self, element: &Element) -> bool {
+        element.children().any(|it| it.is(NAMESPACE, "bridged") && it.attribute("by") == Some(self.own.domain()))
+    }
+
+    fn set_connected(&self, error: Option<&Error>) {
+        self.state.lock().rooms.values_mut().for_each(rooms::Room::reset);
+        self.connection.send_modify(|count| *count += if (*count % 2 == 1) == error.is_some() { 1 } else { 2 });
+        self.status.xmpp_connected.set(error.is_none().into());
+        self.status.set_problem("XMPP", error.map(ToString::to_string));
+        if error.is_none() {
+            self.emit(Event::Connected);
+        }
+    }
+
+    /// Waits for a connection, and returns its number.
+    async fn connected(&self) -> u64 {
+        self.connection.subscribe().wait_for(|count| count % 2 == 1).await.map_or(0, |count| *count)
+    }
+
+    /// `false`: the queue is full.
+    fn emit(&self, event: Event) -> bool {
+        self.events
+            .try_send(event)
+            .inspect_err(|_| self.status.drop_message("too many messages wait for the other network"))
+            .is_ok()
+    }
+
+    async fn report_to(&self, host: Option<Jid>) {
+        let (Some(host), mut problems) = (host, self.status.problems.subscribe()) else { return };
+        loop {
+            self.connected().await;
+            problems.mark_unchanged();
+            if let Err(error) = self.link.request(IqType::Set, host.clone(), &self.status.report()).await {
+                tracing::debug!(%error, "the server does not take the bridge's report; only Vesta does");
+            }
+            // The timeout is the next report's time.
+            let _ = tokio::time::timeout(REPORT_INTERVAL, problems.changed()).await;
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The parts of a room message that other networks can show.
+
+use vesta_xmpp::{BareJid, Element, ns};
+
+pub(crate) const REPLY: &str = "urn:xmpp:reply:0";
+pub(crate) const OOB: &str = "jabber:x:oob";
+const FALLBACK: &str = "urn:xmpp:fallback:0";
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Post {
+    /// The sender's id.
+    pub(crate) id: String,
+    /// The room's id, or without one the sender's.
+    pub(crate) stanza_id: String,
+    pub(crate) body: String,
+    /// The body without the quotation that stands in for a reply.
+    pub(crate) text: String,
+    /// The `id` of the message that it corrects (XEP-0308).
+    pub(crate) replaces: Option<String>,
+    /// The `stanza_id` of the message that it replies to (XEP-0461).
+    pub(crate) reply_to: Option<String>,
+    /// A message's `stanza_id`, and all the sender's reactions to it (XEP-0444).
+    pub(crate) reactions: Option<(String, Vec<String>)>,
+    /// The `stanza_id` of the message that it retracts (XEP-0424).
+    pub(crate) retracts: Option<String>,
+    /// The URL of an attached file (XEP-0066).
+    pub(crate) file: Option<String>,
+}
+
+impl Post {
+    pub(super) fn parse(message: &Element, room: &BareJid) -> Self {
+        let id_of = |namespace, name| message.child(namespace, name)?.attribute("id").map(str::to_owned);
+        let stamp = message
+            .children()
+            .find(|it| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(room.as_str()));
+        let (id, body) = (
+            message.attribute("id").unwrap_or_default(),
+            message.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default(),
+        );
+        let quotation = message.children().find(|it| it.is(FALLBACK, "fallback") && it.attribute("for") == Some(REPLY));
+        let bound = |name| quotation?.child(FALLBACK, "body")?.attribute(name)?.parse::<usize>().ok();
+        let quoted = bound("start").unwrap_or(0)..bound("end").unwrap_or(0);
+        let reactions =
+            message.child(ns::REACTIONS, "reactions").map(|it| it.children().take(20).map(Element::text).collect());
+        Self {
+            id: id.into(),
+            stanza_id: stamp.and_then(|it| it.attribute("id")).unwrap_or(id).into(),
+            text: body.chars().enumerate().filter(|(at, _)| !quoted.contains(at)).map(|(_, it)| it).collect(),
+            body,
+            replaces: id_of(ns::CORRECTION, "replace"),
+            reply_to: id_of(REPLY, "reply"),
+            reactions: id_of(ns::REACTIONS, "reactions").zip(reactions),
+            retracts: id_of(ns::RETRACTION, "retract"),
+            file: message.child(OOB, "x").and_then(|it| it.child(OOB, "url")).map(Element::text),
+        }
+    }
+
+    /// Whether it is only a chat state, a marker or the like.
+    pub(super) fn is_empty(&self) -> bool {
+        self.body.is_empty() && self.reactions.is_none() && self.retracts.is_none()
+    }
+
+    /// Whether a network without reactions and retractions should show it.
+    pub(crate) fn is_text(&self) -> bool {
+        self.reactions.is_none() && self.retracts.is_none()
+    }
+}

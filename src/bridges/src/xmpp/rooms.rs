@@ -1,0 +1,217 @@
+//! The bridge's occupants in linked rooms: its own, which listens, and one for each foreign person.
+
+use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, RandomState};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use tokio::sync::oneshot;
+use vesta_client::{Error, stanza};
+use vesta_common::secret::Hidden;
+use vesta_common::text::truncated;
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, PresenceType, StanzaError, ns};
+
+use super::{Post, Xmpp, new_id};
+use crate::names;
+use crate::recent::Recent;
+
+/// The most foreign people in one room. Each one gets a copy of everything.
+const SEATS_MAX: usize = 500;
+const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
+const REJOIN_INTERVAL: Duration = Duration::from_secs(3);
+/// After a rejoin, the history is read from this long before the last message.
+const OVERLAP_MS: u64 = 10_000;
+
+/// A linked room.
+#[derive(Clone, Debug)]
+pub(crate) struct RoomConfig {
+    pub(crate) room: BareJid,
+    password: Option<Hidden>,
+}
+
+impl RoomConfig {
+    pub(crate) fn new(room: &str, password: Option<&Hidden>) -> Result<Self, String> {
+        let parsed = BareJid::parse(room.trim()).ok().filter(|it| it.local().is_some());
+        Ok(Self {
+            room: parsed.ok_or_else(|| format!("{room:?} is not a room such as garden@rooms.example.com"))?,
+            password: password.cloned(),
+        })
+    }
+}
+
+/// Someone on the other network.
+#[derive(Clone, Debug)]
+pub(crate) struct Person {
+    /// Their permanent name there, which their address is made of.
+    pub(crate) id: String,
+    /// The nickname that they should have.
+    pub(crate) name: String,
+}
+
+/// The nickname, and whether the join has created the room.
+type Joined = Result<(String, bool), StanzaError>;
+
+pub(super) struct Room {
+    config: RoomConfig,
+    /// The bridge's addresses that are in the room, with their nicknames.
+    pub(super) seats: HashMap<Jid, String>,
+    joins: HashMap<Jid, oneshot::Sender<Joined>>,
+    /// The nicknames of everyone else.
+    pub(super) occupants: HashSet<String>,
+    pub(super) subject: Option<String>,
+    /// From when history is wanted. `None` before the first join.
+    since: Option<u64>,
+    seen: Recent<u64, ()>,
+    hasher: RandomState,
+}
+
+#[allow(clippy::disallowed_methods, reason = "a bridge is outside the deterministic core")]
+fn now() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |it| it.as_millis() as u64)
+}
+
+impl Room {
+    pub(super) fn new(config: RoomConfig) -> Self {
+        let (seats, joins, occupants, subject, since, seen, hasher) = Default::default();
+        Self { config, seats, joins, occupants, subject, since, seen, hasher }
+    }
+
+    pub(super) fn reset(&mut self) {
+        (self.seats, self.joins, self.occupants) = Default::default();
+    }
+
+    /// Whether an address is in the room, or is joining it.
+    pub(super) fn has(&self, address: &Jid) -> bool {
+        self.seats.contains_key(address) || self.joins.contains_key(address)
+    }
+
+    /// Ends a join. `None`: nobody waits for it.
+    pub(super) fn joined(&mut self, address: &Jid, outcome: Joined) -> Option<()> {
+        if let Ok((nick, _)) = &outcome {
+            self.seats.insert(address.clone(), nick.clone());
+        }
+        self.joins.remove(address)?.send(outcome).ok()
+    }
+
+    /// Returns whether the message is new.
+    pub(super) fn note_message(&mut self, from: &str, post: &Post) -> bool {
+        self.since = self.since.max(Some(now().saturating_sub(OVERLAP_MS)));
+        self.seen.insert(self.hasher.hash_one((from, &post.stanza_id, &post.body)), ())
+    }
+
+    fn join_payload(&mut self, wants_history: bool) -> Element {
+        let history = match self.since.filter(|_| wants_history) {
+            Some(since) => Element::new(ns::MUC, "history").with("since", DateTime::from_unix_ms(since).to_string()),
+            None => Element::new(ns::MUC, "history").with("maxstanzas", "0"),
+        };
+        let password = self.config.password.iter().map(|it| Element::new(ns::MUC, "password").with_text(&it.0));
+        Element::new(ns::MUC, "x").with_child(history).with_children(password)
+    }
+}
+
+impl Xmpp {
+    fn with_room<T>(&self, room: &BareJid, act: impl FnOnce(&mut Room) -> T) -> Result<T, Error> {
+        self.state.lock().rooms.get_mut(room).map(act).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).into())
+    }
+
+    /// Whether someone who is not the bridge's has this nickname.
+    pub(crate) fn has_occupant(&self, room: &BareJid, nick: &str) -> bool {
+        self.with_room(room, |it| it.occupants.contains(nick)).unwrap_or(false)
+    }
+
+    pub(super) fn forget_seat(&self, room: &BareJid, address: &Jid) -> Option<String> {
+        self.with_room(room, |it| it.seats.remove(address)).ok()?
+    }
+
+    /// Keeps the bridge's own occupant in each room.
+    pub(super) async fn stay_in_rooms(&self) {
+        let (rooms, mut connection) =
+            (Vec::from_iter(self.state.lock().rooms.keys().cloned()), self.connection.subscribe());
+        loop {
+            self.connected().await;
+            connection.mark_unchanged();
+            let joins = rooms.iter().map(|room| async move {
+                let outcome = self.join(room, &self.own, self.status.protocol).await;
+                self.status
+                    .set_problem(room.as_str(), outcome.err().map(|error| format!("cannot join the room: {error}")));
+            });
+            futures_util::future::join_all(joins).await;
+            // The timeout is the next check's time.
+            let _ = tokio::time::timeout(REJOIN_INTERVAL, connection.changed()).await;
+        }
+    }
+
+    /// Brings a person into a room, and returns their address. In a full room they replace someone if they have something to say,
+    /// and otherwise stay outside. `None` stands for the bridge itself.
+    pub(super) async fn seat(&self, room: &BareJid, person: Option<&Person>, speaks: bool) -> Result<Jid, Error> {
+        let Some(person) = person else {
+            let absent = StanzaError::new(Condition::RecipientUnavailable).with_text("the bridge is not in the room");
+            return self
+                .with_room(room, |it| it.seats.contains_key(&self.own))?
+                .then(|| self.own.clone())
+                .ok_or_else(|| absent.into());
+        };
+        let address = self.address_of(&person.id).ok_or(StanzaError::new(Condition::JidMalformed))?;
+        let is_full = |it: &Room| it.seats.len() > SEATS_MAX && !it.has(&address);
+        match self.with_room(room, |it| it.seats.keys().find(|other| is_full(it) && **other != self.own).cloned())? {
+            Some(_) if !speaks => return Ok(address),
+            Some(other) => self.leave(room, &other).await?,
+            None => {}
+        }
+        self.join(room, &address, &person.name).await.map(|()| address)
+    }
+
+    async fn join(&self, room: &BareJid, address: &Jid, name: &str) -> Result<(), Error> {
+        if self.with_room(room, |it| it.seats.contains_key(address))? {
+            return Ok(());
+        }
+        let name = truncated(name.trim(), 64);
+        let name = if room.with_resource(name).is_ok() { name.to_owned() } else { names::escape(name) };
+        let mut outcome = Ok(());
+        for suffix in [String::new(), format!("|{}", self.status.protocol), format!("|{}", &new_id()[..6])] {
+            outcome = self.try_join(room, address, &format!("{name}{suffix}")).await;
+            if !matches!(&outcome, Err(Error::Refused(error)) if matches!(error.condition, Condition::Conflict | Condition::JidMalformed))
+            {
+                break;
+            }
+        }
+        outcome
+    }
+
+    async fn try_join(&self, room: &BareJid, address: &Jid, nick: &str) -> Result<(), Error> {
+        let ((sender, joined), is_own, started) = (oneshot::channel(), *address == self.own, now());
+        let occupant = room.with_resource(nick).map_err(|_| StanzaError::new(Condition::JidMalformed))?;
+        let mut presence = stanza::presence(PresenceType::Available, Some(occupant.into())).with_from(address.clone());
+        presence.append(&self.mark());
+        presence.append(&self.with_room(room, |it| {
+            it.joins.insert(address.clone(), sender);
+            it.join_payload(is_own)
+        })?);
+        self.link.send(presence).await?;
+        let joined = tokio::time::timeout(JOIN_TIMEOUT, joined).await;
+        self.with_room(room, |it| it.joins.remove(address))?;
+        let (_, is_created) = joined.map_err(|_| Error::TimedOut("the join"))?.map_err(|_| Error::NotConnected)??;
+        if is_own {
+            self.with_room(room, |it| it.since = it.since.or(Some(started)))?;
+        }
+        if is_created {
+            let defaults = Element::new(ns::MUC_OWNER, "query")
+                .with_child(Element::new(ns::DATA_FORMS, "x").with("type", "submit"));
+            let unlock =
+                Envelope::iq(IqType::Set, &new_id(), Some(&defaults)).with_from(address.clone()).with_to(room.clone());
+            self.link.send_request(unlock).await?.await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn leave(&self, room: &BareJid, address: &Jid) -> Result<(), Error> {
+        let Some(nick) = self.forget_seat(room, address) else { return Ok(()) };
+        self.link
+            .send(
+                stanza::presence(PresenceType::Unavailable, Some(room.with_resource(&nick)?.into()))
+                    .with_from(address.clone()),
+            )
+            .await
+    }
+}

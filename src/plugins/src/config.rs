@@ -1,0 +1,252 @@
+//! The table `[plugins]`. The console adds entries of the same form.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_common::address::IpRange;
+use vesta_common::quantity::Period;
+use vesta_common::secret::Hidden;
+use vesta_engine::extension::EventKind;
+
+use crate::rules::CompiledRule;
+use crate::selector::Selector;
+
+/// The most plug-ins, webhooks or rules.
+const ENTRIES_MAX: usize = 200;
+
+/// Plug-ins, webhooks and rules.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Loopback and private address ranges that webhooks may be sent to, such as `["10.0.0.0/8"]`.
+    pub private_ranges: Vec<IpRange>,
+    /// PEM file with the CAs of plug-ins and webhook receivers. Default: the system's.
+    pub ca_file: Option<PathBuf>,
+    /// Plug-ins in other processes. They filter in the order of their names, after the rules.
+    pub grpc: Vec<Plugin>,
+    /// Receivers of events.
+    pub webhooks: Vec<Webhook>,
+    /// Built-in rules. They apply in the order of their names.
+    pub rules: Vec<Rule>,
+}
+
+/// What happens to a selected stanza if the plug-in fails or is too slow.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum OnFailure {
+    /// It goes on unchanged.
+    #[default]
+    Open,
+    /// Its sender gets an error.
+    Closed,
+}
+
+/// One plug-in.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Plugin {
+    /// Its name, of lower-case letters, digits, `-` and `_`.
+    pub name: String,
+    /// Whether it is in use.
+    pub enabled: bool,
+    /// Its address, such as `http://127.0.0.1:50051`. `https` uses TLS.
+    pub url: String,
+    /// A bearer token for each call.
+    pub secret: Option<Hidden>,
+    /// File that contains the token, instead of `secret`.
+    pub secret_file: Option<PathBuf>,
+    /// How long one call may take, at most 10 s. Default: 1 s.
+    pub timeout: Period,
+    /// `open` (default) lets a stanza pass if the call fails, and `closed` rejects it.
+    pub on_failure: OnFailure,
+    /// The stanzas that it filters: `message`, `chat`, `groupchat`, `presence`, `subscribe` or `iq`. Default: none.
+    pub kinds: Vec<String>,
+    /// Only stanzas from these bare JIDs or domains. `*.example.com` includes subdomains.
+    pub senders: Vec<String>,
+    /// Only stanzas to these bare JIDs or domains.
+    pub recipients: Vec<String>,
+    /// The namespaces of the IQ requests that it answers.
+    pub namespaces: Vec<String>,
+    /// Whether it checks passwords, at hosts with the provider `plugin`.
+    pub authenticates: bool,
+    /// The events that it receives: `account.created`, `login`, `message.offline`, `room.created` or `report`.
+    pub events: Vec<String>,
+}
+
+impl Default for Plugin {
+    fn default() -> Self {
+        let (name, url, secret, secret_file, on_failure, kinds, senders, recipients, namespaces, events) =
+            Default::default();
+        let (enabled, timeout, authenticates) = (true, Period::seconds(1), false);
+        Self {
+            name,
+            enabled,
+            url,
+            secret,
+            secret_file,
+            timeout,
+            on_failure,
+            kinds,
+            senders,
+            recipients,
+            namespaces,
+            authenticates,
+            events,
+        }
+    }
+}
+
+/// One receiver of events.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Webhook {
+    /// Its name, of lower-case letters, digits, `-` and `_`.
+    pub name: String,
+    /// Whether it is in use.
+    pub enabled: bool,
+    /// Where events are posted.
+    pub url: String,
+    /// The key of the signatures.
+    pub secret: Option<Hidden>,
+    /// File that contains the key, instead of `secret`.
+    pub secret_file: Option<PathBuf>,
+    /// `account.created`, `login`, `message.offline`, `room.created` or `report`. Default: all.
+    pub events: Vec<String>,
+    /// Whether events include the text of messages and reports.
+    pub include_body: bool,
+}
+
+impl Default for Webhook {
+    fn default() -> Self {
+        let (name, url, secret, secret_file, events) = Default::default();
+        Self { name, enabled: true, url, secret, secret_file, events, include_body: false }
+    }
+}
+
+impl Webhook {
+    /// Whether it receives this kind of event.
+    pub fn wants(&self, kind: EventKind) -> bool {
+        self.enabled && (self.events.is_empty() || self.events.iter().any(|it| it == kind.name()))
+    }
+}
+
+/// What a rule does.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Action {
+    /// The sender gets an error.
+    #[default]
+    Reject,
+    /// The stanza is dropped silently.
+    Drop,
+    /// Each match of the pattern is replaced.
+    Mask,
+    /// The stanza goes on, and is reported.
+    Report,
+    /// A subscription request is approved for the recipient.
+    AutoAccept,
+    /// The stanza goes on, and later rules do not apply.
+    Allow,
+}
+
+/// One rule. A stanza must meet all its conditions.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Rule {
+    /// Its name, of lower-case letters, digits, `-` and `_`.
+    pub name: String,
+    /// Whether it is in use.
+    pub enabled: bool,
+    /// `reject` (default), `drop`, `mask`, `report`, `auto-accept` or `allow`.
+    pub action: Action,
+    /// `message`, `chat`, `groupchat`, `presence`, `subscribe` or `iq`. Default: `message`, or `subscribe` for `auto-accept`.
+    pub kinds: Vec<String>,
+    /// Bare JIDs, domains, `*.example.com`, or `group:NAME@DOMAIN`. Default: everyone.
+    pub senders: Vec<String>,
+    /// The same for the recipient.
+    pub recipients: Vec<String>,
+    /// A regular expression, searched in any letter case in the body, subject and status.
+    pub pattern: Option<String>,
+    /// The error's text for `reject`, or the replacement for `mask`.
+    pub text: Option<String>,
+    /// Accounts that get a message for each match.
+    pub notify: Vec<String>,
+}
+
+impl Default for Rule {
+    fn default() -> Self {
+        let (name, action, kinds, senders, recipients, pattern, text, notify) = Default::default();
+        Self { name, enabled: true, action, kinds, senders, recipients, pattern, text, notify }
+    }
+}
+
+fn check_names<'a>(what: &str, names: impl Iterator<Item = &'a String>) -> Result<(), String> {
+    let mut seen = BTreeSet::new();
+    for name in names {
+        let is_plain = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit() || b"-_".contains(&it);
+        if !(1..=64).contains(&name.len()) || !name.bytes().all(is_plain) {
+            return Err(format!("the name of a {what} is 1 to 64 lower-case letters, digits, - and _, not {name:?}"));
+        }
+        if !seen.insert(name) {
+            return Err(format!("there are two of the {what} {name}"));
+        }
+    }
+    (seen.len() <= ENTRIES_MAX).then_some(()).ok_or_else(|| format!("there can be at most {ENTRIES_MAX} {what}s"))
+}
+
+fn check_endpoint(url: &str, events: &[String]) -> Result<url::Url, String> {
+    let names = EventKind::ALL.map(EventKind::name);
+    if let Some(wrong) = events.iter().find(|it| !names.contains(&it.as_str())) {
+        return Err(format!("{wrong:?} is not an event; the events are {}", names.join(", ")));
+    }
+    let is_usable = |it: &url::Url| ["http", "https"].contains(&it.scheme()) && it.password().is_none();
+    url::Url::parse(url)
+        .ok()
+        .filter(is_usable)
+        .ok_or_else(|| "the URL must begin with http:// or https://, and hold no password".into())
+}
+
+impl Plugin {
+    fn check(&self) -> Result<(), String> {
+        check_endpoint(&self.url, &self.events)?;
+        if Selector::new(&self.kinds, &self.senders, &self.recipients)?.groups().next().is_some() {
+            return Err("only rules can select by group".into());
+        }
+        let is_bounded = (Duration::from_millis(1)..=Duration::from_secs(10)).contains(&self.timeout.0);
+        is_bounded.then_some(()).ok_or_else(|| "the timeout must be 1 ms to 10 s".into())
+    }
+}
+
+impl Config {
+    /// Checks all entries, and sorts them by name.
+    ///
+    /// # Errors
+    /// The first problem, with the entry's name.
+    pub fn validate(&mut self) -> Result<(), String> {
+        check_names("plug-in", self.grpc.iter().map(|it| &it.name))?;
+        check_names("webhook", self.webhooks.iter().map(|it| &it.name))?;
+        check_names("rule", self.rules.iter().map(|it| &it.name))?;
+        for plugin in &self.grpc {
+            plugin.check().map_err(|reason| format!("the plug-in {}: {reason}", plugin.name))?;
+        }
+        for webhook in &self.webhooks {
+            check_endpoint(&webhook.url, &webhook.events)
+                .map_err(|reason| format!("the webhook {}: {reason}", webhook.name))?;
+        }
+        self.rules.iter().try_for_each(|rule| CompiledRule::new(rule).map(drop))?;
+        self.grpc.sort_by(|a, b| a.name.cmp(&b.name));
+        self.webhooks.sort_by(|a, b| a.name.cmp(&b.name));
+        self.rules.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(())
+    }
+
+    /// The groups that enabled rules name, as `NAME@DOMAIN`.
+    pub fn groups(&self) -> BTreeSet<String> {
+        let enabled = self.rules.iter().filter(|rule| rule.enabled);
+        let selectors = enabled.filter_map(|rule| Selector::new(&[], &rule.senders, &rule.recipients).ok());
+        selectors.flat_map(|selector| Vec::from_iter(selector.groups().map(str::to_owned))).collect()
+    }
+}

@@ -1,0 +1,187 @@
+//! The enabled rules, plug-ins and webhooks of one configuration, as the engine's ports.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::extension::{Decision, EventData, EventKind, Inspector, Observer, PendingDecision, address, body_of};
+use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundSubscription, Order};
+use vesta_engine::login::{Authenticator, Outcome};
+use vesta_engine::module::{Module, Spec};
+use vesta_xmpp::{BareJid, Envelope, IqType, PresenceType, Secret, StanzaType};
+
+use crate::Hub;
+use crate::config::{Action, Config};
+use crate::grpc::{Client, PROVIDER};
+use crate::rules::CompiledRule;
+
+/// See the module's documentation.
+#[derive(Debug)]
+pub struct Extensions {
+    rules: Vec<CompiledRule>,
+    plugins: Vec<Client>,
+    events: Vec<EventKind>,
+    hosts: Vec<String>,
+    hub: Arc<Hub>,
+}
+
+impl Extensions {
+    /// `hosts` are the virtual hosts.
+    ///
+    /// # Errors
+    /// An entry, or a file that it names, is unusable.
+    pub fn new(config: &Config, hosts: Vec<String>, hub: Arc<Hub>) -> Result<Arc<Self>, String> {
+        let enabled = || config.grpc.iter().filter(|it| it.enabled);
+        let is_wanted = |kind: &EventKind| {
+            config.webhooks.iter().any(|it| it.wants(*kind))
+                || enabled().any(|it| it.events.iter().any(|name| name == kind.name()))
+        };
+        Ok(Arc::new(Self {
+            rules: config.rules.iter().filter(|it| it.enabled).map(CompiledRule::new).collect::<Result<_, _>>()?,
+            plugins: enabled()
+                .map(|it| Client::new(it, config.ca_file.as_deref(), hub.clone()))
+                .collect::<Result<_, _>>()?,
+            events: EventKind::ALL.into_iter().filter(is_wanted).collect(),
+            hosts,
+            hub,
+        }))
+    }
+
+    /// `None` if nothing selects stanzas.
+    pub fn inspector(self: &Arc<Self>) -> Option<Arc<dyn Inspector>> {
+        let selects = |it: &Client| !it.config.kinds.is_empty() || !it.config.namespaces.is_empty();
+        (!self.rules.is_empty() || self.plugins.iter().any(selects)).then(|| self.clone() as _)
+    }
+
+    /// `None` if nothing wants events.
+    pub fn observer(self: &Arc<Self>) -> Option<Arc<dyn Observer>> {
+        (!self.events.is_empty()).then(|| self.clone() as _)
+    }
+
+    /// The plug-in that answers a request to a virtual host, or to its sender's own account.
+    fn responder(&self, stanza: &Envelope) -> Option<&Client> {
+        let payload =
+            stanza.payload.as_ref().filter(|_| matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set)))?;
+        let plugin = self.plugins.iter().find(|it| it.config.namespaces.iter().any(|it| **it == *payload.namespace))?;
+        let is_own =
+            |to: &str| stanza.from.as_ref().is_some_and(|from| from.bare_str() == to && self.is_host(from.domain()));
+        stanza.to.as_ref().is_none_or(|to| self.is_host(to.as_str()) || is_own(to.as_str())).then_some(plugin)
+    }
+
+    fn is_host(&self, domain: &str) -> bool {
+        self.hosts.iter().any(|host| host == domain)
+    }
+
+    fn apply_rules(&self, mut stanza: Arc<Envelope>) -> Decision {
+        for rule in &self.rules {
+            if !rule.matches(&stanza, &self.hub) {
+                continue;
+            }
+            rule.record(&stanza, &self.hub);
+            match rule.rule.action {
+                Action::Allow | Action::AutoAccept => break,
+                Action::Report => self.observe(EventKind::Report, &|| {
+                    let (sender, recipient, body) =
+                        (address(&stanza.from), address(&stanza.to), body_of(&stanza).unwrap_or_default());
+                    vec![("rule", rule.rule.name.clone()), ("sender", sender), ("recipient", recipient), ("body", body)]
+                }),
+                Action::Reject | Action::Drop | Action::Mask => match rule.apply(stanza) {
+                    Decision::Pass(masked) => stanza = masked,
+                    stop => return stop,
+                },
+            }
+        }
+        Decision::Pass(stanza)
+    }
+
+    async fn decide(self: Arc<Self>, stanza: Arc<Envelope>) -> Decision {
+        let mut decision = self.apply_rules(stanza);
+        for plugin in &self.plugins {
+            decision = match decision {
+                Decision::Pass(stanza) if plugin.selector.matches(&stanza, &self.hub) => {
+                    Box::pin(plugin.filter(stanza)).await
+                }
+                other => other,
+            };
+        }
+        match &decision {
+            Decision::Pass(stanza) if let Some(plugin) = self.responder(stanza) => {
+                Box::pin(plugin.answer(stanza)).await
+            }
+            _ => decision,
+        }
+    }
+}
+
+impl Inspector for Extensions {
+    fn inspect(self: Arc<Self>, stanza: &Arc<Envelope>) -> Option<PendingDecision> {
+        let mut selectors = self.rules.iter().map(|it| &it.selector).chain(self.plugins.iter().map(|it| &it.selector));
+        let is_selected = selectors.any(|it| it.matches(stanza, &self.hub)) || self.responder(stanza).is_some();
+        is_selected.then(|| Box::pin(self.clone().decide(stanza.clone())) as _)
+    }
+}
+
+impl Observer for Extensions {
+    fn observe(&self, kind: EventKind, data: &dyn Fn() -> EventData) {
+        if self.events.contains(&kind) {
+            self.hub.publish(kind, data());
+        }
+    }
+}
+
+#[async_trait]
+impl Authenticator for Extensions {
+    fn name(&self) -> &'static str {
+        PROVIDER
+    }
+
+    fn checks_passwords(&self) -> bool {
+        true
+    }
+
+    async fn check_password(&self, account: &BareJid, password: &Secret) -> Outcome {
+        for plugin in self.plugins.iter().filter(|it| it.config.authenticates) {
+            match plugin.authenticate(account, password).await {
+                Outcome::Unknown => {}
+                outcome => return outcome,
+            }
+        }
+        Outcome::Unknown
+    }
+}
+
+impl Module for Extensions {
+    fn name(&self) -> &'static str {
+        "plugins"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        for namespace in self.plugins.iter().flat_map(|it| &it.config.namespaces) {
+            hooks.server.feature(namespace);
+        }
+        if self.rules.iter().any(|it| it.rule.action == Action::AutoAccept) {
+            hooks.inbound_subscription(Order::Changes, self);
+        }
+    }
+}
+
+#[async_trait]
+impl Hook<InboundSubscription> for Extensions {
+    fn applies(&self, InboundSubscription { stanza }: &InboundSubscription) -> bool {
+        let mut deciding = self.rules.iter().filter(|it| matches!(it.rule.action, Action::AutoAccept | Action::Allow));
+        deciding.find(|it| it.matches(stanza, &self.hub)).is_some_and(|it| it.rule.action == Action::AutoAccept)
+    }
+
+    /// Approves the request in advance (RFC 6121 §3.4), so that the engine answers it.
+    async fn on(&self, context: &mut Context<'_>, event: &mut InboundSubscription) -> Flow {
+        let approved = match (context.account_exists().await, event.stanza.from_bare()) {
+            (Ok(true), Some(contact)) => context.send_subscription(PresenceType::Subscribed, &contact, None).await,
+            (Err(error), _) => Err(error.into()),
+            _ => Ok(()),
+        };
+        approved.map_or_else(Flow::Reject, |()| Flow::Continue)
+    }
+}

@@ -1,0 +1,278 @@
+//! The calls to one plug-in. `proto/plugin.proto` is the contract.
+
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::Instant;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::metadata::{Ascii, MetadataValue};
+use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
+use tonic::{Code, Request, Response, Status};
+use vesta_engine::extension::{Decision, address, body_of};
+use vesta_engine::login::{Identity, Outcome};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Secret, StanzaError};
+
+use self::proto::plugin_client::PluginClient;
+use crate::config::{OnFailure, Plugin};
+use crate::rewrite::{reject, with_content, with_texts};
+use crate::selector::Selector;
+use crate::{Hub, metrics};
+
+#[allow(missing_docs, clippy::all, reason = "generated")]
+mod proto {
+    tonic::include_proto!("vesta.plugin.v1");
+}
+
+/// The provider's name in `authentication.providers`.
+pub(crate) const PROVIDER: &str = "plugin";
+/// The most calls in progress per plug-in and router (P7). Further ones fail at once.
+const CALLS_MAX: usize = 4_096;
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+const REATTACH_AFTER: Duration = Duration::from_secs(1);
+/// gRPC servers close a connection that is pinged more often.
+const PING_INTERVAL: Duration = Duration::from_secs(301);
+
+/// A client of one plug-in. It connects when it is first used.
+#[derive(Debug)]
+pub struct Client {
+    pub(crate) config: Plugin,
+    pub(crate) selector: Selector,
+    endpoint: Endpoint,
+    channel: OnceLock<Channel>,
+    token: Option<MetadataValue<Ascii>>,
+    calls: Semaphore,
+    hub: Arc<Hub>,
+}
+
+fn describe(status: &Status) -> String {
+    match std::error::Error::source(status) {
+        Some(_) => vesta_common::http::describe(status),
+        None => format!("{:?}: {}", status.code(), status.message().chars().take(300).collect::<String>()),
+    }
+}
+
+fn to_proto(stanza: &Envelope) -> proto::Stanza {
+    let mut xml = Vec::new();
+    stanza.write_alone(&mut xml);
+    proto::Stanza {
+        kind: stanza.kind.element().into(),
+        r#type: stanza.kind.attribute().unwrap_or_default().into(),
+        sender: address(&stanza.from),
+        recipient: address(&stanza.to),
+        body: body_of(stanza).unwrap_or_default(),
+        xml: String::from_utf8_lossy(&xml).into(),
+    }
+}
+
+fn checked_text(text: String) -> Result<String, String> {
+    let is_valid = text.chars().all(vesta_common::text::is_xml_char);
+    is_valid.then_some(text).ok_or_else(|| "the plug-in's text has a character that XML forbids".into())
+}
+
+fn stanza_error(error: proto::Error) -> Result<StanzaError, String> {
+    let stanza_error = StanzaError::new(Condition::from_name(&error.condition).unwrap_or(Condition::PolicyViolation));
+    Ok(if error.text.is_empty() { stanza_error } else { stanza_error.with_text(checked_text(error.text)?) })
+}
+
+/// The namespace `jabber:client` may be left out.
+fn parse_stanza(xml: &str) -> Result<Envelope, String> {
+    let (name, rest) = xml.trim().split_at(xml.trim().find([' ', '\t', '\r', '\n', '/', '>']).unwrap_or(0));
+    Envelope::read_alone(format!("{name} xmlns='{}'{rest}", vesta_xmpp::ns::CLIENT).as_bytes())
+        .or_else(|_| Envelope::read_alone(xml.as_bytes()))
+        .map_err(|error| format!("the plug-in's stanza is invalid: {error}"))
+}
+
+fn unavailable(stanza: &Envelope) -> Decision {
+    let error = StanzaError::new(Condition::InternalServerError).with_type(vesta_xmpp::stanza_error::ErrorType::Wait);
+    reject(stanza, &error.with_text("A plug-in of this server is unavailable. Try again later."))
+}
+
+fn decide(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<Decision, String> {
+    use proto::decision::Action;
+    let changed = match decision.action {
+        None | Some(Action::Drop(false)) => return Ok(Decision::Pass(stanza.clone())),
+        Some(Action::Drop(true)) => return Ok(Decision::Stop(None)),
+        Some(Action::Reject(error)) => return Ok(reject(stanza, &stanza_error(error)?)),
+        Some(Action::Body(_)) if !stanza.flags.has(Flags::BODY) => return Ok(Decision::Pass(stanza.clone())),
+        Some(Action::Body(body)) => {
+            let mut body = Some(checked_text(body)?);
+            with_texts(stanza, |child| if child.name() == "body" { body.take() } else { Some(child.text()) })?
+        }
+        Some(Action::Xml(xml)) => {
+            with_content(stanza, &parse_stanza(&xml)?.to_element().map_err(|error| error.to_string())?)?
+        }
+    };
+    Ok(Decision::Pass(changed.into()))
+}
+
+impl Client {
+    /// `ca` replaces the system's CAs.
+    ///
+    /// # Errors
+    /// The URL, the secret or the CA is unusable.
+    pub fn new(config: &Plugin, ca: Option<&Path>, hub: Arc<Hub>) -> Result<Self, String> {
+        let failed = |reason: String| format!("the plug-in {}: {reason}", config.name);
+        let endpoint = Endpoint::from_shared(config.url.clone()).map_err(|error| failed(error.to_string()))?;
+        let mut endpoint = endpoint.connect_timeout(config.timeout.0).http2_keep_alive_interval(PING_INTERVAL);
+        if endpoint.uri().scheme_str() == Some("https") {
+            let pem = ca
+                .map(|path| std::fs::read(path).map_err(|error| failed(format!("{}: {error}", path.display()))))
+                .transpose()?;
+            let tls = ClientTlsConfig::new();
+            let tls = if let Some(pem) = pem {
+                tls.ca_certificate(Certificate::from_pem(pem))
+            } else {
+                tls.with_native_roots()
+            };
+            endpoint = endpoint.tls_config(tls).map_err(|error| failed(vesta_common::http::describe(&error)))?;
+        }
+        let secret =
+            vesta_common::secret::resolve(config.secret.as_ref(), config.secret_file.as_deref()).map_err(failed)?;
+        let token = secret.map(|it| format!("Bearer {it}").parse::<MetadataValue<Ascii>>()).transpose();
+        let mut token = token.map_err(|_| failed("the secret must be printable ASCII".into()))?;
+        token.iter_mut().for_each(|it| it.set_sensitive(true));
+        let selector = Selector::new(&config.kinds, &config.senders, &config.recipients).map_err(failed)?;
+        Ok(Self {
+            config: config.clone(),
+            selector,
+            endpoint,
+            channel: OnceLock::new(),
+            token,
+            calls: Semaphore::new(CALLS_MAX),
+            hub,
+        })
+    }
+
+    fn stub(&self) -> PluginClient<Channel> {
+        PluginClient::new(self.channel.get_or_init(|| self.endpoint.connect_lazy()).clone())
+            .max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    fn request<T>(&self, message: T) -> Request<T> {
+        let mut request = Request::new(message);
+        if let Some(token) = &self.token {
+            request.metadata_mut().insert("authorization", token.clone());
+        }
+        request
+    }
+
+    /// Runs a call within the limits. A response that `read` refuses counts as a failure, which is `None`.
+    async fn call<R, T>(
+        &self,
+        method: &str,
+        call: impl Future<Output = Result<Response<R>, Status>>,
+        read: impl FnOnce(R) -> Result<T, String>,
+    ) -> Option<T> {
+        let (started, timeout) = (Instant::now(), self.config.timeout.0);
+        let outcome = match self.calls.try_acquire() {
+            Err(_) => Err(format!("{CALLS_MAX} calls are in progress")),
+            Ok(_permit) => match tokio::time::timeout(timeout, call).await {
+                Ok(response) => response.map_err(|status| describe(&status)).and_then(|it| read(it.into_inner())),
+                Err(_) => Err(format!("no answer within {timeout:?}")),
+            },
+        };
+        metrics::called(&self.config.name, method, outcome.is_ok(), started.elapsed());
+        self.hub.note(&self.config.name, true, outcome.as_ref().err());
+        outcome.ok()
+    }
+
+    pub(crate) async fn filter(&self, stanza: Arc<Envelope>) -> Decision {
+        let (mut stub, request) = (self.stub(), self.request(to_proto(&stanza)));
+        let decision = self.call("filter", stub.filter(request), |decision| decide(&stanza, decision)).await;
+        decision.unwrap_or_else(|| match self.config.on_failure {
+            OnFailure::Open => Decision::Pass(stanza),
+            OnFailure::Closed => unavailable(&stanza),
+        })
+    }
+
+    pub(crate) async fn answer(&self, iq: &Envelope) -> Decision {
+        use proto::iq_answer::Outcome;
+        let result = |payload: Option<&Element>| Decision::Stop(Some(iq.result(payload).into()));
+        let read = |answer: proto::IqAnswer| match answer.outcome {
+            None => Ok(result(None)),
+            Some(Outcome::Error(error)) => Ok(reject(iq, &stanza_error(error)?)),
+            Some(Outcome::Xml(xml)) => {
+                let payload = parse_stanza(&format!("<iq type='result' id='answer'>{xml}</iq>"))?.payload_element();
+                Ok(result(payload.map_err(|error| error.to_string())?.as_ref()))
+            }
+        };
+        self.call("answer", self.stub().answer(self.request(to_proto(iq))), read)
+            .await
+            .unwrap_or_else(|| unavailable(iq))
+    }
+
+    pub(crate) async fn authenticate(&self, account: &BareJid, password: &Secret) -> Outcome {
+        use proto::authentication::Outcome as Answer;
+        let credentials = proto::Credentials {
+            account: account.to_string(),
+            password: String::from_utf8_lossy(password.expose()).into(),
+        };
+        match self
+            .call("authenticate", self.stub().authenticate(self.request(credentials)), |it| Ok(it.outcome()))
+            .await
+        {
+            Some(Answer::Accepted) => Outcome::Accepted(Some(Identity::new(PROVIDER, account.clone()))),
+            Some(Answer::Rejected) => Outcome::Rejected,
+            Some(Answer::Unknown) => Outcome::Unknown,
+            None => Outcome::Unavailable,
+        }
+    }
+
+    /// Keeps the stream of events and stanzas open, unless the plug-in has no use for one.
+    pub async fn stay_attached(self) {
+        loop {
+            match self.attach().await {
+                Ok(()) => {}
+                Err(status) if status.code() == Code::Unimplemented && self.config.events.is_empty() => {
+                    return self.hub.note(&self.config.name, false, None);
+                }
+                Err(status) => self.hub.note(&self.config.name, false, Some(&describe(&status))),
+            }
+            tokio::time::sleep(REATTACH_AFTER).await;
+        }
+    }
+
+    async fn attach(&self) -> Result<(), Status> {
+        let ((sender, receiver), mut events) = (mpsc::channel(16), self.hub.events());
+        let send = async {
+            while let Some(event) = events.next().await {
+                if self.config.events.iter().any(|it| it == event.kind.name()) {
+                    let data = event.data.into_iter().map(|(name, value)| (name.into(), value)).collect();
+                    if sender
+                        .send(proto::Event { r#type: event.kind.name().into(), time: event.time, data })
+                        .await
+                        .is_err()
+                    {
+                        break;
+                    }
+                }
+            }
+            // The other direction ends with the reason.
+            std::future::pending().await
+        };
+        let receive = async {
+            let channel = self.endpoint.connect().await.map_err(|error| Status::from_error(error.into()))?;
+            // Some servers send their response headers only with the first message.
+            self.hub.note(&self.config.name, false, None);
+            let mut stub = PluginClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
+            let mut stream = stub.attach(self.request(ReceiverStream::new(receiver))).await?.into_inner();
+            while let Some(outgoing) = stream.message().await? {
+                let stanza = parse_stanza(&outgoing.xml).and_then(|it| {
+                    if it.to.is_some() { Ok(it) } else { Err("the plug-in's stanza has no `to`".into()) }
+                });
+                match stanza {
+                    Ok(stanza) => self.hub.send_or_wait(stanza).await.map_err(Status::aborted)?,
+                    Err(error) => self.hub.note(&self.config.name, true, Some(&error)),
+                }
+            }
+            Ok(())
+        };
+        tokio::select! {
+            outcome = send => outcome,
+            outcome = receive => outcome,
+        }
+    }
+}

@@ -1,0 +1,25 @@
+//! Extensions that operators add at run time: gRPC plug-ins, webhooks and built-in rules.
+//!
+//! | module | subject |
+//! |---|---|
+//! | [`config`] | the table `[plugins]` |
+//! | `selector`, `rewrite` | which stanzas are meant; changes to a stanza |
+//! | `rules` | the built-in rules |
+//! | [`grpc`] | the calls to one plug-in |
+//! | `extensions` | all of them, as the engine's ports |
+//! | [`hub`] | the state that outlives a change of the configuration |
+//! | [`webhook`] | one signed request |
+
+pub mod config;
+mod extensions;
+pub mod grpc;
+pub mod hub;
+pub mod metrics;
+mod rewrite;
+mod rules;
+mod selector;
+pub mod webhook;
+
+pub use config::Config;
+pub use extensions::Extensions;
+pub use hub::Hub;

@@ -1,0 +1,92 @@
+//! Which stanzas a rule or a plug-in is for. The test reads only the envelope.
+
+use vesta_engine::is_within;
+use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaType};
+
+use crate::Hub;
+
+type KindTest = fn(StanzaType) -> bool;
+
+const KINDS: [(&str, KindTest); 6] = [
+    ("message", |it| matches!(it, StanzaType::Message(_))),
+    ("chat", |it| matches!(it, StanzaType::Message(MessageType::Chat | MessageType::Normal))),
+    ("groupchat", |it| it == StanzaType::Message(MessageType::Groupchat)),
+    ("presence", |it| matches!(it, StanzaType::Presence(_))),
+    ("subscribe", |it| it == StanzaType::Presence(PresenceType::Subscribe)),
+    ("iq", |it| matches!(it, StanzaType::Iq(_))),
+];
+
+#[derive(Debug)]
+enum Party {
+    Account(BareJid),
+    Domain(BareJid),
+    Subdomains(BareJid),
+    Group(String),
+}
+
+impl Party {
+    fn parse(text: &str) -> Result<Self, String> {
+        let text = text.trim();
+        let wrong = || format!("{text:?} is not a bare JID, a domain, *.DOMAIN or group:NAME@DOMAIN");
+        let jid = |text: &str| BareJid::parse(text).map_err(|_| wrong());
+        if let Some(group) = text.strip_prefix("group:") {
+            let (name, domain) = group.rsplit_once('@').ok_or_else(wrong)?;
+            return Ok(Self::Group(format!("{name}@{}", jid(domain)?)));
+        }
+        match text.strip_prefix("*.") {
+            Some(domain) => jid(domain).map(Self::Subdomains),
+            None => jid(text.trim_start_matches("*@"))
+                .map(|it| if it.is_domain() { Self::Domain(it) } else { Self::Account(it) }),
+        }
+    }
+
+    fn matches(&self, jid: &Jid, hub: &Hub) -> bool {
+        match self {
+            Self::Account(account) => jid.bare_str() == account.as_str(),
+            Self::Domain(domain) => jid.domain() == domain.as_str(),
+            Self::Subdomains(domain) => is_within(jid.domain(), domain.as_str()),
+            Self::Group(group) => hub.is_member(group, jid.bare_str()),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Selector {
+    kinds: Vec<KindTest>,
+    senders: Vec<Party>,
+    recipients: Vec<Party>,
+}
+
+impl Selector {
+    pub(crate) fn new(kinds: &[String], senders: &[String], recipients: &[String]) -> Result<Self, String> {
+        let kind = |name: &String| {
+            let known = KINDS.iter().find(|(it, _)| it.eq_ignore_ascii_case(name.trim())).map(|(_, test)| *test);
+            known.ok_or_else(|| {
+                format!("{name:?} is not a kind of stanza; the kinds are {}", KINDS.map(|it| it.0).join(", "))
+            })
+        };
+        let parties = |list: &[String]| list.iter().map(|it| Party::parse(it)).collect::<Result<_, _>>();
+        Ok(Self {
+            kinds: kinds.iter().map(kind).collect::<Result<_, _>>()?,
+            senders: parties(senders)?,
+            recipients: parties(recipients)?,
+        })
+    }
+
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &str> {
+        self.senders
+            .iter()
+            .chain(&self.recipients)
+            .filter_map(|it| if let Party::Group(name) = it { Some(name.as_str()) } else { None })
+    }
+
+    /// A stanza without a recipient meets no condition on the recipient.
+    pub(crate) fn matches(&self, stanza: &Envelope, hub: &Hub) -> bool {
+        let admits = |parties: &[Party], jid: &Option<Jid>| {
+            parties.is_empty() || jid.as_ref().is_some_and(|jid| parties.iter().any(|party| party.matches(jid, hub)))
+        };
+        self.kinds.iter().any(|test| test(stanza.kind))
+            && admits(&self.senders, &stanza.from)
+            && admits(&self.recipients, &stanza.to)
+    }
+}

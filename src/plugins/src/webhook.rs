@@ -1,0 +1,88 @@
+//! Webhook requests, signed as the Standard Webhooks specification says.
+
+use std::time::Duration;
+
+use aws_lc_rs::hmac;
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use reqwest::Method;
+use serde_json::{Map, json};
+use vesta_common::http::{self, Allowed};
+use vesta_xmpp::payload::date_time::DateTime;
+
+use crate::config::{Config, Webhook};
+use crate::hub::Event;
+
+/// How long a receiver has to respond.
+pub const TIMEOUT: Duration = Duration::from_secs(10);
+/// What marks a secret as the base64 of its key.
+const PREFIX: &str = "whsec_";
+const FIELD_BYTES_MAX: usize = 8_192;
+
+/// A new random secret.
+pub fn new_secret() -> String {
+    let mut key = [0; 32];
+    aws_lc_rs::rand::fill(&mut key).expect("the system has random numbers");
+    format!("{PREFIX}{}", BASE64_STANDARD.encode(key))
+}
+
+/// The request's body for an event.
+pub fn body(webhook: &Webhook, event: &Event) -> String {
+    let fields = event.data.iter().filter(|(name, _)| webhook.include_body || *name != "body");
+    let data: Map<_, _> = fields
+        .map(|(name, value)| (name.to_string(), vesta_common::text::truncated(value, FIELD_BYTES_MAX).into()))
+        .collect();
+    json!({ "type": event.kind.name(), "timestamp": DateTime::from_unix_ms(event.time).to_string(), "data": data })
+        .to_string()
+}
+
+/// Sends to one receiver.
+pub struct Sender {
+    client: http::Client,
+    url: String,
+    key: hmac::Key,
+}
+
+impl Sender {
+    /// Reads the secret and the CAs.
+    ///
+    /// # Errors
+    /// One of them is unusable, or the URL names a private address that is not allowed (T47).
+    pub fn new(webhook: &Webhook, config: &Config) -> Result<Self, String> {
+        let secret = vesta_common::secret::resolve(webhook.secret.as_ref(), webhook.secret_file.as_deref())?
+            .ok_or("it needs a secret")?;
+        let key = match secret.strip_prefix(PREFIX) {
+            Some(encoded) => BASE64_STANDARD
+                .decode(encoded)
+                .map_err(|_| format!("what follows {PREFIX} in the secret is not base64"))?,
+            None => secret.into_bytes(),
+        };
+        let allowed = Allowed { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None };
+        let client = http::Client::new(allowed, config.ca_file.as_deref(), TIMEOUT)?;
+        drop(
+            client
+                .request(Method::POST, &webhook.url)
+                .map_err(|reason| format!("{reason}; see plugins.private_ranges"))?,
+        );
+        Ok(Self { client, url: webhook.url.clone(), key: hmac::Key::new(hmac::HMAC_SHA256, &key) })
+    }
+
+    /// Makes one attempt, and returns the HTTP status. `now` is in milliseconds since 1970.
+    ///
+    /// # Errors
+    /// There is no response, or its status is not 2xx.
+    pub async fn send(&self, id: &str, body: &str, now: u64) -> Result<String, String> {
+        let timestamp = now / 1000;
+        let signature = BASE64_STANDARD.encode(hmac::sign(&self.key, format!("{id}.{timestamp}.{body}").as_bytes()));
+        let request = self
+            .client
+            .request(Method::POST, &self.url)?
+            .header("content-type", "application/json")
+            .header("webhook-id", id);
+        let request =
+            request.header("webhook-timestamp", timestamp).header("webhook-signature", format!("v1,{signature}"));
+        let status =
+            request.body(body.to_owned()).send().await.map_err(|error| http::describe(&error.without_url()))?.status();
+        if status.is_success() { Ok(format!("HTTP {status}")) } else { Err(format!("HTTP {status}")) }
+    }
+}

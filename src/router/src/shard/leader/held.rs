@@ -1,0 +1,117 @@
+//! Stanzas that wait for a plug-in's decision, outside their account's queue.
+//!
+//! A held stanza keeps its ack guard, so its sender retransmits it if the leadership ends. The sender's later stanzas to the same bare
+//! JID wait behind it (P3), and so does the end of its session. The managers' windows bound their number.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
+use vesta_engine::extension::{Decision, PendingDecision};
+use vesta_xmpp::hash::HashMap;
+use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
+
+use super::{ShardLeader, Work, run_inline};
+
+/// By sender and recipient, the token that is cancelled when their newest held stanza has gone on.
+type Tails = HashMap<Jid, HashMap<Option<BareJid>, Arc<CancellationToken>>>;
+
+#[derive(Default)]
+pub(super) struct Held {
+    /// The number of senders in `tails`, so that other traffic takes no lock.
+    senders: AtomicUsize,
+    tails: Mutex<Tails>,
+}
+
+impl Held {
+    /// What a stanza must wait for. Without a stanza, everything that the sender has sent.
+    fn ahead(&self, sender: &Jid, stanza: Option<&Envelope>) -> Vec<Arc<CancellationToken>> {
+        if self.senders.load(Ordering::Acquire) == 0 {
+            return Vec::new();
+        }
+        let tails = self.tails.lock();
+        let Some(tails) = tails.get(sender) else { return Vec::new() };
+        // Going offline leaves all rooms.
+        let is_leaving = |it: &&Envelope| it.to.is_none() && it.kind == StanzaType::Presence(PresenceType::Unavailable);
+        match stanza.filter(|it| !is_leaving(it)) {
+            Some(stanza) => tails.get(&stanza.to.as_ref().map(Jid::to_bare)).into_iter().cloned().collect(),
+            None => tails.values().cloned().collect(),
+        }
+    }
+
+    fn add(&self, sender: &Jid, to: &Option<BareJid>) -> Arc<CancellationToken> {
+        let (mut tails, token) = (self.tails.lock(), Arc::<CancellationToken>::default());
+        tails.entry(sender.clone()).or_default().insert(to.clone(), token.clone());
+        self.senders.store(tails.len(), Ordering::Release);
+        token
+    }
+
+    fn release(&self, sender: &Jid, to: &Option<BareJid>, token: &Arc<CancellationToken>) {
+        let mut tails = self.tails.lock();
+        if let Some(own) = tails.get_mut(sender).filter(|own| own.get(to).is_some_and(|it| Arc::ptr_eq(it, token))) {
+            own.remove(to);
+            if own.is_empty() {
+                tails.remove(sender);
+            }
+        }
+        self.senders.store(tails.len(), Ordering::Release);
+        drop(tails);
+        token.cancel();
+    }
+}
+
+impl ShardLeader {
+    /// Calls `proceed` with the decision on a stanza that enters the cluster: at once, unless it is selected or must wait.
+    pub fn inspect(
+        self: &Arc<Self>,
+        sender: &Jid,
+        stanza: Arc<Envelope>,
+        proceed: impl FnOnce(&Arc<Self>, &Jid, Decision) + Send + 'static,
+    ) {
+        let pending = self.router.engine().settings().inspector.clone().and_then(|it| it.inspect(&stanza));
+        let ahead = self.held.ahead(sender, Some(&stanza));
+        if pending.is_none() && ahead.is_empty() {
+            return proceed(self, sender, Decision::Pass(stanza));
+        }
+        let to = stanza.to.as_ref().map(Jid::to_bare);
+        let pending: PendingDecision = pending.unwrap_or_else(|| Box::pin(std::future::ready(Decision::Pass(stanza))));
+        self.hold(sender.clone(), to, ahead, pending, proceed);
+    }
+
+    /// Submits a session's end behind its held stanzas.
+    pub fn submit_last(self: &Arc<Self>, sender: &Jid, work: Work) {
+        match self.held.ahead(sender, None) {
+            ahead if ahead.is_empty() => self.submit_or_refuse(sender, work),
+            ahead => self.hold(sender.clone(), None, ahead, std::future::ready(work), Self::submit_or_refuse),
+        }
+    }
+
+    fn hold<T: Send + 'static>(
+        self: &Arc<Self>,
+        sender: Jid,
+        to: Option<BareJid>,
+        ahead: Vec<Arc<CancellationToken>>,
+        pending: impl Future<Output = T> + Send + 'static,
+        proceed: impl FnOnce(&Arc<Self>, &Jid, T) + Send + 'static,
+    ) {
+        let (leader, token) = (self.clone(), self.held.add(&sender, &to));
+        let task = async move {
+            let waited = leader.state.over.run_until_cancelled(async {
+                let outcome = pending.await;
+                for earlier in ahead {
+                    earlier.cancelled().await;
+                }
+                outcome
+            });
+            if let Some(outcome) = waited.await.filter(|_| !leader.state.over.is_cancelled()) {
+                proceed(&leader, &sender, outcome);
+            }
+            leader.held.release(&sender, &to, &token);
+        };
+        // A rule decides without waiting, and needs no task.
+        if let Some(rest) = run_inline(Box::pin(task)) {
+            self.spawn(rest);
+        }
+    }
+}

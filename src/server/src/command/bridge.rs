@@ -1,0 +1,94 @@
+//! `vesta bridge`: runs the bridges of one protocol in a process of their own.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+use futures_util::future::select_all;
+use prometheus_client::registry::Registry;
+use vesta_bridges::Bridge;
+
+use super::{Failure, output, runtime};
+use crate::compose::Roles;
+use crate::config::{ConfigError, Settings, bridges, environment, load};
+use crate::{signals, telemetry};
+
+/// The options of `vesta bridge`.
+#[derive(Debug, Args)]
+pub struct BridgeArguments {
+    /// The other network.
+    #[arg(value_parser = ["irc", "mqtt", "matrix"])]
+    protocol: String,
+    /// Configuration file, with the bridges' tables.
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Print the registration file for the Matrix homeserver, and exit.
+    #[arg(long)]
+    registration: bool,
+}
+
+fn invalid(reason: String) -> ConfigError {
+    ConfigError::Invalid { key: "bridges", reason }
+}
+
+impl BridgeArguments {
+    pub(super) fn run(self) -> Result<(), Failure> {
+        let mut settings = load(Some(&self.config), environment())?;
+        if self.registration {
+            if self.protocol != "matrix" || settings.bridges.matrix.len() != 1 {
+                return Err(Failure::Usage(
+                    "--registration needs the protocol matrix, and a file with one [[bridges.matrix]]".into(),
+                ));
+            }
+            output::line(settings.bridges.matrix[0].registration().map_err(invalid)?);
+            return Ok(());
+        }
+        if let Some(local) = settings.bridges.components().find(|it| bridges::is_local(it)) {
+            return Err(invalid(format!(
+                "set component.server and component.secret_file for {}, or run `vesta serve`",
+                local.domain
+            ))
+            .into());
+        }
+        let bridges = settings.bridges.prepare(Some(&self.protocol)).map_err(invalid)?;
+        if bridges.is_empty() {
+            return Err(invalid(format!("{} has no table [[bridges.{}]]", self.config.display(), self.protocol)).into());
+        }
+        runtime(settings.threads.max(1))?.block_on(serve(&settings, bridges))
+    }
+}
+
+async fn serve(settings: &Settings, bridges: Vec<Bridge>) -> Result<(), Failure> {
+    let (telemetry, mut registry) = (telemetry::start(settings, Roles::All)?, Registry::default());
+    telemetry::register_process_metrics(&mut registry);
+    vesta_bridges::register_metrics(&mut registry);
+    let registry = Arc::new(registry);
+    let telemetry = telemetry.with_metrics(registry.clone());
+    // Without the key there is no listener, because a server on this machine may have the default port.
+    let address = settings.administration.http.filter(|_| settings.explicit.sets("administration.http"));
+    let metrics = async {
+        let Some(address) = address else { return std::future::pending().await };
+        let serve = async {
+            vesta_admin::serve(
+                tokio::net::TcpListener::bind(address).await?,
+                Default::default(),
+                registry,
+                Default::default(),
+            )
+            .await
+        };
+        serve
+            .await
+            .map_err(|reason| Failure::Io { what: format!("administration.http: cannot serve on {address}"), reason })
+    };
+    // On a worker, so that no wake-up crosses threads.
+    let mut running = tokio::task::JoinSet::new();
+    running.spawn(async { select_all(bridges).await.0 });
+    let outcome = tokio::select! {
+        () = signals::stop() => Ok(()),
+        outcome = metrics => outcome,
+        Some(ended) = running.join_next() => Err(Failure::Unreachable(ended.unwrap_or_else(|panic| panic.to_string()))),
+    };
+    telemetry.end().await;
+    outcome
+}

@@ -1,0 +1,48 @@
+//! Connects the bridges that name no server to this process.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::LazyLock;
+
+use vesta_common::secret::Hidden;
+
+use super::Settings;
+use super::peers::External;
+
+/// It is the same for each reading of the configuration, and never leaves the process.
+static SECRET: LazyLock<String> = LazyLock::new(vesta_plugins::webhook::new_secret);
+
+/// Whether a bridge works only inside `vesta serve`.
+pub fn is_local(component: &vesta_bridges::ComponentConfig) -> bool {
+    component.secret.as_ref().is_some_and(|it| it.0 == *SECRET)
+}
+
+/// Declares each such bridge as a component, with a listener on loopback unless there is one.
+pub(super) fn connect_locally(Settings { bridges, components, hosts, .. }: &mut Settings) {
+    for component in bridges.components().filter(|it| it.server.is_none()) {
+        if components.listen.is_empty() {
+            components.listen.push((Ipv4Addr::LOCALHOST, 5275).into());
+        }
+        let listener = components.listen[0];
+        let address = if listener.ip().is_unspecified() {
+            SocketAddr::from((Ipv4Addr::LOCALHOST, listener.port()))
+        } else {
+            listener
+        };
+        component.server = Some(format!("tcp://{address}"));
+        component.host.get_or_insert_with(|| hosts[0].domain.clone());
+        match components.external.iter().find(|it| it.domain.eq_ignore_ascii_case(&component.domain)) {
+            Some(declared) => {
+                (component.secret, component.secret_file) =
+                    (declared.secret.clone().map(Hidden), declared.secret_file.clone())
+            }
+            None => {
+                (component.secret, component.secret_file) = (Some(Hidden(SECRET.clone())), None);
+                components.external.push(External {
+                    domain: component.domain.clone(),
+                    secret: Some(SECRET.clone()),
+                    ..External::default()
+                });
+            }
+        }
+    }
+}

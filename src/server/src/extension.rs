@@ -1,0 +1,123 @@
+//! Extensions that are compiled into a binary of their own. `src/example-extension` is a complete one.
+
+use std::process::ExitCode;
+use std::sync::{Arc, OnceLock};
+
+pub use async_trait::async_trait;
+pub use mimalloc::MiMalloc;
+use serde::de::DeserializeOwned;
+use vesta_admin::registry::Registry as Commands;
+use vesta_engine::Host;
+use vesta_engine::module::Module;
+pub use {prometheus_client, vesta_admin as admin, vesta_engine as engine, vesta_xmpp as xmpp};
+
+use crate::command::Command;
+use crate::config::{ConfigError, Settings};
+
+/// The registry of a process's metrics.
+pub type Metrics = prometheus_client::registry::Registry;
+
+/// A module with its configuration, commands and metrics. All nodes of a cluster must run the same binary.
+pub trait Extension: Send + Sync + 'static {
+    /// Its configuration is the table `[extensions.NAME]`.
+    const NAME: &'static str;
+
+    /// That table. A missing table is read as an empty one.
+    type Config: DeserializeOwned;
+
+    /// The module of one virtual host. It is made again when run-time settings change, so lasting state belongs in `self`.
+    fn module(&self, config: Self::Config, host: &Host) -> Arc<dyn Module>;
+
+    /// Adds commands to `vesta ctl`, the REST API and the console.
+    fn commands(&self, _commands: &mut Commands) {}
+
+    /// Adds metrics to the routers' `/metrics`.
+    fn metrics(&self, _metrics: &mut Metrics) {}
+}
+
+/// [`Extension`] without its associated items.
+trait Installed: Send + Sync {
+    fn name(&self) -> &'static str;
+    /// Reads the configuration, and makes the module if there is a host.
+    fn load(&self, settings: &Settings, host: Option<&Host>) -> Result<Option<Arc<dyn Module>>, ConfigError>;
+    fn add_commands(&self, commands: &mut Commands);
+    fn add_metrics(&self, metrics: &mut Metrics);
+}
+
+impl<E: Extension> Installed for E {
+    fn name(&self) -> &'static str {
+        E::NAME
+    }
+
+    fn load(&self, settings: &Settings, host: Option<&Host>) -> Result<Option<Arc<dyn Module>>, ConfigError> {
+        let table = settings.extensions.get(E::NAME).cloned().unwrap_or_else(|| toml::Table::new().into());
+        let invalid = |error: toml::de::Error| ConfigError::Value {
+            origin: format!("extensions.{}", E::NAME),
+            reason: error.to_string(),
+        };
+        let config = table.try_into().map_err(invalid)?;
+        Ok(host.map(|host| self.module(config, host)))
+    }
+
+    fn add_commands(&self, commands: &mut Commands) {
+        self.commands(commands);
+    }
+
+    fn add_metrics(&self, metrics: &mut Metrics) {
+        self.metrics(metrics);
+    }
+}
+
+static INSTALLED: OnceLock<Vec<Box<dyn Installed>>> = OnceLock::new();
+
+fn installed() -> &'static [Box<dyn Installed>] {
+    INSTALLED.get().map_or(&[], Vec::as_slice)
+}
+
+/// The whole command line of `vesta`, with extensions.
+#[derive(Default)]
+pub struct Builder(Vec<Box<dyn Installed>>);
+
+impl Builder {
+    /// Adds an extension. Its hooks run after those of the built-in modules that have the same order.
+    #[must_use]
+    pub fn with(mut self, extension: impl Extension) -> Self {
+        self.0.push(Box::new(extension));
+        self
+    }
+
+    /// Runs the command that the process's arguments name. Call it once, from `main`.
+    pub fn run(self) -> ExitCode {
+        if INSTALLED.set(self.0).is_err() || rustls::crypto::aws_lc_rs::default_provider().install_default().is_err() {
+            eprintln!("vesta: the server, or a TLS provider, was set up twice in this process");
+            return ExitCode::FAILURE;
+        }
+        vesta_admin::registry::extend(|commands| installed().iter().for_each(|it| it.add_commands(commands)));
+        match Command::run_from_arguments() {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(failure) => {
+                eprintln!("vesta: {failure}");
+                failure.exit_code()
+            }
+        }
+    }
+}
+
+/// Checks the table `[extensions]`.
+pub(crate) fn check(settings: &Settings) -> Result<(), ConfigError> {
+    if let Some(name) = settings.extensions.keys().find(|name| installed().iter().all(|it| it.name() != *name)) {
+        return Err(ConfigError::Invalid {
+            key: "extensions",
+            reason: format!("this binary has no extension {name:?}"),
+        });
+    }
+    installed().iter().try_for_each(|it| it.load(settings, None).map(drop))
+}
+
+pub(crate) fn modules(settings: &Settings, host: &Host) -> Result<Vec<Arc<dyn Module>>, ConfigError> {
+    installed().iter().filter_map(|it| it.load(settings, Some(host)).transpose()).collect()
+}
+
+pub(crate) fn register_metrics(metrics: &mut Metrics) {
+    installed().iter().for_each(|it| it.add_metrics(metrics));
+}

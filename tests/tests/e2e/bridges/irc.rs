@@ -1,0 +1,202 @@
+//! IRC.
+
+use std::net::SocketAddr;
+
+use tokio::net::TcpStream;
+use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
+use vesta_tests::pki::Ca;
+use vesta_tests::process::{Place, Process, system_program};
+use vesta_tests::raw::Raw;
+use vesta_tests::{http, run, until};
+
+use super::{ROOM, connected, groupchat, launch_system, open_directory, server_and_bridge, start_bridge, state, write};
+use crate::federation::user::{User, xml};
+use crate::plugins::{ctl, online};
+
+async fn irc_user(address: SocketAddr, nick: &str) -> Raw<TcpStream> {
+    let mut irc = Raw::connect(address).await;
+    irc.send(format!("NICK {nick}\r\nUSER {nick} 0 * :{nick}\r\n")).await;
+    irc.read_to(" 001 ").await;
+    irc.send("JOIN #Cell\r\n").await;
+    irc.read_to(" 366 ").await;
+    irc
+}
+
+#[test]
+fn a_room_and_a_channel_share_everything_and_recover_from_restarts() {
+    run(async {
+        let (directory, plain, tls) = (open_directory(), free_address(None), free_address(None));
+        let (path, ca) = (directory.path(), Ca::new(directory.path(), "ca"));
+        ca.issue_for_loopback(path);
+        let config = format!(
+            "[Global]\nName = irc.example\nInfo = test\nListen = 127.0.0.1\nPorts = {}\nMotdPhrase = hello\n[Limits]\nMaxPenaltyTime = 0\n\
+             [Options]\nDNS = no\nIdent = no\nPAM = no\n[SSL]\nCertFile = {2}/server.pem\nKeyFile = {2}/server.key\nPorts = {}\n",
+            plain.port(),
+            tls.port(),
+            path.display()
+        );
+        let arguments = ["--nodaemon", "--config", &write(path, "ngircd.conf", &config)];
+        let mut ngircd = launch_system("ngircd", &arguments, path, tls).await;
+        let options = format!(
+            "components.listen = ['{}']\n[[bridges.irc]]\ncomponent.domain = 'irc.{DOMAIN}'\nurl = 'ircs://{tls}'\nca_file = {:?}\n\
+             line_interval = '20ms'\nlinks = [{{ room = '{ROOM}', channel = '#cell' }}]",
+            free_address(None),
+            ca.file
+        );
+        let mut single = Single::start_with(&Options::with_overrides(&options)).await;
+        state(&single.access, "the missing room to be reported", |it| {
+            it["description"].as_str().is_some_and(|it| it.contains("cannot join the room"))
+        })
+        .await;
+        ctl(&single.access, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
+        connected(&single.access).await;
+        let ([mut romeo], mut friar) = (online(&single.access, ["romeo"]).await, irc_user(plain, "Friar").await);
+        romeo.enter(ROOM, "romeo").await;
+        friar.read_to("* romeo has joined").await;
+        let from_friar = format!("from='{ROOM}/Friar'");
+        romeo.expect(&["<presence", &from_friar]).await;
+
+        friar.send(b"PRIVMSG #cell :\x0304caf\xe9 <&\x07\r\nPRIVMSG #cell :\x01ACTION prays\x01\r\nTOPIC #cell :Herbs\r\nPRIVMSG xmpp :romeo: psst\r\n").await;
+        romeo.expect(&[&from_friar, ">café &lt;&amp;<"]).await;
+        romeo.expect(&[&from_friar, ">/me prays<"]).await;
+        romeo.expect(&["<subject>Herbs<"]).await;
+        romeo.expect(&[&from_friar, "type='chat'", ">psst<"]).await;
+
+        romeo.send(groupchat("1", &format!("<body>one&#13;QUIT :bye&#10;{}end</body>", "é".repeat(500))));
+        romeo.send(groupchat("2", "<body>/me sighs</body>"));
+        romeo.send(groupchat("3", "<subject>Love&#10;KICK #cell Friar</subject>"));
+        romeo.send(format!("<message to='{ROOM}/Friar' type='chat'><body>a secret</body></message>"));
+        let text = friar.read_to("<romeo> a secret\r\n").await;
+        for part in [
+            ":<romeo> one\r\n",
+            ":<romeo> QUIT :bye\r\n",
+            "end\r\n",
+            ":\u{1}ACTION <romeo> sighs\u{1}",
+            ":Love KICK #cell Friar\r\n",
+            "PRIVMSG Friar :",
+        ] {
+            assert!(text.contains(part), "{part} in {text}");
+        }
+        assert!(
+            text.matches('é').count() == 500 && text.lines().all(|it| it.len() <= 510) && !text.contains("prays"),
+            "{text}"
+        );
+        friar.send("NICK Laurence\r\n").await;
+        romeo.expect(&[&from_friar, "type='unavailable'"]).await;
+        romeo.expect(&["<presence", &format!("from='{ROOM}/Laurence'")]).await;
+
+        ngircd.kill().await;
+        romeo.expect(&[&format!("from='{ROOM}/Laurence'"), "type='unavailable'"]).await;
+        state(&single.access, "the outage to be reported", |it| it["status"] == "failing").await;
+        let _ngircd = launch_system("ngircd", &arguments, path, tls).await;
+        let mut namesake = irc_user(plain, "romeo").await;
+        romeo.expect(&["<presence", &format!("from='{ROOM}/romeo|irc'")]).await;
+        assert_eq!(romeo.unread.iter().filter(|it| xml(it).contains("sighs")).count(), 1);
+
+        single.process.kill().await;
+        single.restart().await;
+        let mut romeo = User::online(single.access.client(&romeo.bare, 0)).await;
+        romeo.enter(ROOM, "montague").await;
+        romeo.expect(&["<presence", &format!("from='{ROOM}/romeo'")]).await;
+        namesake.send("PRIVMSG #cell :again\r\nPART #cell\r\n").await;
+        romeo.expect(&[">again<"]).await;
+        romeo.expect(&[&format!("from='{ROOM}/romeo'"), "type='unavailable'"]).await;
+        assert_eq!(
+            http::metric(single.http, &format!("vesta_bridge_connected{{bridge=\"irc.{DOMAIN}\",side=\"remote\"}}"))
+                .await,
+            Some(1)
+        );
+    });
+}
+
+#[test]
+#[ignore = "needs InspIRCd and Atheme: tests/run --full bridges"]
+fn the_bridge_logs_in_with_sasl() {
+    run(async {
+        let (directory, clients, link) = (open_directory(), free_address(None), free_address(None));
+        let (path, link_port) = (directory.path(), link.port());
+        let modules = ["cap", "sasl", "services_account", "spanningtree"]
+            .map(|name| format!("<module name=\"{name}\">\n"))
+            .concat();
+        let config = format!(
+            "<server name=\"irc.example\" description=\"test\" id=\"001\" network=\"test\">\n<admin name=\"a\" nick=\"a\" email=\"a@example\">\n\
+             <bind address=\"127.0.0.1\" port=\"{}\" type=\"clients\">\n<bind address=\"127.0.0.1\" port=\"{link_port}\" type=\"servers\">\n\
+             <connect allow=\"*\" resolvehostnames=\"no\" useident=\"no\" localmax=\"20\" globalmax=\"20\">\n{modules}\
+             <link name=\"services.example\" ipaddr=\"127.0.0.1\" port=\"{link_port}\" allowmask=\"127.0.0.0/8\" sendpass=\"link\" recvpass=\"link\">\n\
+             <uline server=\"services.example\">\n<sasl target=\"services.example\" requiressl=\"no\">\n",
+            clients.port()
+        );
+        let arguments =
+            ["--nofork", "--nopid", "--runasroot", "--nolog", "--config", &write(path, "inspircd.conf", &config)];
+        let _inspircd = launch_system("inspircd", &arguments, path, clients).await;
+        let modules = [
+            "protocol/inspircd",
+            "backend/opensex",
+            "crypto/pbkdf2v2",
+            "nickserv/main",
+            "nickserv/register",
+            "saslserv/main",
+            "saslserv/plain",
+        ];
+        let config = format!(
+            "{}serverinfo {{ name = \"services.example\"; desc = \"test\"; numeric = \"00A\"; recontime = 10; netname = \"test\"; adminname = \"a\"; \
+             adminemail = \"a@example.com\"; registeremail = \"a@example.com\"; auth = none; casemapping = rfc1459; }};\n\
+             uplink \"irc.example\" {{ host = \"127.0.0.1\"; port = {link_port}; password = \"link\"; }};\n\
+             nickserv {{ nick = \"NickServ\"; user = \"n\"; host = \"services.example\"; real = \"n\"; }};\n\
+             saslserv {{ nick = \"SaslServ\"; user = \"s\"; host = \"services.example\"; real = \"s\"; }};\n",
+            modules.map(|name| format!("loadmodule \"modules/{name}\";\n")).concat()
+        );
+        let (config, data, pid, log) = (
+            write(path, "atheme.conf", &config),
+            path.display().to_string(),
+            write(path, "pid", ""),
+            write(path, "services.log", ""),
+        );
+        write(path, "services.db", "DBV 12\n");
+        let atheme = system_program("atheme-services").display().to_string();
+        let arguments = [
+            "--user",
+            "--map-user=1000",
+            "--map-group=1000",
+            &atheme,
+            "-n",
+            "-c",
+            &config,
+            "-D",
+            &data,
+            "-p",
+            &pid,
+            "-l",
+            &log,
+        ];
+        let _atheme = Process::start_program(
+            "atheme",
+            &system_program("unshare"),
+            &arguments,
+            &path.join("atheme.log"),
+            &Place::default(),
+        );
+        let mut owner = irc_user(clients, "relay").await;
+        Box::pin(until("the services", async || {
+            owner.send("ISON NickServ\r\nPING :asked\r\n").await;
+            owner.read_to(":asked").await.contains(":NickServ").then_some(())
+        }))
+        .await;
+        owner.send("PRIVMSG NickServ :REGISTER sesame-1234 a@example.com\r\n").await;
+        owner.read_to("registered").await;
+
+        let (single, file) =
+            server_and_bridge("irc", &format!("url = 'irc://{clients}'\naccount = 'relay'\npassword = 'wrong'")).await;
+        let mut bridge = start_bridge("irc", &file);
+        state(&single.access, "the refusal", |it| {
+            it["description"].as_str().is_some_and(|it| it.contains("the login is refused"))
+        })
+        .await;
+        bridge.kill().await;
+        std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("wrong", "sesame-1234")).unwrap();
+        let _bridge = start_bridge("irc", &file);
+        connected(&single.access).await;
+        owner.send("WHOIS xmpp\r\n").await;
+        assert!(owner.read_to(" 318 ").await.contains("xmpp relay :is logged in as"));
+    });
+}

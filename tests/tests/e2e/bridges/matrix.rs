@@ -1,0 +1,267 @@
+//! Matrix.
+
+use reqwest::Method;
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use vesta_tests::deployment::free_address;
+use vesta_tests::process::{run_program, vesta};
+use vesta_tests::{http, run, until};
+use vesta_xmpp::{Element, ns};
+
+use super::{ROOM, connected, groupchat, launch, open_directory, server_and_bridge, start_bridge, state, write};
+use crate::federation::user::{User, xml};
+use crate::plugins::online;
+
+const PICTURE: &[u8] = b"\x89PNG and so on";
+
+/// A Matrix user.
+struct Member {
+    base: String,
+    token: String,
+    room: String,
+}
+
+impl Member {
+    async fn request(&self, method: Method, path: &str, body: Vec<u8>) -> Vec<u8> {
+        let request = reqwest::Client::builder()
+            .no_proxy()
+            .build()
+            .expect("a client")
+            .request(method, format!("{}/_matrix/{path}", self.base));
+        let request = if self.token.is_empty() { request } else { request.bearer_auth(&self.token) };
+        let response = request.header("content-type", "image/png").body(body).send().await.expect("Synapse runs");
+        let (status, body) = (response.status(), response.bytes().await.expect("a body").to_vec());
+        assert!(status.is_success(), "{path}: {}", String::from_utf8_lossy(&body));
+        body
+    }
+
+    async fn call(&self, method: Method, path: &str, body: Value) -> Value {
+        serde_json::from_slice(&self.request(method, &format!("client/v3/{path}"), body.to_string().into()).await)
+            .expect("JSON")
+    }
+
+    async fn send(&self, kind: &str, content: Value) -> String {
+        let sent = self.call(Method::POST, &format!("rooms/{}/{kind}", self.room), content).await;
+        sent["event_id"].as_str().expect("an id").to_owned()
+    }
+
+    async fn events(&self) -> Vec<Value> {
+        serde_json::from_value(self.call(Method::GET, &format!("rooms/{}/messages?dir=b&limit=200", self.room), Value::Null).await["chunk"].take()).expect("a list")
+    }
+
+    /// The newest event whose JSON contains all these parts.
+    async fn expect(&self, parts: &[&str]) -> Value {
+        until(&format!("{parts:?}"), async || {
+            self.events().await.into_iter().find(|it| parts.iter().all(|part| it.to_string().contains(part)))
+        })
+        .await
+    }
+}
+
+fn stanza_id(message: &Element) -> &str {
+    message.child(ns::STANZA_ID, "stanza-id").and_then(|it| it.attribute("id")).expect("the room's id")
+}
+
+#[test]
+#[ignore = "needs Synapse: tests/run --full bridges"]
+fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
+    run(async {
+        let (directory, homeserver, listen) = (open_directory(), free_address(None), free_address(None));
+        let keys = format!(
+            "url = 'http://{homeserver}'\nserver_name = 'matrix.test'\ntoken = 'sixteen bytes or more'\nlisten = '{listen}'\nprivate_ranges = ['127.0.0.1']\n\
+             links = [{{ room = '{ROOM}', matrix = '#garden:matrix.test' }}]"
+        );
+        let ((mut single, file), path) = (server_and_bridge("matrix", &keys).await, directory.path());
+        let registration = write(
+            path,
+            "bridge.yaml",
+            &vesta(&["bridge", "matrix", "--config", &file, "--registration"], "").await.success(),
+        );
+        let fast = json!({ "per_second": 1000, "burst_count": 1000 });
+        let config = json!({
+            "server_name": "matrix.test", "report_stats": false, "trusted_key_servers": [], "federation_domain_whitelist": [], "macaroon_secret_key": "test",
+            "listeners": [{ "port": homeserver.port(), "bind_addresses": ["127.0.0.1"], "type": "http", "resources": [{ "names": ["client"] }] }],
+            "database": { "name": "sqlite3", "args": { "database": path.join("synapse.db") } }, "media_store_path": path.join("media"),
+            "signing_key": "ed25519 a AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA", "app_service_config_files": [registration],
+            "enable_registration": true, "enable_registration_without_verification": true, "rc_message": fast,
+        });
+        let python = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/plugins/install"), &["synapse"]).await;
+        let arguments = ["-m", "synapse.app.homeserver", "-c", &write(path, "synapse.yaml", &config.to_string())];
+        let mut synapse = launch(python.trim().as_ref(), &arguments, path, homeserver).await;
+        let mut juliet = Member { base: format!("http://{homeserver}"), token: String::new(), room: String::new() };
+        let account = juliet
+            .call(
+                Method::POST,
+                "register",
+                json!({ "username": "juliet", "password": "x", "auth": { "type": "m.login.dummy" } }),
+            )
+            .await;
+        juliet.token = account["access_token"].as_str().unwrap().into();
+        juliet
+            .call(Method::PUT, "profile/@juliet:matrix.test/displayname", json!({ "displayname": "Juliet C." }))
+            .await;
+        juliet.room = juliet
+            .call(Method::POST, "createRoom", json!({ "room_alias_name": "garden", "preset": "private_chat" }))
+            .await["room_id"]
+            .as_str()
+            .unwrap()
+            .into();
+        let _bridge = start_bridge("matrix", &file);
+        state(&single.access, "the advice", |it| {
+            it["description"].as_str().is_some_and(|it| it.contains("Invite @_xmpp_bridge:matrix.test"))
+        })
+        .await;
+        juliet
+            .call(
+                Method::POST,
+                &format!("rooms/{}/invite", juliet.room),
+                json!({ "user_id": "@_xmpp_bridge:matrix.test" }),
+            )
+            .await;
+        connected(&single.access).await;
+        let [mut romeo] = online(&single.access, ["romeo"]).await;
+        romeo.enter(ROOM, "Romeo").await;
+
+        // From XMPP.
+        romeo.send(groupchat("m1", "<body>But soft</body>"));
+        let (own, event) = (romeo.expect(&["id='m1'"]).await, juliet.expect(&["But soft", "@_xmpp_romeo_"]).await);
+        let event = event["event_id"].as_str().unwrap();
+        juliet.expect(&["m.room.member", "\"displayname\":\"Romeo\"", "\"join\""]).await;
+        romeo.send(groupchat("m2", "<body>But, soft!</body><replace xmlns='urn:xmpp:message-correct:0' id='m1'/>"));
+        juliet.expect(&["m.replace", "\"m.new_content\"", "But, soft!", event]).await;
+
+        // From Matrix.
+        let reply = json!({ "msgtype": "m.text", "body": "Ay <me>\u{1}", "m.relates_to": { "m.in_reply_to": { "event_id": event } } });
+        let said = juliet.send("send/m.room.message", reply).await;
+        let theirs = romeo
+            .expect(&[
+                &format!("from='{ROOM}/Juliet C.'"),
+                "Ay &lt;me",
+                &format!("<reply xmlns='urn:xmpp:reply:0' id='{}'", stanza_id(&own)),
+            ])
+            .await;
+        let edit = json!({ "msgtype": "m.text", "body": "* O", "m.new_content": { "msgtype": "m.text", "body": "O" }, "m.relates_to": { "rel_type": "m.replace", "event_id": said } });
+        juliet.send("send/m.room.message", edit).await;
+        romeo.expect(&[">O<", &format!("<replace xmlns='urn:xmpp:message-correct:0' id='{said}'")]).await;
+        let reaction = juliet
+            .send(
+                "send/m.reaction",
+                json!({ "m.relates_to": { "rel_type": "m.annotation", "event_id": event, "key": "🌹" } }),
+            )
+            .await;
+        romeo.expect(&["<reaction>🌹<", stanza_id(&own)]).await;
+        juliet.send(&format!("redact/{reaction}"), json!({})).await;
+        romeo.expect(&[&format!("<reactions xmlns='urn:xmpp:reactions:0' id='{}'/>", stanza_id(&own))]).await;
+
+        let quoted =
+            "<fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='0' end='4'/></fallback>";
+        romeo.send(groupchat(
+            "m3",
+            &format!(
+                "<body>&gt; O\nShe speaks</body><reply xmlns='urn:xmpp:reply:0' id='{}'/>{quoted}",
+                stanza_id(&theirs)
+            ),
+        ));
+        juliet.expect(&["\"body\":\"She speaks\"", "m.in_reply_to", &said]).await;
+        romeo.send(groupchat(
+            "m4",
+            &format!(
+                "<reactions xmlns='urn:xmpp:reactions:0' id='{}'><reaction>🌙</reaction></reactions>",
+                stanza_id(&theirs)
+            ),
+        ));
+        juliet.expect(&["m.annotation", "🌙", &said]).await;
+        romeo.send(groupchat(
+            "m5",
+            &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'/><body>retracted</body>", stanza_id(&own)),
+        ));
+        juliet.expect(&["\"type\":\"m.room.redaction\"", event]).await;
+        juliet.send(&format!("redact/{said}"), json!({})).await;
+        romeo
+            .expect(&["Juliet C.", &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'", stanza_id(&theirs))])
+            .await;
+
+        // Files.
+        let uploaded: Value =
+            serde_json::from_slice(&juliet.request(Method::POST, "media/v3/upload", b"a picture".into()).await)
+                .unwrap();
+        juliet
+            .send(
+                "send/m.room.message",
+                json!({ "msgtype": "m.image", "body": "../a b.png", "url": uploaded["content_uri"] }),
+            )
+            .await;
+        let link = romeo.expect(&["jabber:x:oob", "a%20b.png"]).await.child(ns::CLIENT, "body").unwrap().text();
+        let link = link.strip_prefix(&format!("http://{listen}")).unwrap();
+        assert!(
+            http::get(listen, link).await.is_some_and(|(status, body)| status == 200 && body.contains("a picture"))
+        );
+        assert_eq!(http::get(listen, &link.replace("/media/", "/media/0")).await.unwrap().0, 404);
+        let files = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/rose.png", files.local_addr().unwrap());
+        romeo.send(groupchat("m6", &format!("<body>{url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>")));
+        let (mut download, _) = files.accept().await.unwrap();
+        assert!(download.read(&mut [0; 1024]).await.unwrap() > 0);
+        download
+            .write_all(
+                &[format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", PICTURE.len()).as_bytes(), PICTURE].concat(),
+            )
+            .await
+            .unwrap();
+        let image = juliet.expect(&["m.image", "rose.png"]).await;
+        assert_eq!(
+            juliet
+                .request(
+                    Method::GET,
+                    &image["content"]["url"].as_str().unwrap().replace("mxc://", "client/v1/media/download/"),
+                    Vec::new()
+                )
+                .await,
+            PICTURE
+        );
+        let forged = reqwest::Client::builder()
+            .no_proxy()
+            .build()
+            .unwrap()
+            .put(format!("http://{listen}/_matrix/app/v1/transactions/1"))
+            .bearer_auth("guess");
+        assert_eq!(forged.body("{}").send().await.unwrap().status(), 403);
+
+        // Restarts.
+        synapse.kill().await;
+        romeo.send(groupchat("m7", "<body>while Synapse is away</body>"));
+        state(&single.access, "the outage", |it| it["status"] == "failing").await;
+        let _synapse = launch(python.trim().as_ref(), &arguments, path, homeserver).await;
+        juliet.expect(&["while Synapse is away"]).await;
+        assert_eq!(romeo.unread.iter().filter(|it| xml(it).contains("She speaks")).count(), 1);
+        single.process.kill().await;
+        juliet.send("send/m.room.message", json!({ "msgtype": "m.emote", "body": "waits for Vesta" })).await;
+        single.restart().await;
+        let mut romeo = User::online(single.access.client(&romeo.bare, 0)).await;
+        romeo.enter(ROOM, "Romeo").await;
+        romeo.send(groupchat("m8", "<body>back</body>"));
+        romeo.expect(&[">/me waits for Vesta<"]).await;
+        juliet.expect(&["\"body\":\"back\""]).await;
+        for text in ["while Synapse is away", "waits for Vesta", "She speaks"] {
+            assert_eq!(
+                juliet.events().await.iter().filter(|it| it["content"].to_string().contains(text)).count(),
+                1,
+                "{text}"
+            );
+        }
+
+        juliet
+            .call(
+                Method::PUT,
+                &format!("rooms/{}/state/m.room.encryption", juliet.room),
+                json!({ "algorithm": "m.megolm.v1.aes-sha2" }),
+            )
+            .await;
+        romeo.expect(&["end-to-end encrypted"]).await;
+        juliet.expect(&["m.notice", "end-to-end encrypted"]).await;
+        state(&single.access, "the refusal", |it| {
+            it["description"].as_str().is_some_and(|it| it.contains("encrypted"))
+        })
+        .await;
+    });
+}

@@ -1,0 +1,84 @@
+//! The bridges, against real IRC servers, Mosquitto and Synapse.
+
+mod irc;
+mod matrix;
+mod mqtt;
+
+use std::net::SocketAddr;
+use std::path::Path;
+
+use serde_json::Value;
+use vesta_tests::deployment::{Access, DOMAIN, Options, Single, free_address};
+use vesta_tests::process::{Place, Process, system_program};
+use vesta_tests::until;
+
+use crate::login::json;
+use crate::plugins::ctl;
+
+const ROOM: &str = "garden@rooms.vesta.example";
+
+fn write(directory: &Path, name: &str, text: &str) -> String {
+    std::fs::write(directory.join(name), text).expect("a writable directory");
+    directory.join(name).display().to_string()
+}
+
+/// A directory that servers can read after they have given up root.
+fn open_directory() -> tempfile::TempDir {
+    let directory = tempfile::tempdir().expect("a directory");
+    std::fs::set_permissions(directory.path(), std::os::unix::fs::PermissionsExt::from_mode(0o777))
+        .expect("it is ours");
+    directory
+}
+
+async fn launch(program: &Path, arguments: &[&str], directory: &Path, listens: SocketAddr) -> Process {
+    let name = program.file_name().and_then(|it| it.to_str()).expect("a plain name");
+    let mut process =
+        Process::start_program(name, program, arguments, &directory.join(format!("{name}.log")), &Place::default());
+    until(name, async || {
+        assert!(process.runs(), "{}", process.log());
+        tokio::net::TcpStream::connect(listens).await.ok()
+    })
+    .await;
+    process
+}
+
+async fn launch_system(program: &str, arguments: &[&str], directory: &Path, listens: SocketAddr) -> Process {
+    launch(&system_program(program), arguments, directory, listens).await
+}
+
+/// The only bridge's row in the console, once it satisfies `holds`.
+async fn state(access: &Access, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
+    until(what, async || Some(json(access, "bridge list").await["items"][0].clone()).filter(&holds)).await
+}
+
+async fn connected(access: &Access) {
+    state(access, "the bridge to connect", |it| it["status"] == "connected").await;
+}
+
+/// A server with the room, and a bridge in a process of its own. `keys` are those of its table.
+async fn server_and_bridge(protocol: &str, keys: &str) -> (Single, String) {
+    let (listen, domain) = (free_address(None), format!("{protocol}.{DOMAIN}"));
+    let options = format!(
+        "modules.muc.limits.messages_per_minute = 30000\n[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{domain}'\nsecret = 'hush'"
+    );
+    let single = Single::start_with(&Options::with_overrides(&options)).await;
+    ctl(&single.access, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
+    let table = format!(
+        "[[bridges.{protocol}]]\ncomponent = {{ domain = '{domain}', server = 'tcp://{listen}', secret = 'hush' }}\n{keys}"
+    );
+    let file = write(single.directory(), "bridge.toml", &table);
+    (single, file)
+}
+
+fn start_bridge(protocol: &str, file: &str) -> Process {
+    Process::start(
+        "bridge",
+        &["bridge", protocol, "--config", file],
+        &Path::new(file).with_extension("log"),
+        &Place::default(),
+    )
+}
+
+fn groupchat(id: &str, content: &str) -> String {
+    format!("<message to='{ROOM}' type='groupchat' id='{id}'>{content}</message>")
+}

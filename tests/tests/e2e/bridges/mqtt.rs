@@ -1,0 +1,214 @@
+//! MQTT.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use tempfile::TempDir;
+use vesta_tests::deployment::{Access, DOMAIN, free_address};
+use vesta_tests::pki::Ca;
+use vesta_tests::process::{Place, Process, run_program, system_program};
+use vesta_tests::run;
+
+use super::{ROOM, connected, groupchat, launch_system, open_directory, server_and_bridge, start_bridge, state, write};
+use crate::federation::user::{User, xml};
+use crate::plugins::{ctl, online};
+use crate::verona::address;
+
+const PUBSUB: &str = "pubsub.vesta.example";
+
+struct Broker {
+    process: Option<Process>,
+    directory: TempDir,
+    plain: SocketAddr,
+    /// The bridge's keys for the TLS listener.
+    keys: String,
+}
+
+impl Broker {
+    async fn start() -> Self {
+        let (directory, plain, tls) = (open_directory(), free_address(None), free_address(None));
+        let (path, ca) = (directory.path().display(), Ca::new(directory.path(), "ca"));
+        ca.issue_for_loopback(directory.path());
+        let config = format!(
+            "allow_anonymous true\npersistence true\npersistence_location {path}/\nmax_queued_messages 0\nlistener {} 127.0.0.1\n\
+             listener {} 127.0.0.1\ncertfile {path}/server.pem\nkeyfile {path}/server.key\n",
+            plain.port(),
+            tls.port()
+        );
+        write(directory.path(), "mosquitto.conf", &config);
+        let mut broker =
+            Self { process: None, keys: format!("url = 'mqtts://{tls}'\nca_file = {:?}\n", ca.file), directory, plain };
+        broker.resume().await;
+        broker
+    }
+
+    async fn resume(&mut self) {
+        let config = self.directory.path().join("mosquitto.conf").display().to_string();
+        self.process = Some(launch_system("mosquitto", &["-c", &config], self.directory.path(), self.plain).await);
+    }
+
+    async fn stop(&mut self) {
+        self.process.take().expect("it runs").terminate().await;
+    }
+
+    /// Runs `mosquitto_pub` with QoS 1, behind a shell command that may feed it.
+    async fn publish(&self, input: &str, arguments: &str) {
+        run_program(
+            "sh",
+            &["-c", &format!("{input} mosquitto_pub -h 127.0.0.1 -p {} -q 1 {arguments}", self.plain.port())],
+        )
+        .await;
+    }
+
+    /// A subscriber with a persistent session, whose log has a line for each message.
+    async fn subscribe(&self, name: &str, arguments: &str) -> Process {
+        let arguments =
+            format!("-oL mosquitto_sub -h 127.0.0.1 -p {} -d -v -q 1 -c -i {name} {arguments}", self.plain.port());
+        let log = self.directory.path().join(format!("{name}.log"));
+        let mut process = Process::start_program(
+            name,
+            &system_program("stdbuf"),
+            &Vec::from_iter(arguments.split(' ')),
+            &log,
+            &Place::default(),
+        );
+        process.logs("SUBACK").await;
+        process
+    }
+}
+
+async fn create_node(access: &Access) {
+    ctl(access, &format!("pubsub create {PUBSUB} home max_items=10000 publish_model=open")).await;
+}
+
+fn pubsub(request: &str) -> String {
+    format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{request}</pubsub>")
+}
+
+async fn topics_map_both_ways(version: &str) {
+    let (broker, romeo_address) = (Broker::start().await, address("romeo"));
+    let routes = format!(
+        "{{ subscribe = 'home/#', publish = 'home', node = '{PUBSUB}/home' }}, {{ subscribe = 'talk/+', publish = 'talk/xmpp', room = '{ROOM}' }}, \
+         {{ subscribe = 'alarm/#', publish = 'orders', chat = ['{romeo_address}'], qos = 0 }}, {{ subscribe = 'status/+', presence = ['{romeo_address}'] }}"
+    );
+    let (single, file) = server_and_bridge(
+        "mqtt",
+        &format!("{}version = '{version}'\nstatus_topic = 'bridge'\nroutes = [{routes}]", broker.keys),
+    )
+    .await;
+    create_node(&single.access).await;
+    let [mut romeo, mut tybalt] = online(&single.access, ["romeo", "tybalt"]).await;
+    let to_service = format!("type='set' to='{PUBSUB}'");
+    romeo.ask(&to_service, &pubsub(&format!("<subscribe node='home' jid='{}'/>", romeo.full))).await;
+    romeo.enter(ROOM, "romeo").await;
+    broker.publish("", "-r -t home/hall -m 19").await;
+    broker.publish("", "-r -t talk/old -m stale").await;
+    let (mut watcher, mut bridge) = (
+        broker.subscribe("watcher", "-t talk/xmpp -t orders -t home/lamp -t bridge").await,
+        start_bridge("mqtt", &file),
+    );
+    romeo.expect(&["<item id='home/hall'", ">19<"]).await;
+    romeo.expect(&["<presence", &format!("from='{ROOM}/mqtt'")]).await;
+    connected(&single.access).await;
+
+    romeo.send(groupchat("1", "<body>good night</body>"));
+    watcher.logs("talk/xmpp good night").await;
+    romeo.ask(&to_service, &pubsub("<publish node='home'><item><message xmlns='urn:vesta:mqtt' topic='home/lamp'>on</message></item></publish>")).await;
+    watcher.logs("home/lamp on").await;
+    broker.subscribe("late", "-t home/lamp").await.logs("home/lamp on").await;
+
+    broker.publish("head -c 3000000 /dev/zero |", "-t home/huge -s").await;
+    broker.publish(r"printf '\377\000<' |", "-t home/camera -s").await;
+    romeo.expect(&["topic='home/camera'", "encoding='base64'", ">/wA8<"]).await;
+    broker.publish("", "-r -n -t home/hall").await;
+    romeo.expect(&["<retract id='home/hall'"]).await;
+    broker.publish("", "-t talk/Owl -m '<hoot>'").await;
+    romeo.expect(&[&format!("from='{ROOM}/talk/Owl'"), "&lt;hoot"]).await;
+    broker.publish("", "-t alarm/fire -m run").await;
+    let alarm = romeo.expect(&[&format!("from='alarm+fire@mqtt.{DOMAIN}"), ">run<"]).await;
+    tybalt.chat(alarm.attribute("from").expect("a sender"), "burn");
+    tybalt.expect(&["<forbidden"]).await;
+    romeo.chat(alarm.attribute("from").expect("a sender"), "extinguish");
+    watcher.logs("orders extinguish").await;
+
+    let (mut device, door) = (
+        broker.subscribe("door", "-t x --will-topic status/door --will-payload offline").await,
+        format!("status+door@mqtt.{DOMAIN}"),
+    );
+    broker.publish("", "-t status/door -m online").await;
+    romeo.expect(&["<presence", &door, "<status>online<"]).await;
+    romeo.send(format!("<presence type='subscribe' to='{door}'/>"));
+    romeo.expect(&[&door, "type='subscribed'"]).await;
+    device.kill().await;
+    romeo.expect(&[&door, "type='unavailable'"]).await;
+
+    let count = |text| romeo.unread.iter().filter(|it| xml(it).contains(text)).count();
+    assert_eq!([count("good night"), count("home/lamp"), count("stale"), count("home/huge")], [1, 1, 0, 0]);
+    assert!(
+        watcher.log().matches("home/lamp on").count() == 1
+            && !watcher.log().contains("hoot")
+            && bridge.log().contains("larger than 64 KiB")
+    );
+    bridge.kill().await;
+    watcher.logs("bridge offline").await;
+}
+
+#[test]
+fn topics_map_both_ways_in_version_5() {
+    run(topics_map_both_ways("5"));
+}
+
+#[test]
+fn topics_map_both_ways_in_version_3() {
+    run(topics_map_both_ways("3.1.1"));
+}
+
+#[test]
+fn nothing_acknowledged_is_lost_when_any_side_restarts() {
+    run(async {
+        let mut broker = Broker::start().await;
+        let routes = format!(
+            "{{ subscribe = 'in', chat = ['{}'] }}, {{ subscribe = 'home/#', node = '{PUBSUB}/home' }}, {{ publish = 'out', room = '{ROOM}' }}",
+            address("juliet")
+        );
+        let (mut single, file) = server_and_bridge("mqtt", &format!("{}routes = [{routes}]", broker.keys)).await;
+        single.access.add_user(&address("juliet")).await;
+        let (mut bridge, mut watcher) = (start_bridge("mqtt", &file), broker.subscribe("watcher", "-t out").await);
+        connected(&single.access).await;
+
+        // The node is missing, so its message stays unacknowledged and outlives the bridge.
+        broker.publish("", "-t home/early -m kept").await;
+        state(&single.access, "the refusal", |it| {
+            it["description"].as_str().is_some_and(|it| it.contains("delivery to XMPP"))
+        })
+        .await;
+        bridge.kill().await;
+        create_node(&single.access).await;
+        bridge = start_bridge("mqtt", &file);
+        connected(&single.access).await;
+
+        broker.publish("seq 1 100 |", "-t in -l").await;
+        single.process.kill().await;
+        broker.publish("seq 101 200 |", "-t in -l").await;
+        single.restart().await;
+        broker.publish("seq 201 300 |", "-t in -l").await;
+        broker.stop().await;
+        let [mut romeo] = online(&single.access, ["romeo"]).await;
+        romeo.enter(ROOM, "romeo").await;
+        romeo.send(groupchat("1", "<body>while the broker is away</body>"));
+        broker.resume().await;
+        watcher.logs("out while the broker is away").await;
+        broker.publish("seq 301 400 |", "-t in -l").await;
+        bridge.kill().await;
+        let _bridge = start_bridge("mqtt", &file);
+
+        let (mut juliet, mut numbers) =
+            (User::online(single.access.client(&address("juliet"), 0)).await, BTreeSet::new());
+        while numbers.len() < 400 {
+            numbers.insert(juliet.expect(&["<body>"]).await.child(vesta_xmpp::ns::CLIENT, "body").unwrap().text());
+        }
+        assert!(
+            romeo.ask(&format!("type='get' to='{PUBSUB}'"), &pubsub("<items node='home'/>")).await.contains(">kept<")
+        );
+    });
+}

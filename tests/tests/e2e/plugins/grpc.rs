@@ -1,0 +1,124 @@
+//! Plug-ins written in Python.
+
+use vesta_tests::deployment::{Cluster, DOMAIN, Options, PASSWORD, Single, free_address};
+use vesta_tests::player::Player;
+use vesta_tests::{run, until};
+
+use super::{ctl, online, start_python};
+use crate::federation::user::{User, xml};
+use crate::login::{json, outcome, user};
+use crate::verona::address;
+
+/// Sends a word until it arrives in this form.
+async fn until_arrives_as(from: &User, to: &mut User, word: &str, expected: &str) {
+    until(expected, async || {
+        from.send(format!("<message to='{}' type='chat' id='probe'><body>{word}</body></message>", to.full));
+        xml(&to.expect(&["id='probe'"]).await).contains(&format!("<body>{expected}</body>")).then_some(())
+    })
+    .await;
+}
+
+#[test]
+fn the_word_filter_is_added_disabled_and_removed_on_all_routers() {
+    run(async {
+        let (cluster, listen) = (Cluster::start().await, free_address(None).to_string());
+        let _filter = start_python(
+            "docs/developers/word_filter.py",
+            &[&listen, "plague"],
+            &cluster.directory().join("filter.log"),
+        )
+        .await;
+        let (access, [mut romeo, senders @ ..]) =
+            (&cluster.access, online(&cluster.access, ["romeo", "a", "b", "c", "d", "e", "f"]).await);
+        for (command, expected) in [
+            (format!("add words http://{listen} --kinds message --timeout 10s"), "a ***!"),
+            ("disable words".into(), "a Plague!"),
+            ("enable words".into(), "a ***!"),
+            ("remove words".into(), "a Plague!"),
+        ] {
+            ctl(access, &format!("plugin {command}")).await;
+            for sender in &senders {
+                until_arrives_as(sender, &mut romeo, "a Plague!", expected).await;
+            }
+            if command.starts_with("enable") {
+                let listed = &json(access, "plugin list").await["items"][0];
+                assert!(listed["status"] == "working" && listed["calls"].as_u64() >= Some(12), "{listed}");
+                (0..200).for_each(|number| senders[0].chat(&romeo.bare, &format!("n{number}")));
+                for number in 0..200 {
+                    assert_eq!(romeo.expect(&["<body>n"]).await.attribute("id"), Some(&*format!("n{number}")));
+                }
+            }
+        }
+    });
+}
+
+#[test]
+fn a_plug_in_filters_answers_authenticates_and_sends() {
+    run(async {
+        let (directory, listen) = (tempfile::tempdir().unwrap(), free_address(None).to_string());
+        let mut probe = start_python("tests/plugins/probe.py", &[&listen], &directory.path().join("probe.log")).await;
+        let single =
+            Single::start_with(&Options::with_overrides("authentication.providers = ['plugin', 'internal']")).await;
+        let (access, juliet_address) = (&single.access, address("juliet"));
+        let fields = format!(
+            "probe http://{listen} --kinds chat --recipients {juliet_address} --namespaces urn:example:oracle --events login --authenticates"
+        );
+        let arguments = format!("plugin add {fields} --timeout 10s --secret");
+        access.administer(&Vec::from_iter(arguments.split(' ')), "hush\n").await;
+        let mut users = Vec::new();
+        for name in ["romeo", "juliet", "nurse"] {
+            access.add_user(&address(name)).await;
+            users.push(User::online(user(access, name, PASSWORD)).await);
+        }
+        let [romeo, juliet, nurse] = &mut users[..] else { unreachable!() };
+        nurse.expect(&[&format!("from='{DOMAIN}'"), ">saw login<"]).await;
+        assert_eq!(outcome(&user(access, "guest", "sesame")).await, "PLAIN");
+        assert_eq!(outcome(&user(access, "guest", "barley")).await, "not-authorized");
+
+        assert!(
+            romeo.ask("type='get'", "<query xmlns='urn:example:oracle'/>").await.contains(&format!(">{}<", romeo.full))
+        );
+        assert!(
+            romeo
+                .ask(&format!("type='set' to='{DOMAIN}'"), "<query xmlns='urn:example:oracle'/>")
+                .await
+                .contains("<not-allowed")
+        );
+        let features = romeo
+            .ask(&format!("type='get' to='{DOMAIN}'"), "<query xmlns='http://jabber.org/protocol/disco#info'/>")
+            .await;
+        assert!(features.contains("urn:example:oracle"));
+
+        ["slow", "drop", "reject", "rewrite", "garbage"].iter().for_each(|body| romeo.chat(&juliet.bare, body));
+        romeo.chat(&nurse.bare, "unselected");
+        nurse.expect(&[">unselected<"]).await;
+        nurse.chat(&juliet.bare, "overtaking");
+        for expected in [">overtaking<", ">slow<", ">rewritten</body><x xmlns='urn:x'/>", ">garbage<"] {
+            let message = xml(&juliet.expect(&["<message", "/", "id="]).await);
+            assert!(message.contains(expected) && !message.contains("a@b"), "{message}");
+        }
+        romeo.expect(&["id='reject'", "<forbidden", "No &lt;way"]).await;
+
+        // A session's end waits for its stanzas.
+        let mut brief = Player::logged_in("brief", user(access, "nurse", PASSWORD)).await;
+        brief
+            .send(&format!(
+                "<message to='{juliet_address}' type='chat' id='last'><body>slow</body></message></stream:stream>"
+            ))
+            .await;
+        juliet.expect(&["id='last'"]).await;
+
+        ctl(access, &format!("plugin set {fields} --timeout 1s --on-failure closed")).await;
+        ["slow", "quick"].iter().for_each(|body| romeo.chat(&juliet.bare, body));
+        romeo.expect(&["id='slow'", "type='wait'", "<internal-server-error"]).await;
+        juliet.expect(&[">quick<"]).await;
+        probe.kill().await;
+        romeo.chat(&juliet.bare, "closed");
+        romeo.expect(&["id='closed'", "<internal-server-error"]).await;
+        assert_eq!(json(access, "plugin list").await["items"][0]["status"], "failing");
+        assert_eq!(outcome(&user(access, "guest", "sesame")).await, "temporary-auth-failure");
+        ctl(access, &format!("plugin set {fields}")).await;
+        until_arrives_as(romeo, juliet, "reject", "reject").await;
+        assert!(!ctl(access, "audit list").await.contains("hush"));
+    });
+}

@@ -1,0 +1,81 @@
+//! Extensions, gRPC plug-ins, webhooks and rules.
+
+mod grpc;
+mod rules;
+mod webhooks;
+
+use std::path::Path;
+
+use vesta_tests::deployment::{Access, DOMAIN, Options, Single};
+use vesta_tests::process::{Place, Process, binary, run_program};
+use vesta_tests::{http, run, until};
+
+use crate::federation::user::User;
+use crate::verona::address;
+
+/// Starts a script with the Python that has gRPC. `script` is relative to the repository.
+async fn start_python(script: &str, arguments: &[&str], log: &Path) -> Process {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let (python, path) =
+        (run_program(root.join("tests/plugins/install"), &[]).await, root.join(script).display().to_string());
+    std::fs::write(log, "").expect("a writable directory");
+    let mut process = Process::start_program(
+        script,
+        Path::new(python.trim()),
+        &[&[path.as_str()], arguments].concat(),
+        log,
+        &Place::default(),
+    );
+    process.logs("listening").await;
+    process
+}
+
+pub async fn online<const N: usize>(access: &Access, names: [&str; N]) -> [User; N] {
+    let mut users = Vec::new();
+    for (number, name) in names.iter().enumerate() {
+        access.add_user(&address(name)).await;
+        users.push(User::online(access.client(&address(name), number % access.starttls.len())).await);
+    }
+    users.try_into().ok().expect("one for each name")
+}
+
+/// Runs `vesta ctl` with arguments that have no spaces.
+pub async fn ctl(access: &Access, command: &str) -> String {
+    access.administer(&Vec::from_iter(command.split(' ')), "").await
+}
+
+#[test]
+fn an_extension_brings_its_configuration_commands_and_metrics() {
+    run(async {
+        let mut single = Single::start_with(&Options::default()).await;
+        single.process.terminate().await;
+        let (program, config) =
+            (binary().with_file_name("vesta-example-extension"), single.directory().join("extended.toml"));
+        let original = std::fs::read_to_string(single.directory().join("vesta.toml")).unwrap();
+        std::fs::write(&config, original + "\n[extensions.brevity]\ncharacters_max = 5\n").unwrap();
+        let (config, data) = (config.to_str().unwrap(), single.access.administered.to_str().unwrap());
+        assert!(
+            vesta_tests::process::vesta(&["config", "check", config], "")
+                .await
+                .errors
+                .contains("no extension \"brevity\"")
+        );
+
+        let log = single.directory().join("extended.log");
+        let _server = Process::start_program(
+            "example",
+            &program,
+            &["serve", "--data", data, "--config", config],
+            &log,
+            &Place::default(),
+        );
+        until("the server", async || http::get(single.http, "/readyz").await.filter(|it| it.0 == 200)).await;
+        let [mut romeo, mut juliet] = online(&single.access, ["romeo", "juliet"]).await;
+        romeo.chat(&juliet.bare, "wherefore");
+        romeo.chat(&juliet.bare, "why");
+        romeo.expect(&["id='wherefore'", "at most 5 characters"]).await;
+        juliet.expect(&[">why<"]).await;
+        assert_eq!(run_program(&program, &["ctl", "--data", data, "brevity", "show", DOMAIN]).await.trim(), "5");
+        assert_eq!(http::metric(single.http, "brevity_refused_total").await, Some(1));
+    });
+}

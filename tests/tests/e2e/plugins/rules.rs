@@ -1,0 +1,74 @@
+//! The built-in rules.
+
+use vesta_client::component::Component;
+use vesta_client::stanza;
+use vesta_tests::deployment::{DOMAIN, Single, free_address};
+use vesta_tests::{run, until};
+use vesta_xmpp::Jid;
+
+use super::{ctl, online};
+use crate::federation::components::{COMPONENT, options};
+use crate::federation::user::xml;
+
+#[test]
+fn rules_reject_mask_report_and_accept() {
+    run(async {
+        let listen = free_address(None);
+        let single = Single::start_with(&options(listen, "")).await;
+        let access = &single.access;
+        let [mut romeo, mut juliet, mut tybalt, mut prince] =
+            online(access, ["romeo", "juliet", "tybalt", "prince"]).await;
+        for command in [
+            format!("group create {DOMAIN} capulets"),
+            format!("group add {DOMAIN} capulets tybalt"),
+            format!("rule add 1-prince allow --senders {}", prince.bare),
+            "rule add 2-oaths mask --pattern pl[a4]gue --kinds message --kinds presence".into(),
+            format!("rule add 3-poison report --pattern poison --notify {}", prince.bare),
+            format!(
+                "rule add 4-feud reject --senders group:capulets@{DOMAIN} --recipients {} --text Peace!",
+                romeo.bare
+            ),
+            format!("rule add 5-friends auto-accept --senders {DOMAIN} --recipients {}", juliet.bare),
+        ] {
+            ctl(access, &command).await;
+        }
+        for (arguments, cause) in [
+            ("x mask", "needs a pattern"),
+            ("x drop --pattern (", "unclosed group"),
+            ("x drop --kinds mail", "not a kind"),
+            ("X! drop", "lower-case"),
+        ] {
+            let errors =
+                access.ctl(&Vec::from_iter(["rule", "add"].into_iter().chain(arguments.split(' '))), "").await.errors;
+            assert!(errors.contains(cause), "{errors}");
+        }
+
+        romeo.send(format!("<message to='{}' type='chat'><body>A PL4GUE and poison</body></message>", juliet.bare));
+        juliet.expect(&[">A *** and poison<"]).await;
+        prince.expect(&["The rule 3-poison", &romeo.full, "and poison"]).await;
+        prince.chat(&juliet.bare, "plague");
+        juliet.expect(&[">plague<"]).await;
+        juliet.send("<presence><status>plague</status></presence>");
+        juliet.expect(&["<status>***<"]).await;
+
+        until("the group to be read", async || {
+            tybalt.chat(&romeo.bare, "villain");
+            tybalt.ask(&format!("type='get' to='{}'", romeo.bare), "<ping xmlns='urn:xmpp:ping'/>").await;
+            tybalt.unread.iter().any(|it| xml(it).contains("Peace!")).then_some(())
+        })
+        .await;
+        tybalt.chat(&juliet.bare, "cousin");
+        juliet.expect(&[">cousin<"]).await;
+
+        romeo.send(format!("<presence type='subscribe' to='{}'/>", juliet.bare));
+        romeo.expect(&["type='subscribed'"]).await;
+        romeo.expect(&["<presence", &format!("from='{}'", juliet.full)]).await;
+
+        let component = Component::new(COMPONENT, "secret", "127.0.0.1", listen.port()).unwrap();
+        component.link().send(stanza::chat(Jid::parse(&juliet.bare).unwrap(), "foreign plague")).await.unwrap();
+        tokio::select! {
+            ended = component.run() => panic!("{ended:?}"),
+            _ = juliet.expect(&[">foreign ***<"]) => {}
+        }
+    });
+}
