@@ -9,6 +9,10 @@ const mechanisms = [];
 xmpp.on("send", (element) => element.is("authenticate") && mechanisms.push(element.attrs.mechanism));
 xmpp.on("error", (error) => console.error(error));
 xmpp.reconnect.delay = 10;
+xmpp.timeout = 30_000;
+// xmpp.js waits for the server's header only once its own is written, so it misses an answer that comes sooner.
+const write = xmpp.write.bind(xmpp);
+xmpp.write = async (text) => (text.includes("<stream:stream") ? void xmpp.socket.write(text) : write(text));
 
 const address = String(await xmpp.start());
 assert.match(address, /\/js\.[0-9a-f]{16}$/);

@@ -94,7 +94,12 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
         nurse.expect(&[">unselected<"]).await;
         nurse.chat(&juliet.bare, "overtaking");
         for expected in [">overtaking<", ">slow<", ">rewritten</body><x xmlns='urn:x'/>", ">garbage<"] {
-            let message = xml(&juliet.expect(&["<message", "/", "id="]).await);
+            let message = loop {
+                match xml(&juliet.expect(&["<message"]).await) {
+                    message if message.contains(">saw login<") => {}
+                    message => break message,
+                }
+            };
             assert!(message.contains(expected) && !message.contains("a@b"), "{message}");
         }
         romeo.expect(&["id='reject'", "<forbidden", "No &lt;way"]).await;
