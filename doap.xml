@@ -108,6 +108,15 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0065.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.8.2</xmpp:version>
+        <xmpp:since>0.1.1</xmpp:since>
+        <xmpp:note>a TCP proxy, off by default</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0077.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>2.4</xmpp:version>

@@ -21,7 +21,7 @@ summary() {
 prepare() {
     stage install install_test_tools
     # Always the whole workspace with its tests: any other selection changes the dependencies' features and compiles them again.
-    stage build cargo build --workspace --bins --tests --locked --quiet
+    stage build cargo build --workspace --bins --tests --examples --locked --quiet
     start_postgres
     # Tests cannot ask for a password.
     [[ $(id -u) == 0 ]] || sudo -v

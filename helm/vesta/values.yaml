@@ -126,6 +126,10 @@ federation:
   # @schema {items: {type: integer}}
   egressPorts: []
 
+proxy:
+  # -- Runs the SOCKS5 proxy for file transfers. Adds the port 7777 to the Service. `config.proxy.public_host` is its address.
+  enabled: false
+
 components:
   # -- External components: keys of `[[components.external]]`, and `existingSecret`, whose key `secret` is the shared secret.
   # @schema {items: {type: object, required: [domain, existingSecret]}}

@@ -74,6 +74,6 @@ modules:
   mod_stream_mgmt:
     resend_on_timeout: if_offline
   mod_vcard:
-    search: false
+    search: @search@
   mod_vcard_xupdate: {}
   mod_version: {}

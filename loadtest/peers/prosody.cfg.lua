@@ -27,6 +27,7 @@ default_archive_policy = true
 archive_expires_after = "1w"
 storage_archive_item_limit = 10000000
 
+@services@
 VirtualHost "localhost"
 
 Component "rooms.localhost" "muc"

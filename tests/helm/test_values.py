@@ -148,6 +148,15 @@ def test_federation_opens_its_ports_and_only_routers_get_a_components_secret():
     assert router["federation"]["starttls"] == [":5269"] and router["components"]["external"][0]["privileges"] == {"roster": "get"}
 
 
+def test_the_file_proxy_is_reachable_and_known_to_all_nodes():
+    objects = render(CLUSTER | {"proxy": {"enabled": True}, "config": {"proxy": {"public_host": "xmpp.example.com"}}})
+    assert 7777 in [port["port"] for port in objects["Service/vesta"]["spec"]["ports"]]
+    assert {"ports": [{"port": "bytestreams"}]} in objects["NetworkPolicy/vesta-manager"]["spec"]["ingress"]
+    for name in ("router", "manager"):
+        proxy = tomllib.loads(objects[f"ConfigMap/vesta-{name}"]["data"]["vesta.toml"])["proxy"]
+        assert proxy == {"enabled": True, "listen": [":7777"], "public_host": "xmpp.example.com"}
+
+
 def test_only_routers_get_the_secrets_of_identity_providers():
     secrets = {"ldapSecret": "ldap-bind", "oidcSecret": "oidc-client", "clientCaSecret": "staff-ca"}
     config = {"authentication": {"providers": ["ldap"], "ldap": {"urls": ["ldaps://dc.example.com"]}}}

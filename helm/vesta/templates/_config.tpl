@@ -74,6 +74,7 @@
 
 {{- /* Routers see from the listeners that there are peers. */ -}}
 {{- if $v.federation.enabled }}{{ $_ := set $config "federation" (dict "starttls" (list ":5269") "direct_tls" (list ":5270")) }}{{ end -}}
+{{- if $v.proxy.enabled }}{{ $_ := set $config "proxy" (dict "enabled" true "listen" (list ":7777")) }}{{ end -}}
 {{- $external := list -}}
 {{- range $index, $entry := $v.components.external -}}
   {{- $table := omit $entry "existingSecret" -}}

@@ -35,6 +35,9 @@ spec:
     {{- if $v.federation.enabled }}
     - ports: [{port: federation}, {port: federation-tls}]
     {{- end }}
+    {{- if $v.proxy.enabled }}
+    - ports: [{port: bytestreams}]
+    {{- end }}
     {{- if $v.components.external }}
     - ports: [{port: components}]
       from: {{ toJson $v.components.from }}

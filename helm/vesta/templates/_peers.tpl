@@ -1,7 +1,8 @@
-{{- /* The container ports for other servers and components, as JSON. */ -}}
+{{- /* The container ports for other servers, components and file transfers, as JSON. */ -}}
 {{- define "vesta.peerPorts" -}}
 {{- $ports := ternary (dict "federation" 5269 "federation-tls" 5270) (dict) .Values.federation.enabled -}}
 {{- if .Values.components.external }}{{ $_ := set $ports "components" 5275 }}{{ end -}}
+{{- if .Values.proxy.enabled }}{{ $_ := set $ports "bytestreams" 7777 }}{{ end -}}
 {{ toJson $ports }}
 {{- end -}}
 

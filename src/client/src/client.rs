@@ -15,6 +15,7 @@ use vesta_xmpp::{Element, Envelope, FullJid, IqType, Jid, StanzaType};
 use crate::config::{Config, Timeouts};
 use crate::connection::{COMMANDS_MAX, Command, Connection, EVENTS_MAX, Request, UNANSWERED_MAX};
 use crate::event::Events;
+use crate::extension::Registry;
 use crate::management::Management;
 use crate::pending::{Answer, Pending};
 use crate::rooms::Rooms;
@@ -29,6 +30,10 @@ pub struct Client {
     commands: mpsc::Sender<Command>,
     session: watch::Receiver<Option<Arc<SessionInfo>>>,
     pub(crate) forged: Arc<AtomicU64>,
+    pub(crate) registry: Arc<Registry>,
+    /// For HTTP and bytestreams.
+    #[cfg(feature = "files")]
+    pub(crate) network: Arc<crate::transport::Network>,
     timeouts: Timeouts,
     closing: CancellationToken,
     tasks: TaskTracker,
@@ -66,7 +71,11 @@ impl Client {
         let (session, known) = watch::channel(Some(Arc::new(info)));
         let (closing, tasks) = (CancellationToken::new(), TaskTracker::new());
         let (timeouts, forged) = (config.timeouts, Arc::new(AtomicU64::new(0)));
+        let registry = Arc::<Registry>::default();
+        #[cfg(feature = "files")]
+        let network = Arc::new(crate::transport::Network::of(&config));
         let connection = Connection {
+            registry: registry.clone(),
             management: Management::new(config.management.clone()),
             pending: Pending::default(),
             rooms: Rooms::default(),
@@ -83,7 +92,18 @@ impl Client {
         };
         tasks.spawn(connection.run(stream, Beginning::Bound(established, None), jid));
         tasks.close();
-        (Self { commands, session: known, forged, timeouts, closing, tasks }, Events(told))
+        let client = Self {
+            commands,
+            session: known,
+            forged,
+            registry,
+            #[cfg(feature = "files")]
+            network,
+            timeouts,
+            closing,
+            tasks,
+        };
+        (client, Events(told))
     }
 
     /// The session of this moment. It lasts while it can be resumed, with a connection or without; `None` while there is none.
@@ -164,7 +184,7 @@ impl Client {
         self.ask(IqType::Set, to, payload).await
     }
 
-    async fn ask(&self, kind: IqType, to: Option<Jid>, payload: &Element) -> Result<Option<Element>, Error> {
+    pub(crate) async fn ask(&self, kind: IqType, to: Option<Jid>, payload: &Element) -> Result<Option<Element>, Error> {
         let mut iq = Envelope::iq(kind, &random::id(), Some(payload));
         iq.to = to;
         Ok(self.request(iq, self.timeouts.request).await?.payload_element()?)
@@ -183,6 +203,17 @@ impl Client {
     pub async fn close(&self) {
         self.closing.cancel();
         self.tasks.wait().await;
+    }
+
+    /// Queues a stanza without waiting, for a destructor. It is lost if the queue is full.
+    pub(crate) fn try_send(&self, stanza: Envelope) {
+        if self.commands.try_send(Command::Send(stanza)).is_err() {
+            tracing::debug!("cannot tell the peer that a session has ended");
+        }
+    }
+
+    pub(crate) fn own_jid(&self) -> Result<FullJid, Error> {
+        self.jid().ok_or(Error::NotConnected)
     }
 
     pub(crate) fn timeouts(&self) -> &Timeouts {

@@ -60,6 +60,7 @@ pub(crate) const UNANSWERED_MAX: usize = 256;
 /// All that outlives a connection.
 pub(crate) struct Connection {
     pub config: Config,
+    pub registry: Arc<crate::extension::Registry>,
     pub commands: mpsc::Receiver<Command>,
     /// Room for the answers to requests of others.
     pub answers: mpsc::Sender<Envelope>,
@@ -105,6 +106,7 @@ impl Connection {
             }
         };
         self.end_session();
+        self.registry.end();
         self.end(end).await;
     }
 

@@ -21,12 +21,17 @@ struct Record {
 
 /// The places to try, in this order.
 pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
+    #[cfg(any(feature = "websocket", feature = "bosh"))]
+    if let Some(choice) = &config.known.transport.web {
+        return Box::pin(crate::transport::web::endpoints(config, choice)).await;
+    }
     if let Server::At(endpoints) = &config.server {
         return Ok(endpoints.clone());
     }
     let domain = ascii_domain(config.account.domain())?;
     let fallback = || vec![Endpoint { host: domain.clone(), port: CLIENT_PORT, security: Security::StartTls }];
-    if domain.parse::<std::net::IpAddr>().is_ok() {
+    // A query beside the proxy would reveal the domain.
+    if domain.parse::<std::net::IpAddr>().is_ok() || config.known.transport.has_proxy() {
         return Ok(fallback());
     }
     let failed = |reason: String| Error::Lookup { domain: domain.clone(), reason };

@@ -138,4 +138,20 @@ impl Events {
     pub async fn next(&mut self) -> Option<Event> {
         self.0.recv().await
     }
+
+    /// Drops all events until the client ends, for a program that only sends or only uses subscriptions.
+    pub async fn discard(mut self) {
+        while self.next().await.is_some() {}
+    }
+}
+
+impl futures_util::Stream for Events {
+    type Item = Event;
+
+    fn poll_next(
+        mut self: std::pin::Pin<&mut Self>,
+        context: &mut std::task::Context<'_>,
+    ) -> std::task::Poll<Option<Event>> {
+        self.0.poll_recv(context)
+    }
 }

@@ -19,6 +19,7 @@ use crate::{Error, tls};
 pub struct Known {
     left: Arc<Mutex<Left>>,
     pub(crate) login: crate::login::Login,
+    pub(crate) transport: crate::transport::Settings,
 }
 
 #[derive(Debug, Default)]

@@ -45,10 +45,18 @@
 //! | [`Client`], [`Events`] | the handle to a session, and what it tells |
 //! | [`Room`], [`RoomEvent`] | rooms (XEP-0045) |
 //! | [`Archive`], [`History`] | what was said before (XEP-0313) |
+//! | [`message`] | chat states, markers, corrections, replies, reactions and retractions |
+//! | [`disco`], [`pubsub`], [`profile`], [`bookmarks`], [`blocking`], [`push`], [`commands`], [`search`], [`account`] | one typed API each |
+//! | `files` | HTTP upload, Jingle file transfer and stream initiation (feature `files`) |
+//! | [`calls`] | Jingle calls, as SDP for any WebRTC stack |
+//! | [`extension`] | payloads and handlers of your own; filtered streams |
 //! | [`component`] | server-side programs with a domain of their own (XEP-0114) |
 //! | [`Stream`] | the low layer: a stream to speak by hand |
 //! | [`Config`] | who, where, whom to trust, how patient, what is asked of the server |
 //! | [`stanza`] | stanzas that clients send and read all the time |
+//!
+//! The features `websocket` and `bosh` add `Config::with_url` and `Config::with_web_discovery`, and `proxy` adds `Config::with_proxy`.
+//! `full` enables all features.
 //!
 //! # What becomes of a stanza
 //!
@@ -65,29 +73,43 @@
 //! request or a place for a stanza is awaited, 16,384), 1,024 requests ([`Error::TooManyRequests`]), 256 unanswered requests of others (refused with
 //! `resource-constraint`). Stanzas that come count as received when they are in the queue of events.
 
+pub mod account;
 mod archive;
 mod backoff;
+pub mod blocking;
+pub mod bookmarks;
+pub mod calls;
 mod carbons;
 mod client;
+pub mod commands;
 pub mod component;
 mod config;
 mod connection;
+pub mod disco;
 mod discovery;
 mod error;
 mod event;
+pub mod extension;
+#[cfg(feature = "files")]
+pub mod files;
+mod jingle;
 mod known;
 pub mod login;
 mod management;
+pub mod message;
 mod pending;
+pub mod profile;
+pub mod pubsub;
+pub mod push;
 mod random;
 mod rooms;
 mod roster;
+pub mod search;
 mod session;
 pub mod stanza;
 mod stream;
 mod tls;
-#[cfg(feature = "websocket")]
-mod websocket;
+mod transport;
 
 #[cfg(test)]
 mod tests;

@@ -43,6 +43,15 @@ pub fn message(kind: MessageType, to: impl Into<Jid>, body: &str) -> Envelope {
     message
 }
 
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Decodes base64 that may be wrapped.
+pub(crate) fn decode_base64(text: &str) -> Option<Vec<u8>> {
+    vesta_xmpp::sasl::decode_base64(&text.replace(char::is_whitespace, "")).ok()
+}
+
 /// A message that asks its recipient's client to say that it has come (XEP-0184): [`Event::Delivered`](crate::Event::Delivered).
 /// It has an id after that. Not for messages to rooms.
 pub fn with_receipt_request(mut message: Envelope) -> Envelope {

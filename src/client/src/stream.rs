@@ -16,7 +16,6 @@
 use bytes::{Buf, Bytes, BytesMut};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -118,6 +117,7 @@ impl Stream {
     ) -> Result<(Self, Beginning), Error> {
         let mut endpoints = discovery::endpoints(config).await?;
         let security = endpoints.first().map_or(Security::StartTls, |first| first.security);
+        let location = location.filter(|_| !config.known.transport.is_web());
         if let Some(named) = location.and_then(|location| discovery::named(location, security)) {
             endpoints.retain(|endpoint| *endpoint != named);
             endpoints.insert(0, named);
@@ -163,15 +163,12 @@ impl Stream {
     }
 
     async fn dial_endpoint(config: &Config, endpoint: &Endpoint) -> Result<Self, Error> {
-        let address = format!("{}:{}", endpoint.host, endpoint.port);
-        let failed = |reason: String| Error::Connect { address: address.clone(), reason };
-        let connecting = TcpStream::connect((endpoint.host.as_str(), endpoint.port));
-        let connection = timeout(config.timeouts.connect, connecting)
-            .await
-            .map_err(|_| failed("it does not answer".into()))?
-            .map_err(|error| failed(error.to_string()))?;
-        // Stanzas are written whole: waiting for more to send only delays them.
-        connection.set_nodelay(true)?;
+        #[cfg(any(feature = "websocket", feature = "bosh"))]
+        if let Some(url) = crate::transport::web::url_of(endpoint) {
+            let (transport, tls) = Box::pin(crate::transport::web::connect(config, &url)).await?;
+            return Ok(Self { endpoint: Some(endpoint.clone()), tls, ..Self::over(transport, config) });
+        }
+        let connection = crate::transport::Network::of(config).connect(&endpoint.host, endpoint.port).await?;
         let mut stream = Self { endpoint: Some(endpoint.clone()), ..Self::over(connection, config) };
         if endpoint.security == Security::DirectTls {
             let handshake = stream.secure(config, true);
@@ -294,7 +291,7 @@ impl Stream {
     #[cfg(feature = "websocket")]
     pub async fn upgrade_to_websocket(&mut self, url: &str) -> Result<(), Error> {
         let plain = std::mem::replace(&mut self.transport, Box::new(tokio::io::empty()));
-        let upgraded = Box::pin(crate::websocket::connect(url, plain, self.limits.stanza_bytes)).await;
+        let upgraded = Box::pin(crate::transport::websocket::connect(url, plain, self.limits.stanza_bytes)).await;
         let failed = |reason: String| Error::Connect { address: url.to_owned(), reason };
         self.transport = Box::new(upgraded.map_err(|error| failed(error.to_string()))?);
         self.bindings = ChannelBindings::default();
@@ -359,7 +356,18 @@ impl Stream {
     /// # Errors
     /// The connection broke or was closed ([`Error::Closed`]), or what came is no XMPP.
     pub async fn next(&mut self) -> Result<Item, Error> {
-        self.input.next(&mut self.transport).await
+        match self.input.next(&mut self.transport).await? {
+            // STARTTLS is not for WebSocket and BOSH (RFC 7395 §3.9, XEP-0206), although Prosody may offer it there.
+            #[cfg(any(feature = "websocket", feature = "bosh"))]
+            Item::Element(features)
+                if features.is(ns::STREAM, "features")
+                    && self.endpoint.as_ref().and_then(crate::transport::web::url_of).is_some() =>
+            {
+                let others = features.children().filter(|it| it.namespace() != ns::TLS).cloned();
+                Ok(Item::Element(Element::new(ns::STREAM, "features").with_children(others)))
+            }
+            item => Ok(item),
+        }
     }
 
     /// Bytes as they come, past the scanner: empty at the connection's end.
@@ -407,13 +415,17 @@ impl Input {
         Self { scanner: Scanner::new(limits), buffer: BytesMut::new() }
     }
 
+    fn buffered(&mut self) -> Result<Option<Item>, Error> {
+        let mut rest = &self.buffer[..];
+        let item = self.scanner.next(&mut rest)?;
+        let read = self.buffer.len() - rest.len();
+        self.buffer.advance(read);
+        Ok(item)
+    }
+
     async fn next(&mut self, transport: &mut (impl AsyncRead + Unpin)) -> Result<Item, Error> {
         loop {
-            let mut rest = &self.buffer[..];
-            let item = self.scanner.next(&mut rest)?;
-            let read = self.buffer.len() - rest.len();
-            self.buffer.advance(read);
-            if let Some(item) = item {
+            if let Some(item) = self.buffered()? {
                 return Ok(item);
             }
             if self.fill(transport).await? == 0 {
@@ -435,6 +447,11 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
+    /// The next item, if it needs no reading.
+    pub(crate) fn buffered(&mut self) -> Result<Option<Item>, Error> {
+        self.input.buffered()
+    }
+
     /// As [`Stream::next`].
     pub(crate) async fn next(&mut self) -> Result<Item, Error> {
         self.input.next(&mut self.half).await

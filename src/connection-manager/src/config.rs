@@ -24,6 +24,8 @@ pub struct Config {
     pub web: crate::web::WebConfig,
     /// Streams with other servers and components. `None`: there are none.
     pub peers: Option<crate::peers::PeersConfig>,
+    /// Listen addresses of the SOCKS5 proxy (XEP-0065).
+    pub bytestreams: Vec<SocketAddr>,
     /// Certificates to order by ACME.
     pub acme: Option<crate::AcmeConfig>,
     /// Peers that may begin a connection with a PROXY protocol header, or send `X-Forwarded-For`.
@@ -74,6 +76,7 @@ impl Config {
             web: Default::default(),
             acme: None,
             peers: None,
+            bytestreams: Vec::new(),
             trusted_proxies: Vec::new(),
             backlog: 4096,
             routers: vec!["".into()],

@@ -10,12 +10,14 @@
 //! | [`metrics`] | what it counts |
 //! | `listener`, `proxy_protocol`, `tls`, `connection` | from the accepted socket to the bound session, and on to its end |
 //! | [`web`] | the HTTP listener: WebSocket, BOSH, discovery, files, the chat page |
+//! | `bytestreams` | the SOCKS5 proxy for file transfers |
 //! | `acme`, `shared_state` | certificates from an ACME server; values and leases that all managers share |
 //! | [`reputation`] | what is remembered of addresses, by one connection manager or by all |
 //! | `uplink` | links to routers, and the sessions on them |
 //! | `sweeper`, `drain`, `stranded` | silent peers, how to leave, and what becomes of clients whose routers are out of reach |
 
 mod acme;
+mod bytestreams;
 mod clock;
 pub mod config;
 mod connection;

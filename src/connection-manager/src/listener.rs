@@ -25,6 +25,7 @@ pub(crate) enum Protocol {
     DirectTls,
     Web(web::Scheme),
     Peer(peers::Listening),
+    Bytestreams,
 }
 
 #[derive(Debug)]
@@ -108,6 +109,7 @@ fn serve(web: &Arc<Web>, stream: TcpStream, client: IpAddr, protocol: Protocol) 
         Protocol::Starttls => (TransportLabel::Starttls, Encryption::Starttls),
         Protocol::DirectTls => (TransportLabel::DirectTls, Encryption::Direct),
         Protocol::Peer(kind) => return peers::accept(&web.shared, stream, client, kind),
+        Protocol::Bytestreams => return web.accept_bytestream(stream, client),
         Protocol::Web(scheme) => return web.accept(stream, client, scheme),
     };
     let shared = &web.shared;

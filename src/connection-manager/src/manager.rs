@@ -114,6 +114,7 @@ fn listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
     let all = [
         (Protocol::Starttls, &config.starttls[..]),
         (Protocol::DirectTls, &config.direct_tls),
+        (Protocol::Bytestreams, &config.bytestreams),
         (Protocol::Web(Scheme::Http), &config.web.http),
         (Protocol::Web(Scheme::Https), &config.web.https),
         (Protocol::Web(Scheme::AcmeOnly), config.acme.as_ref().map_or(&[], |acme| &acme.http)),

@@ -15,6 +15,7 @@
 //! | [`xep0045_muc`] | rooms | `muc` |
 //! | [`xep0049_private`] | private XML storage | `private` |
 //! | [`xep0054_vcard`] | vcard-temp | `vcard` |
+//! | [`xep0065_proxy`] | the SOCKS5 proxy for file transfers | none: `[proxy]` enables it |
 //! | [`xep0077_registration`] | in-band registration, off by default | `registration` |
 //! | [`xep0191_blocking`] | block lists | `blocking` |
 //! | [`xep0313_archive`] | message archive, with preferences and stanza ids | `archive` |
@@ -70,6 +71,7 @@ pub mod xep0049_private;
 pub mod xep0054_vcard;
 pub mod xep0055_search;
 pub mod xep0060_pubsub;
+pub mod xep0065_proxy;
 pub mod xep0077_registration;
 pub mod xep0092_version;
 pub mod xep0114_components;
@@ -179,6 +181,9 @@ pub struct Config {
     /// Whether the host's users are guests (XEP-0175). It follows from `authentication.providers`.
     #[serde(skip)]
     pub anonymous: bool,
+    /// The SOCKS5 proxy (XEP-0065), which all hosts share.
+    #[serde(skip)]
+    pub proxy: Option<xep0065_proxy::Config>,
     /// Groups shown in rosters.
     pub groups: groups::Config,
     /// Values and leases that connection managers share. `[acme]` needs it, and so does the deletion of expired files.
@@ -277,6 +282,7 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
         (config.privilege.enabled, Arc::new(xep0356_privilege::Privilege(config.components.external.clone()))),
         (config.delegation.enabled, Arc::new(xep0355_delegation::Delegation::new(config.components.external.clone()))),
         (config.client_access.enabled, Arc::new(xep0494_client_access::ClientAccess)),
+        (config.proxy.is_some(), Arc::new(xep0065_proxy::Proxy::new(config.proxy.clone().unwrap_or_default()))),
         (config.anonymous, Arc::new(xep0175_anonymous::Guests)),
         // Last, because it hashes the features that the others have added.
         (config.caps.enabled, caps),

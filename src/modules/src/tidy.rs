@@ -48,8 +48,10 @@ fn no_specification_is_named_twice() {
 #[test]
 fn every_module_has_a_key_of_its_name_that_can_switch_it_off() {
     let mut values = toml::Table::try_from(Config::default()).expect("the configuration is a table");
-    // `authentication.providers` enables guests.
-    for (_, module) in list(&Config::default(), Timestamp::default()).iter().filter(|(_, it)| it.name() != "anonymous")
+    // `authentication.providers` enables guests, and `[proxy]` the proxy.
+    for (_, module) in list(&Config::default(), Timestamp::default())
+        .iter()
+        .filter(|(_, it)| !["anonymous", "proxy"].contains(&it.name()))
     {
         let table = values.get_mut(module.name()).and_then(toml::Value::as_table_mut);
         let table = table.unwrap_or_else(|| panic!("no key modules.{}", module.name()));

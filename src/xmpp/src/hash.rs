@@ -7,6 +7,7 @@
 use std::hash::BuildHasher;
 use std::sync::LazyLock;
 
+#[cfg(feature = "sasl")]
 use aws_lc_rs::digest::{Context, SHA256};
 use foldhash::SharedSeed;
 use foldhash::quality::FoldHasher;
@@ -42,6 +43,7 @@ pub type HashSet<T> = std::collections::HashSet<T, RandomState>;
 
 /// The first 128 bits of the SHA-256 of `parts`, each with its length before it: a short name for them that nobody can make another
 /// thing have, and that stays the same wherever and whenever it is computed.
+#[cfg(feature = "sasl")]
 pub fn digest128(parts: &[&[u8]]) -> u128 {
     let mut context = Context::new(&SHA256);
     for part in parts {

@@ -1,7 +1,31 @@
-//! What goes over the wire and how a stream behaves, as types and state machines.
+//! XMPP without I/O: addresses, stanzas, payloads and streams. It has no socket, clock or source of randomness, so it fits any runtime.
 //!
-//! This crate holds no socket, no clock and no source of randomness: time, nonces and bytes are handed in, what is to be
-//! sent is handed out. It serves the server and the client library alike, and is all that they share.
+//! ```
+//! use vesta_xmpp::scan::{Item, Limits, Scanner};
+//! use vesta_xmpp::{Element, Envelope, MessageType, StanzaType, framing, ns};
+//!
+//! // Parse a stream. The bytes may arrive in pieces of any size.
+//! let mut input = &b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>\
+//!     <message from='romeo@example.com/phone' type='chat'><body>Hello</body></message>"[..];
+//! let (mut scanner, mut output) = (Scanner::new(Limits::AUTHENTICATED), Vec::new());
+//! while let Some(item) = scanner.next(&mut input)? {
+//!     match item {
+//!         Item::Open(_) => framing::write_stream_start([("version", "1.0")], &mut output),
+//!         Item::Stanza(message) => {
+//!             let body = message.to_element()?.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();
+//!             // Build a stanza, and write it.
+//!             let mut reply = Envelope { to: message.from, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
+//!             reply.append(&Element::new(ns::CLIENT, "body").with_text(format!("{body} & welcome")));
+//!             reply.write(&mut output, None);
+//!         }
+//!         _ => {}
+//!     }
+//! }
+//! assert!(output.ends_with(b"<body>Hello &amp; welcome</body></message>"));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! The default feature `sasl` adds the modules `sasl` and `negotiation`. Without it, the crate has no cryptography and no C code.
 //!
 //! | module | subject | source |
 //! |---|---|---|
@@ -16,8 +40,10 @@
 //! | [`framing`] | a stream as separate XML documents, for WebSocket and BOSH | RFC 7395, XEP-0206 |
 //! | [`management`] | acknowledged stanzas | XEP-0198 |
 //! | [`client_state`] | clients that nobody looks at | XEP-0352 |
+//! | [`bytestreams`] | the SOCKS5 handshake of a stream host | XEP-0065 |
 //! | [`payload`] | typed payloads, one file per specification | the specification named in each file |
 
+pub mod bytestreams;
 pub mod client_state;
 pub mod element;
 pub mod envelope;
@@ -25,9 +51,11 @@ pub mod framing;
 pub mod hash;
 pub mod jid;
 pub mod management;
+#[cfg(feature = "sasl")]
 pub mod negotiation;
 pub mod ns;
 pub mod payload;
+#[cfg(feature = "sasl")]
 pub mod sasl;
 pub mod scan;
 pub mod secret;

@@ -19,7 +19,7 @@ impl Secret {
 
     /// Compares in a time that depends on the lengths alone.
     pub fn matches(&self, other: &[u8]) -> bool {
-        aws_lc_rs::constant_time::verify_slices_are_equal(&self.0, other).is_ok()
+        subtle::ConstantTimeEq::ct_eq(&self.0[..], other).into()
     }
 }
 

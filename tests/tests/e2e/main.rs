@@ -13,6 +13,7 @@ mod federation;
 mod hosting;
 mod kubernetes;
 mod ledger;
+mod library;
 mod login;
 mod machines;
 mod managers;

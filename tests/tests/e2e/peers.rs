@@ -35,7 +35,7 @@ async fn output(command: &mut Command) -> String {
 }
 
 /// SHA-256 of a certificate.
-async fn fingerprint(certificate: &Path) -> [u8; 32] {
+pub async fn fingerprint(certificate: &Path) -> [u8; 32] {
     let mut openssl = Command::new("openssl");
     let said = output(openssl.args(["x509", "-noout", "-fingerprint", "-sha256", "-in"]).arg(certificate)).await;
     let digits = said.trim().rsplit('=').next().unwrap_or_default().split(':');

@@ -3,6 +3,7 @@
 //! A room stays one while the session goes on, over whatever connections. When the session is lost, the client enters again by itself, under
 //! the same nick, and reads in the room's archive what was said meanwhile: whoever reads the events misses nothing, and gets nothing twice.
 
+mod administration;
 mod missed;
 mod tracking;
 

@@ -7,11 +7,15 @@ use vesta_xmpp::{BareJid, Envelope, IqType, StanzaError, StanzaType, ns};
 use super::Session;
 use crate::Error;
 use crate::event::{Event, IqRequest};
+use crate::extension::lock;
 use crate::rooms::Told;
 
 impl Session<'_> {
     /// Tells of a stanza, answers it, or hands it to whoever waits for it.
     pub(super) fn dispatch(&mut self, stanza: Envelope) -> Result<(), Error> {
+        if !matches!(stanza.kind, StanzaType::Iq(_)) {
+            self.connection.registry.observe(&stanza);
+        }
         match stanza.kind {
             StanzaType::Message(_) => return self.message(stanza),
             StanzaType::Presence(_) => match self.connection.rooms.presence(&stanza) {
@@ -50,14 +54,26 @@ impl Session<'_> {
         match request.kind {
             StanzaType::Iq(IqType::Get) if is(ns::PING) => self.send(request.result(None)),
             StanzaType::Iq(IqType::Set) if is(ns::ROSTER) => self.roster_push(&request),
+            StanzaType::Iq(IqType::Get)
+                if is(ns::DISCO_INFO)
+                    && let Some(answer) = self.own_info(&request) =>
+            {
+                self.send(answer)
+            }
             _ => match self.connection.answers.clone().try_reserve_owned() {
                 Ok(permit) => {
-                    self.tell(Event::Request(IqRequest::new(request, permit)));
+                    if let Some(request) = self.connection.registry.offer(IqRequest::new(request, permit)) {
+                        self.tell(Event::Request(request));
+                    }
                     Ok(())
                 }
                 Err(_) => self.refuse(&request, &StanzaError::new(Condition::ResourceConstraint)),
             },
         }
+    }
+
+    fn own_info(&self, request: &Envelope) -> Option<Envelope> {
+        lock(&self.connection.registry.discovery).answer(request)
     }
 
     fn refuse(&mut self, request: &Envelope, error: &StanzaError) -> Result<(), Error> {

@@ -126,7 +126,14 @@ impl<'a> Session<'a> {
             self.step_management(Input::Paused)?;
         }
         tokio::select! {
-            item = self.reader.next(), if may_read => self.take(item?)?,
+            item = self.reader.next(), if may_read => {
+                self.take(item?)?;
+                // What has been read already needs no further turn of this loop.
+                while self.may_read() && let Some(item) = self.reader.buffered()? {
+                    self.take(item)?;
+                }
+                self.connection.deliver();
+            }
             outcome = self.writer.write(), if !self.writer.is_done() => outcome?,
             Some(command) = self.connection.commands.recv(), if has_room => self.obey(command)?,
             Some(answer) = self.connection.answered.recv(), if has_room => self.send(answer)?,
@@ -174,7 +181,10 @@ impl<'a> Session<'a> {
     }
 
     /// Sends a stanza: all of them go this way, or the counts would be wrong.
-    fn send(&mut self, stanza: Envelope) -> Result<(), Error> {
+    fn send(&mut self, mut stanza: Envelope) -> Result<(), Error> {
+        if stanza.kind == StanzaType::Presence(vesta_xmpp::PresenceType::Available) {
+            crate::extension::lock(&self.connection.registry.discovery).add_caps(&mut stanza);
+        }
         self.step_management(Input::Send(stanza))
     }
 

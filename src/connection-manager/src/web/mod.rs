@@ -35,6 +35,7 @@ use vesta_xmpp::stanza_error::Condition;
 pub use self::chat::is_installed as is_chat_installed;
 pub use self::config::{ChatConfig, FilesConfig, S3Config, Storage, WebConfig};
 pub(crate) use self::server::Scheme;
+use crate::bytestreams::Bytestreams;
 use crate::connection::Shared;
 
 /// How long the last responses may take at shutdown.
@@ -84,6 +85,7 @@ pub(crate) struct Web {
     config: WebConfig,
     files: Option<files::Files>,
     bosh: bosh::Sessions,
+    bytestreams: Bytestreams,
     /// Cancelled when the listeners close. Connections then finish their requests and close.
     accepting: CancellationToken,
     stop: CancellationToken,
@@ -99,17 +101,40 @@ impl Web {
         files: Option<files::Files>,
         accepting: CancellationToken,
     ) -> Arc<Self> {
-        let (bosh, stop, connections, tasks) = Default::default();
-        Arc::new(Self { shared, config, files, bosh, accepting, stop, connections, tasks })
+        let (bosh, bytestreams, stop, connections, tasks) = Default::default();
+        Arc::new(Self { shared, config, files, bosh, bytestreams, accepting, stop, connections, tasks })
     }
 
     /// Starts the background tasks.
     pub(crate) fn start(self: &Arc<Self>) {
-        if self.config.http.is_empty() && self.config.https.is_empty() {
-            return;
+        self.spawn(self.clone().serve_relayed());
+        if !self.config.http.is_empty() || !self.config.https.is_empty() {
+            self.spawn(files::sweep(self.clone()));
         }
-        self.spawn(bosh::serve_relayed(self.clone()));
-        self.spawn(files::sweep(self.clone()));
+    }
+
+    /// Serves other managers' requests for this one's BOSH sessions and bytestreams.
+    async fn serve_relayed(self: Arc<Self>) {
+        let mut requests = self.shared.uplink.relayed_requests();
+        while let Some(request) = requests.recv().await {
+            let (web, payload) = (self.clone(), request.payload());
+            self.spawn(async move {
+                let response = match Bytestreams::is_request(&payload) {
+                    true => web.bytestreams.perform(payload).await,
+                    false => bosh::answer_relayed(&web, &payload).await,
+                };
+                request.respond(response).await;
+            });
+        }
+    }
+
+    pub(crate) fn accept_bytestream(self: &Arc<Self>, stream: tokio::net::TcpStream, client: std::net::IpAddr) {
+        let web = self.clone();
+        self.spawn(async move {
+            if web.bytestreams.serve(&web.shared, stream, client).await.is_none() {
+                tracing::debug!(%client, "closed a proxy connection that was refused, broken or idle");
+            }
+        });
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {

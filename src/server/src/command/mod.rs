@@ -17,6 +17,7 @@ mod registry;
 mod report;
 mod request;
 mod room;
+mod send;
 mod serve;
 mod smoke_test;
 
@@ -49,6 +50,8 @@ enum Action {
     Bridge(bridge::BridgeArguments),
     /// Administer a running server: accounts, sessions, rooms, domains, settings, access and the cluster.
     Ctl(ctl::Ctl),
+    /// Send a message or a file, through any XMPP server.
+    Send(send::SendArguments),
     /// Print or check the configuration.
     #[command(subcommand)]
     Config(config::ConfigAction),
@@ -163,6 +166,7 @@ impl Command {
             Action::ConnectionManager(arguments) => serve::run(&arguments, Roles::ConnectionManager),
             Action::SessionRouter(arguments) => serve::run(&arguments, Roles::SessionRouter),
             Action::Bridge(arguments) => arguments.run(),
+            Action::Send(arguments) => arguments.run(),
             Action::Ctl(ctl) => ctl.run(),
             Action::Config(action) => action.run(),
             Action::Check(action) => action.run(),

@@ -43,6 +43,7 @@ impl EngineBuilder {
                 secrets::complete_modules(&mut config)?;
             }
             config.anonymous = Authentication::of(settings, host)?.has(Provider::Anonymous);
+            config.proxy = crate::config::proxy::module(settings);
             config.archive.is_searchable = settings.storage.search_index;
             config.components.external = super::peers::components_of(settings, &host.domain);
             let mut modules = vesta_modules::all(&config, self.started_at);

@@ -23,6 +23,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     config.trusted_proxies = clients.trusted_proxies.iter().map(|range| range.0).collect();
     config.starttls = clients.starttls.clone();
     config.direct_tls = clients.direct_tls.clone();
+    config.bytestreams = if settings.proxy.enabled { settings.proxy.listen.clone() } else { Vec::new() };
     config.acme = super::web::acme(settings);
     config.peers = super::peers::manager_config(settings, engine)?;
     config.require_tls = clients.require_tls;

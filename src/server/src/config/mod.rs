@@ -12,6 +12,7 @@ pub mod live;
 pub mod load;
 mod normalize;
 pub mod peers;
+pub mod proxy;
 pub mod renamed;
 pub mod runtime;
 pub mod secrets;

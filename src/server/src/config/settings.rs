@@ -36,6 +36,8 @@ pub struct Settings {
     pub web: Web,
     /// Where connection managers store uploaded files. `[modules.upload]` has the limits.
     pub files: Files,
+    /// The SOCKS5 proxy (XEP-0065), through which clients send files to each other.
+    pub proxy: super::proxy::Proxy,
     /// Certificates from Let's Encrypt or another ACME server.
     pub acme: Acme,
     /// Streams with other servers.
@@ -81,6 +83,7 @@ impl Default for Settings {
             clients: Clients::default(),
             web: Web::default(),
             files: Files::default(),
+            proxy: Default::default(),
             acme: Acme::default(),
             federation: Federation::default(),
             components: Components::default(),

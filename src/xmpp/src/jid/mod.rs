@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use memchr::memchr;
 
+#[cfg(feature = "sasl")]
 pub(crate) use prepare::is_cheap;
 pub use prepare::{prepare_domain, prepare_local, prepare_resource};
 

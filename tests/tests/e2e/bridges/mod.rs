@@ -17,7 +17,7 @@ use crate::plugins::ctl;
 
 const ROOM: &str = "garden@rooms.vesta.example";
 
-fn write(directory: &Path, name: &str, text: &str) -> String {
+pub fn write(directory: &Path, name: &str, text: &str) -> String {
     std::fs::write(directory.join(name), text).expect("a writable directory");
     directory.join(name).display().to_string()
 }
@@ -42,7 +42,7 @@ async fn launch(program: &Path, arguments: &[&str], directory: &Path, listens: S
     process
 }
 
-async fn launch_system(program: &str, arguments: &[&str], directory: &Path, listens: SocketAddr) -> Process {
+pub async fn launch_system(program: &str, arguments: &[&str], directory: &Path, listens: SocketAddr) -> Process {
     launch(&system_program(program), arguments, directory, listens).await
 }
 

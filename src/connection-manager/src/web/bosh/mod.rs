@@ -78,18 +78,11 @@ async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
     }
 }
 
-/// Serves the requests that other managers have received for this one's sessions.
-pub(super) async fn serve_relayed(web: Arc<Web>) {
-    let mut requests = web.shared.uplink.relayed_requests();
-    while let Some(request) = requests.recv().await {
-        let task = web.clone();
-        web.spawn(async move {
-            let response = match Body::parse(&request.payload()) {
-                Some(body) => timeout(RESPONSE_TIMEOUT, submit(&task, body)).await.ok().flatten(),
-                None => Some(Condition::BadRequest.response()),
-            };
-            request.respond(response.unwrap_or_default()).await;
-        });
+/// Answers a request that another manager has received for one of this one's sessions.
+pub(super) async fn answer_relayed(web: &Arc<Web>, request: &Bytes) -> Bytes {
+    match Body::parse(request) {
+        Some(body) => timeout(RESPONSE_TIMEOUT, submit(web, body)).await.ok().flatten().unwrap_or_default(),
+        None => Condition::BadRequest.response(),
     }
 }
 

@@ -1,0 +1,131 @@
+//! The Rust programs of `loadtest/clients`: `libraries ROLE PORT COUNT`.
+//!
+//! | role | what it does |
+//! |---|---|
+//! | `register` | creates so many accounts |
+//! | `vesta-client`, `tokio-xmpp` | holds so many connections, reads each message's body, and prints a line per batch |
+//! | `send` | sends so many messages to the first of them |
+//! | `file` | transfers so many bytes between two clients, and prints its peak memory |
+
+use std::net::Ipv4Addr;
+
+use tokio::io::AsyncReadExt;
+use tokio::task::JoinSet;
+use vesta_client::files::{Options, OutgoingFile};
+use vesta_client::xmpp::Jid;
+use vesta_client::{Client, Config, Event, Security, account, stanza};
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+const PASSWORD: &str = "the benchmark's password";
+const BATCH: u64 = 100_000;
+
+/// Without stream management, like Smack here. `SSL_CERT_FILE` names the certificate.
+fn config(number: u64, port: u16) -> Result<Config> {
+    let config =
+        Config::new(&format!("user{number}@localhost"), PASSWORD)?.with_server("127.0.0.1", port, Security::StartTls);
+    Ok(Config { management: None, ..config.with_resource("benchmark") })
+}
+
+fn count_message(received: &mut u64) {
+    *received += 1;
+    if received.is_multiple_of(BATCH) {
+        println!("batch");
+    }
+}
+
+async fn receive(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
+    for number in 1..=count {
+        let (client, mut events) = Client::connect(config(number, port)?).await?;
+        tasks.spawn(async move {
+            let (_client, mut received) = (client, 0);
+            while let Some(event) = events.next().await {
+                if matches!(event, Event::Message(message) if stanza::body(&message).is_some()) {
+                    count_message(&mut received);
+                }
+            }
+        });
+    }
+    Ok(())
+}
+
+#[cfg(feature = "tokio-xmpp")]
+async fn receive_with_tokio_xmpp(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
+    use futures_util::StreamExt;
+    use tokio_xmpp::{Client, Event, Stanza, connect::DnsConfig, jid::Jid};
+    for number in 1..=count {
+        let (jid, server) =
+            (Jid::new(&format!("user{number}@localhost/benchmark"))?, DnsConfig::addr(&format!("127.0.0.1:{port}")));
+        let (mut client, mut received) = (Client::new_starttls(jid, PASSWORD, server, Default::default()), 0);
+        client.next().await.filter(Event::is_online).ok_or("no login")?;
+        tasks.spawn(async move {
+            while let Some(event) = client.next().await {
+                if matches!(event, Event::Stanza(Stanza::Message(message)) if !message.bodies.is_empty()) {
+                    count_message(&mut received);
+                }
+            }
+        });
+    }
+    Ok(())
+}
+
+async fn connect(number: u64, port: u16, tasks: &mut JoinSet<()>) -> Result<Client> {
+    let (client, events) = Client::connect(config(number, port)?).await?;
+    tasks.spawn(events.discard());
+    Ok(client)
+}
+
+async fn send(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
+    let (client, to, body) =
+        (connect(0, port, tasks).await?, Jid::parse("user1@localhost/benchmark")?, "x".repeat(100));
+    for number in 1..=count {
+        client.chat(to.clone(), &body).await?;
+        // Any answer shows that the receiver has caught up.
+        if number.is_multiple_of(200)
+            && let Err(error @ vesta_client::Error::TimedOut(_)) = client.ping(Some(to.clone())).await
+        {
+            return Err(error.into());
+        }
+    }
+    Ok(())
+}
+
+async fn transfer(port: u16, bytes: u64, tasks: &mut JoinSet<()>) -> Result<()> {
+    let (sender, receiver, mut options) =
+        (connect(0, port, tasks).await?, connect(1, port, tasks).await?, Options::default());
+    options.direct_address = Some(Ipv4Addr::LOCALHOST.into());
+    let (mut offers, file) =
+        (receiver.file_offers(), OutgoingFile::new("zeros", bytes, tokio::io::repeat(0).take(bytes)));
+    let receive =
+        async { Result::Ok(offers.next().await.ok_or("no offer")?.accept(tokio::io::sink(), &options).await?) };
+    let send = async { Ok(sender.send_file(receiver.jid().ok_or("no session")?, file, &options).await?) };
+    tokio::try_join!(send, receive)?;
+    let status = std::fs::read_to_string("/proc/self/status")?;
+    println!("{}", status.split_whitespace().skip_while(|it| *it != "VmHWM:").nth(1).ok_or("no VmHWM")?);
+    Ok(())
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<()> {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let [role, port, count] = &arguments[..] else { return Err("usage: libraries ROLE PORT COUNT".into()) };
+    rustls::crypto::aws_lc_rs::default_provider().install_default().map_err(|_| "no TLS")?;
+    let (port, count, mut tasks) = (port.parse()?, count.parse()?, JoinSet::new());
+    match role.as_str() {
+        "register" => {
+            for number in 0..=count {
+                account::register(&config(number, port)?).await?;
+            }
+            return Ok(());
+        }
+        "send" => return send(port, count, &mut tasks).await,
+        "file" => return Box::pin(transfer(port, count, &mut tasks)).await,
+        "vesta-client" => receive(port, count, &mut tasks).await?,
+        #[cfg(feature = "tokio-xmpp")]
+        "tokio-xmpp" => receive_with_tokio_xmpp(port, count, &mut tasks).await?,
+        _ => return Err(format!("there is no role {role}").into()),
+    }
+    println!("ready");
+    tasks.join_all().await;
+    Ok(())
+}

@@ -1,0 +1,85 @@
+//! Registration, password change and removal of an account (XEP-0077).
+
+use vesta_xmpp::payload::register::Register;
+use vesta_xmpp::scan::Item;
+use vesta_xmpp::{Element, Envelope, IqType, StanzaType, StreamError, framing, ns};
+
+use crate::{Client, Config, Error, Stream, random, stanza};
+
+/// The next element or stanza.
+async fn next(stream: &mut Stream) -> Result<Item, Error> {
+    loop {
+        match stream.next().await? {
+            Item::Open(_) => {}
+            Item::Close => return Err(Error::Closed),
+            Item::Element(error) if error.is(ns::STREAM, "error") => {
+                return Err(StreamError::from_element(&error).into());
+            }
+            item => return Ok(item),
+        }
+    }
+}
+
+/// Opens a stream, with TLS if the server offers it.
+async fn open(config: &Config) -> Result<Stream, Error> {
+    let (mut stream, mut header) = (Stream::dial(config).await?, Vec::new());
+    framing::write_stream_start([("to", config.account.domain()), ("version", "1.0")], &mut header);
+    loop {
+        stream.send_raw(&header).await?;
+        let offers_tls = matches!(next(&mut stream).await?, Item::Element(features) if features.child(ns::TLS, "starttls").is_some());
+        match (stream.tls(), offers_tls) {
+            (None, true) => {
+                stream.send_element(&Element::new(ns::TLS, "starttls")).await?;
+                next(&mut stream).await?;
+                stream.secure(config, false).await?;
+            }
+            (None, false) if config.require_tls => return Err(Error::Tls("the server offers no TLS".into())),
+            _ => return Ok(stream),
+        }
+    }
+}
+
+/// Creates the configuration's account with its password. Connect afterwards.
+///
+/// # Errors
+/// The server cannot be reached or refuses: `conflict` if the name is taken, `not-acceptable` if it wants more than name and password.
+pub async fn register(config: &Config) -> Result<(), Error> {
+    let request = Register {
+        username: config.account.local().map(Into::into),
+        password: Some(config.password.clone()),
+        ..Register::default()
+    };
+    let exchange = Box::pin(async {
+        let mut stream = open(config).await?;
+        stream.send(&Envelope::iq(IqType::Set, &random::id(), Some(&request.to_element()))).await?;
+        let answer = next(&mut stream).await?;
+        stream.close(config).await;
+        match answer {
+            Item::Stanza(answer) if answer.kind == StanzaType::Iq(IqType::Result) => Ok(()),
+            Item::Stanza(answer) if let Some(error) = stanza::error(&answer) => Err(error.into()),
+            _ => Err(Error::Malformed("no answer to the registration".into())),
+        }
+    });
+    tokio::time::timeout(config.timeouts.negotiate, exchange).await.map_err(|_| Error::TimedOut("the registration"))?
+}
+
+impl Client {
+    /// Changes the account's password. This client still reconnects with the old one, so replace it.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn change_password(&self, password: &str) -> Result<(), Error> {
+        let own = self.own_jid()?;
+        let request =
+            Register { username: own.local().map(Into::into), password: Some(password.into()), ..Register::default() };
+        self.set(Some(own.to_bare().to_domain().into()), &request.to_element()).await.map(drop)
+    }
+
+    /// Removes the account. The server then ends the session.
+    ///
+    /// # Errors
+    /// As [`Client::set`]. Some servers end the session before they answer.
+    pub async fn remove_account(&self) -> Result<(), Error> {
+        self.set(None, &Register { remove: true, ..Register::default() }.to_element()).await.map(drop)
+    }
+}

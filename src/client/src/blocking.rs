@@ -1,0 +1,75 @@
+//! The block list (XEP-0191).
+
+use vesta_xmpp::{Element, Jid};
+
+use crate::extension::Subscription;
+use crate::{Client, Error};
+
+const NAMESPACE: &str = "urn:xmpp:blocking";
+
+/// A change of the list, by any of the account's clients.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// These are blocked now.
+    Blocked(Vec<Jid>),
+    /// These are unblocked. An empty list means all.
+    Unblocked(Vec<Jid>),
+}
+
+fn addresses(list: &Element) -> Vec<Jid> {
+    list.children().filter_map(|it| Jid::parse(it.attribute("jid")?).ok()).collect()
+}
+
+impl Client {
+    /// The blocked addresses.
+    ///
+    /// # Errors
+    /// As [`Client::get`].
+    pub async fn block_list(&self) -> Result<Vec<Jid>, Error> {
+        Ok(addresses(&self.fetch(None, &Element::new(NAMESPACE, "blocklist")).await?))
+    }
+
+    /// The list's changes. The server sends them once the session has read the list.
+    pub fn block_list_changes(&self) -> Subscription<Change> {
+        let own = self.jid();
+        Subscription::taking(self, move |request, feed| {
+            let is_own = request
+                .stanza()
+                .from
+                .as_ref()
+                .is_none_or(|from| own.as_ref().is_some_and(|own| own.bare_str() == from.as_str()));
+            let change = if request.is(NAMESPACE, "block") { Change::Blocked } else { Change::Unblocked };
+            if !is_own || !(request.is(NAMESPACE, "block") || request.is(NAMESPACE, "unblock")) {
+                return Some(request);
+            }
+            feed.push(change(addresses(&request.payload()?)));
+            request.answer(None);
+            None
+        })
+    }
+
+    /// Blocks an account, a domain or a resource.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn block(&self, address: &Jid) -> Result<(), Error> {
+        self.change_block_list("block", address).await
+    }
+
+    /// Unblocks an address.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn unblock(&self, address: &Jid) -> Result<(), Error> {
+        self.change_block_list("unblock", address).await
+    }
+
+    async fn change_block_list(&self, verb: &str, address: &Jid) -> Result<(), Error> {
+        self.set(
+            None,
+            &Element::new(NAMESPACE, verb).with_child(Element::new(NAMESPACE, "item").with("jid", address.as_str())),
+        )
+        .await
+        .map(drop)
+    }
+}

@@ -1,0 +1,118 @@
+//! Bookmarks of rooms (XEP-0402).
+
+use futures_util::future::join_all;
+use vesta_xmpp::payload::muc::join::Join;
+use vesta_xmpp::{BareJid, Element};
+
+use crate::extension::found;
+use crate::pubsub::Item;
+use crate::{Client, Error, Room};
+
+/// The node, for [`Client::notifications`].
+pub const NODE: &str = "urn:xmpp:bookmarks:1";
+const OPTIONS: [(&str, &str); 4] = [
+    ("persist_items", "true"),
+    ("max_items", "max"),
+    ("send_last_published_item", "never"),
+    ("access_model", "whitelist"),
+];
+
+/// A room that the user keeps.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Bookmark {
+    /// The room.
+    pub room: BareJid,
+    /// A name for people.
+    pub name: Option<String>,
+    /// Whether clients join it when they log in.
+    pub autojoin: bool,
+    /// The nickname. Default: the account's localpart.
+    pub nick: Option<String>,
+    /// The room's password.
+    pub password: Option<String>,
+    /// Other clients' data, which must be kept.
+    pub extensions: Option<Element>,
+}
+
+impl Bookmark {
+    /// A bookmark with autojoin.
+    pub fn new(room: BareJid) -> Self {
+        Self { room, name: None, autojoin: true, nick: None, password: None, extensions: None }
+    }
+
+    /// Reads an item of the node.
+    pub fn parse(item: &Item) -> Option<Self> {
+        let conference = item.payload.as_ref().filter(|it| it.is(NODE, "conference"))?;
+        let [nick, password] = ["nick", "password"]
+            .map(|name| conference.child(NODE, name).map(Element::text).filter(|it| !it.is_empty()));
+        let (name, autojoin) = (
+            conference.attribute("name").map(Into::into),
+            matches!(conference.attribute("autojoin"), Some("true" | "1")),
+        );
+        Some(Self {
+            room: BareJid::parse(&item.id).ok()?,
+            name,
+            autojoin,
+            nick,
+            password,
+            extensions: conference.child(NODE, "extensions").cloned(),
+        })
+    }
+}
+
+impl Client {
+    /// The account's bookmarks.
+    ///
+    /// # Errors
+    /// As [`Client::get`].
+    pub async fn bookmarks(&self) -> Result<Vec<Bookmark>, Error> {
+        Ok(found(self.personal_node(NODE).items(None).await)?.iter().flatten().filter_map(Bookmark::parse).collect())
+    }
+
+    /// Adds or replaces a bookmark.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn set_bookmark(&self, bookmark: &Bookmark) -> Result<(), Error> {
+        let texts = [("nick", &bookmark.nick), ("password", &bookmark.password)]
+            .map(|(name, text)| Some(Element::new(NODE, name).with_text(text.as_ref()?)));
+        let conference = Element::new(NODE, "conference")
+            .with_optional("name", bookmark.name.as_ref())
+            .with("autojoin", bookmark.autojoin.to_string());
+        let conference = conference.with_children(texts.into_iter().flatten().chain(bookmark.extensions.clone()));
+        let (node, id) = (self.personal_node(NODE), Some(bookmark.room.as_str()));
+        match node.publish_with(id, conference.clone(), &OPTIONS).await {
+            // The node has other options, or the server takes only some of them with an item.
+            Err(Error::Refused(_)) => {
+                if found(node.configure(&OPTIONS).await)?.is_none() {
+                    node.create(&OPTIONS).await?;
+                }
+                node.publish_with(id, conference, &[("access_model", "whitelist")]).await.map(drop)
+            }
+            published => published.map(drop),
+        }
+    }
+
+    /// Removes a bookmark.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn remove_bookmark(&self, room: &BareJid) -> Result<(), Error> {
+        self.personal_node(NODE).retract(room.as_str()).await
+    }
+
+    /// Joins the rooms that have autojoin, and returns each outcome. The client rejoins them after a lost session.
+    ///
+    /// # Errors
+    /// The bookmarks cannot be read.
+    pub async fn autojoin(&self) -> Result<Vec<(Bookmark, Result<Room, Error>)>, Error> {
+        let own = self.own_jid()?;
+        let joins = self.bookmarks().await?.into_iter().filter(|it| it.autojoin).map(async |bookmark| {
+            let nick = bookmark.nick.as_deref().or(own.local()).unwrap_or(own.domain());
+            let outcome =
+                self.enter(&bookmark.room, nick, Join { password: bookmark.password.clone(), ..Join::default() }).await;
+            (bookmark, outcome)
+        });
+        Ok(join_all(joins).await)
+    }
+}

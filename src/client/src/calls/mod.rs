@@ -1,0 +1,288 @@
+//! Audio and video calls: Jingle RTP sessions (XEP-0167) with ICE (0176) and DTLS-SRTP (0320), and ringing all devices (0353).
+//!
+//! The library does the signalling, and speaks SDP to you. Any WebRTC stack carries the media: give it the offer, the answer and the
+//! candidates. The example `call` does that with `str0m`. A call's media cannot be renegotiated.
+
+mod sdp;
+
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, StanzaType, ns};
+
+use crate::extension::{Feed, Subscription, message_element};
+use crate::jingle::{self, JINGLE, Session};
+use crate::{Client, Error, IqRequest, random};
+
+const FEATURES: [&str; 8] = [
+    JINGLE,
+    sdp::RTP,
+    "urn:xmpp:jingle:apps:rtp:audio",
+    "urn:xmpp:jingle:apps:rtp:video",
+    sdp::ICE,
+    sdp::DTLS,
+    sdp::GROUPING,
+    ns::JINGLE_MESSAGE,
+];
+
+/// What begins or withdraws an incoming call.
+#[non_exhaustive]
+pub enum Incoming {
+    /// Someone rings. After [`Proposal::proceed`], their offer follows.
+    Proposed(Proposal),
+    /// The caller has hung up before the proposal with this id was answered.
+    Retracted(String),
+    /// A call, and its SDP offer. Dropping it declines it.
+    Offered(Call, String),
+}
+
+/// A call that rings on all of the account's devices.
+pub struct Proposal {
+    /// The caller.
+    pub from: Jid,
+    /// The id that the call will have.
+    pub id: String,
+    /// `audio`, `video` or both.
+    pub media: Vec<String>,
+    client: Client,
+}
+
+/// What the peer does in a call.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CallEvent {
+    /// Their device rings.
+    Ringing,
+    /// They have accepted, with this SDP answer.
+    Answered(String),
+    /// A further ICE candidate.
+    Candidate {
+        /// Its media section's `mid`.
+        mid: String,
+        /// The attribute, from `candidate:` on.
+        candidate: String,
+    },
+    /// The call is over, with a reason such as `success`, `decline` or `busy`. It is the last event.
+    Ended(String),
+}
+
+/// One call. Dropping it hangs up.
+pub struct Call {
+    session: Session,
+    is_initiator: bool,
+    /// The own offer or answer, whose ICE credentials go with each candidate.
+    local: Vec<Element>,
+    events: std::collections::VecDeque<CallEvent>,
+}
+
+fn signal(to: Jid, verb: &str, id: &str, children: impl IntoIterator<Item = Element>) -> Envelope {
+    let mut message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_to(to);
+    message.append(&Element::new(ns::JINGLE_MESSAGE, verb).with("id", id).with_children(children));
+    message.append(&Element::new(ns::HINTS, "store"));
+    message
+}
+
+/// The sender and the element of a message of XEP-0353.
+fn signal_of(stanza: &Envelope) -> Option<(Jid, Element)> {
+    let element = message_element(stanza, ns::JINGLE_MESSAGE)
+        .filter(|_| stanza.kind != StanzaType::Message(MessageType::Groupchat))?;
+    Some((stanza.from.clone()?, element.children().find(|it| it.namespace() == ns::JINGLE_MESSAGE)?.clone()))
+}
+
+impl Proposal {
+    /// Takes the call on this device.
+    ///
+    /// # Errors
+    /// As [`Client::send`].
+    pub async fn proceed(self) -> Result<(), Error> {
+        self.client.send(signal(self.from, "proceed", &self.id, None)).await
+    }
+
+    /// Declines the call.
+    ///
+    /// # Errors
+    /// As [`Client::send`].
+    pub async fn reject(self) -> Result<(), Error> {
+        self.client.send(signal(self.from, "reject", &self.id, None)).await
+    }
+}
+
+/// Withdraws a proposal when it is dropped.
+struct Ringing<'a>(&'a Client, Option<Envelope>);
+
+impl Drop for Ringing<'_> {
+    fn drop(&mut self) {
+        self.1.take().into_iter().for_each(|retraction| self.0.try_send(retraction));
+    }
+}
+
+impl Client {
+    /// Incoming calls. This also advertises them, so call it before [`Client::set_presence`].
+    pub fn incoming_calls(&self) -> Subscription<Incoming> {
+        self.advertise(FEATURES);
+        let (ringing, offered) = (self.clone(), self.clone());
+        let observe = move |stanza: &Envelope, feed: &Feed<Incoming>| {
+            // A proposal from offline storage is long over.
+            let Some((from, signal)) = signal_of(stanza).filter(|_| !stanza.flags.has(vesta_xmpp::Flags::DELAY)) else {
+                return;
+            };
+            let (id, media) = (
+                signal.attribute("id").unwrap_or_default().to_owned(),
+                signal.children().filter_map(|it| it.attribute("media")),
+            );
+            match signal.name() {
+                "propose" => feed.push(Incoming::Proposed(Proposal {
+                    from,
+                    id,
+                    media: media.map(Into::into).collect(),
+                    client: ringing.clone(),
+                })),
+                "retract" => feed.push(Incoming::Retracted(id)),
+                _ => {}
+            }
+        };
+        let take = move |request: IqRequest, feed: &Feed<Incoming>| {
+            let Some(jingle) = jingle::initiation(&request, sdp::RTP) else { return Some(request) };
+            let mut session = Session::incoming(&offered, request, &jingle)?;
+            match sdp::from_jingle(&jingle, true) {
+                Ok(offer) => feed.push(Incoming::Offered(
+                    Call { session, is_initiator: false, local: Vec::new(), events: Default::default() },
+                    offer,
+                )),
+                Err(_) => session.drop_reason = Some("failed-application"),
+            }
+            None
+        };
+        Subscription::new(self, Some(observe), Some(take))
+    }
+
+    /// Rings all of an account's devices, and sends the SDP offer to the one that takes the call. `None`: it was rejected. This waits
+    /// as long as it rings, and dropping the future hangs up.
+    ///
+    /// # Errors
+    /// The offer is invalid, or as [`Client::set`].
+    pub async fn ring(&self, callee: &BareJid, offer: &str) -> Result<Option<Call>, Error> {
+        let (id, local) = (random::id(), sdp::to_jingle(offer, true)?);
+        let (wanted, account) = (id.clone(), callee.clone());
+        let mut answers = Subscription::observing(self, move |stanza, feed| {
+            let is_answer = |(from, it): &(Jid, Element)| {
+                from.bare_str() == account.as_str()
+                    && it.attribute("id") == Some(&wanted)
+                    && ["proceed", "reject"].contains(&it.name())
+            };
+            signal_of(stanza).filter(is_answer).into_iter().for_each(|it| feed.push(it));
+        });
+        let media = local.iter().filter_map(|it| it.child(sdp::RTP, "description")?.attribute("media"));
+        self.send(signal(
+            callee.clone().into(),
+            "propose",
+            &id,
+            media.map(|it| Element::new(sdp::RTP, "description").with("media", it)),
+        ))
+        .await?;
+        let mut ringing = Ringing(self, Some(signal(callee.clone().into(), "retract", &id, None)));
+        let (device, answer) = answers.next().await.ok_or(Error::Closed)?;
+        ringing.1 = None;
+        if answer.name() == "reject" { Ok(None) } else { self.initiate(device, &id, local).await.map(Some) }
+    }
+
+    /// Sends an SDP offer to one device, without ringing the others.
+    ///
+    /// # Errors
+    /// The offer is invalid, or as [`Client::set`].
+    pub async fn call_device(&self, device: impl Into<Jid>, offer: &str) -> Result<Call, Error> {
+        self.initiate(device.into(), &random::id(), sdp::to_jingle(offer, true)?).await
+    }
+
+    async fn initiate(&self, device: Jid, id: &str, local: Vec<Element>) -> Result<Call, Error> {
+        let mut session = Session::new(self, device, id);
+        session.send("session-initiate", local.clone()).await?;
+        Ok(Call { session, is_initiator: true, local, events: Default::default() })
+    }
+}
+
+impl Call {
+    /// The other device.
+    pub fn peer(&self) -> &Jid {
+        &self.session.peer
+    }
+
+    /// The call's id, which is also its proposal's.
+    pub fn id(&self) -> &str {
+        &self.session.sid
+    }
+
+    /// Accepts an incoming call with an SDP answer.
+    ///
+    /// # Errors
+    /// The answer is invalid, or as [`Client::set`].
+    pub async fn answer(&mut self, answer: &str) -> Result<(), Error> {
+        self.local = sdp::to_jingle(answer, self.is_initiator)?;
+        self.session.send("session-accept", self.local.clone()).await
+    }
+
+    /// Sends an ICE candidate that was not in the offer or answer. A TCP candidate is left out, because XEP-0176 has none.
+    ///
+    /// # Errors
+    /// No own media section has this `mid`, or as [`Client::set`].
+    pub async fn add_candidate(&mut self, mid: &str, candidate: &str) -> Result<(), Error> {
+        let transport = self
+            .local
+            .iter()
+            .find(|it| it.attribute("name") == Some(mid))
+            .and_then(|it| it.child(sdp::ICE, "transport"));
+        let own = transport.ok_or_else(|| Error::Malformed(format!("the own SDP has no section {mid:?}")))?;
+        let Some(candidate) =
+            sdp::candidate_to_jingle(candidate.trim().trim_start_matches("a=").trim_start_matches("candidate:"))
+        else {
+            return Ok(());
+        };
+        let transport = Element::new(sdp::ICE, "transport")
+            .with_optional("ufrag", own.attribute("ufrag"))
+            .with_optional("pwd", own.attribute("pwd"));
+        let content = Element::new(JINGLE, "content")
+            .with("creator", "initiator")
+            .with("name", mid)
+            .with_child(transport.with_child(candidate));
+        self.session.send("transport-info", [content]).await
+    }
+
+    /// What the peer does next. It is cancel safe. A peer that loses its connection sends nothing, so also watch the media.
+    ///
+    /// # Errors
+    /// The client has ended, or the peer's answer is invalid.
+    pub async fn next(&mut self) -> Result<CallEvent, Error> {
+        loop {
+            if let Some(event) = self.events.pop_front() {
+                return Ok(event);
+            }
+            let jingle = self.session.next().await?;
+            match jingle::action_of(&jingle) {
+                "session-accept" if self.is_initiator => {
+                    return Ok(CallEvent::Answered(sdp::from_jingle(&jingle, false)?));
+                }
+                "session-terminate" => return Ok(CallEvent::Ended(jingle::reason_of(&jingle))),
+                "session-info" if jingle.children().any(|it| it.name() == "ringing") => return Ok(CallEvent::Ringing),
+                "transport-info" => {
+                    for content in jingle::contents(&jingle) {
+                        let mid = content.attribute("name").unwrap_or_default();
+                        let candidates = content
+                            .child(sdp::ICE, "transport")
+                            .into_iter()
+                            .flat_map(Element::children)
+                            .filter_map(sdp::candidate_to_sdp);
+                        self.events
+                            .extend(candidates.map(|candidate| CallEvent::Candidate { mid: mid.into(), candidate }));
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Ends the call.
+    ///
+    /// # Errors
+    /// As [`Client::send`].
+    pub async fn hang_up(mut self) -> Result<(), Error> {
+        let reason = if self.session.drop_reason == Some("decline") { "decline" } else { "success" };
+        self.session.terminate(reason).await
+    }
+}

@@ -1,0 +1,317 @@
+//! Converts between SDP and Jingle, with the mappings of XEP-0167, 0176, 0293, 0294, 0320, 0338 and 0339.
+
+use vesta_xmpp::Element;
+
+use crate::jingle::{JINGLE, contents};
+use crate::{Error, random};
+
+pub(super) const RTP: &str = "urn:xmpp:jingle:apps:rtp:1";
+pub(super) const ICE: &str = "urn:xmpp:jingle:transports:ice-udp:1";
+pub(super) const DTLS: &str = "urn:xmpp:jingle:apps:dtls:0";
+pub(super) const GROUPING: &str = "urn:xmpp:jingle:apps:grouping:0";
+const FEEDBACK: &str = "urn:xmpp:jingle:apps:rtp:rtcp-fb:0";
+const HEADER_EXTENSION: &str = "urn:xmpp:jingle:apps:rtp:rtp-hdrext:0";
+const SOURCES: &str = "urn:xmpp:jingle:apps:rtp:ssma:0";
+
+/// Each direction, with its `senders` if the author is the initiator and if it is the responder.
+const DIRECTIONS: [(&str, [&str; 2]); 4] = [
+    ("sendrecv", ["both"; 2]),
+    ("sendonly", ["initiator", "responder"]),
+    ("recvonly", ["responder", "initiator"]),
+    ("inactive", ["none"; 2]),
+];
+
+/// The lines of the session, or of one media section.
+struct Section<'a>(Vec<&'a str>);
+
+impl<'a> Section<'a> {
+    /// The values of an attribute. A flag has an empty one.
+    fn all(&self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        self.0.iter().filter_map(move |line| {
+            let rest = line.strip_prefix("a=")?.strip_prefix(name)?;
+            if rest.is_empty() { Some(rest) } else { rest.strip_prefix(':') }
+        })
+    }
+
+    /// The rest of those values that begin with this word.
+    fn of(&self, name: &'a str, first: &'a str) -> impl Iterator<Item = &'a str> {
+        self.all(name).map(halves).filter(move |it| it.0 == first).map(|it| it.1)
+    }
+}
+
+fn halves(text: &str) -> (&str, &str) {
+    text.split_once(' ').unwrap_or((text, ""))
+}
+
+fn invalid(what: &str) -> Error {
+    Error::Malformed(format!("the session description {what}"))
+}
+
+fn feedback(value: &str) -> Element {
+    let (kind, subtype) = halves(value);
+    Element::new(FEEDBACK, "rtcp-fb")
+        .with("type", kind)
+        .with_optional("subtype", Some(subtype).filter(|it| !it.is_empty()))
+}
+
+fn description(media: &Section<'_>) -> Result<Element, Error> {
+    let mut words = media.0[0].trim_start_matches("m=").split(' ');
+    let kind = words
+        .next()
+        .filter(|it| ["audio", "video"].contains(it))
+        .ok_or_else(|| invalid("has media other than audio and video"))?;
+    let mut description = Element::new(RTP, "description").with("media", kind);
+    for id in words.skip(2) {
+        let mut payload = Element::new(RTP, "payload-type").with("id", id);
+        ["name", "clockrate", "channels"]
+            .into_iter()
+            .zip(media.of("rtpmap", id).flat_map(|it| it.split('/')))
+            .for_each(|(name, value)| payload.set(name, value));
+        for parameter in media.of("fmtp", id).flat_map(|it| it.split(';')).map(str::trim).filter(|it| !it.is_empty()) {
+            let (name, value) = parameter.split_once('=').unwrap_or(("", parameter));
+            payload.push(Element::new(RTP, "parameter").with("name", name).with("value", value));
+        }
+        description.push(payload.with_children(media.of("rtcp-fb", id).map(feedback)));
+    }
+    for (id, uri) in media.all("extmap").map(halves) {
+        description.push(
+            Element::new(HEADER_EXTENSION, "rtp-hdrext")
+                .with("id", id.split('/').next().unwrap_or(id))
+                .with("uri", halves(uri).0),
+        );
+    }
+    for (semantics, sources) in media.all("ssrc-group").map(halves) {
+        let sources = sources.split(' ').map(|it| Element::new(SOURCES, "source").with("ssrc", it));
+        description.push(Element::new(SOURCES, "ssrc-group").with("semantics", semantics).with_children(sources));
+    }
+    let mut sources: Vec<_> = media.all("ssrc").map(|it| halves(it).0).collect();
+    sources.dedup();
+    for ssrc in sources {
+        let parameter = |text: &str| {
+            let (name, value) = text.split_once(':').map_or((text, None), |(name, value)| (name, Some(value)));
+            Element::new(SOURCES, "parameter").with("name", name).with_optional("value", value)
+        };
+        description.push(
+            Element::new(SOURCES, "source").with("ssrc", ssrc).with_children(media.of("ssrc", ssrc).map(parameter)),
+        );
+    }
+    Ok(description
+        .with_children(media.of("rtcp-fb", "*").map(feedback))
+        .with_children(media.all("rtcp-mux").map(|_| Element::new(RTP, "rtcp-mux"))))
+}
+
+/// `value` is what follows `candidate:`.
+pub(super) fn candidate_to_jingle(value: &str) -> Option<Element> {
+    let words: Vec<_> = value.split_whitespace().collect();
+    let [foundation, component, protocol, priority, ip, port, "typ", kind, ref rest @ ..] = words[..] else {
+        return None;
+    };
+    let optional = |name| rest.chunks_exact(2).find(|pair| pair[0] == name).map(|pair| pair[1]);
+    let attributes = [
+        ("foundation", foundation),
+        ("component", component),
+        ("protocol", "udp"),
+        ("priority", priority),
+        ("ip", ip),
+        ("port", port),
+        ("type", kind),
+    ];
+    let candidate =
+        attributes.into_iter().fold(Element::new(ICE, "candidate"), |it, (name, value)| it.with(name, value));
+    let candidate = candidate
+        .with("id", &random::id()[..12])
+        .with("generation", optional("generation").unwrap_or("0"))
+        .with("network", "0");
+    protocol
+        .eq_ignore_ascii_case("udp")
+        .then(|| candidate.with_optional("rel-addr", optional("raddr")).with_optional("rel-port", optional("rport")))
+}
+
+/// The children of `<jingle/>` for an offer or answer.
+pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, Error> {
+    let lines: Vec<_> = sdp.lines().map(str::trim).collect();
+    let mut sections = lines.chunk_by(|_, next| !next.starts_with("m=")).map(|it| Section(it.to_vec()));
+    let (session, mut children) = (sections.next().ok_or_else(|| invalid("is empty"))?, Vec::new());
+    for (number, media) in sections.enumerate() {
+        let value = |name| media.all(name).chain(session.all(name)).next();
+        let (hash, digest) = value("fingerprint").map(halves).ok_or_else(|| invalid("has no DTLS fingerprint"))?;
+        let fingerprint = Element::new(DTLS, "fingerprint")
+            .with("hash", hash)
+            .with_optional("setup", value("setup"))
+            .with_text(digest);
+        let transport = Element::new(ICE, "transport")
+            .with_optional("ufrag", value("ice-ufrag"))
+            .with_optional("pwd", value("ice-pwd"));
+        let transport =
+            transport.with_child(fingerprint).with_children(media.all("candidate").filter_map(candidate_to_jingle));
+        let senders = DIRECTIONS
+            .iter()
+            .find(|(name, _)| value(name).is_some())
+            .map(|(_, senders)| senders[usize::from(!is_initiator)]);
+        let content = Element::new(JINGLE, "content")
+            .with("creator", "initiator")
+            .with("name", value("mid").map_or(number.to_string(), Into::into));
+        children.push(content.with_optional("senders", senders).with_children([description(&media)?, transport]));
+    }
+    if children.is_empty() {
+        return Err(invalid("has no media"));
+    }
+    let groups = session.all("group").map(halves).map(|(semantics, names)| {
+        Element::new(GROUPING, "group")
+            .with("semantics", semantics)
+            .with_children(names.split_whitespace().map(|it| Element::new(GROUPING, "content").with("name", it)))
+    });
+    Ok(children.into_iter().chain(groups).collect())
+}
+
+fn get<'a>(element: &'a Element, name: &str) -> &'a str {
+    element.attribute(name).unwrap_or_default()
+}
+
+fn children<'a>(element: &'a Element, name: &'a str) -> impl Iterator<Item = &'a Element> {
+    element.children().filter(move |it| it.name() == name)
+}
+
+fn joined<'a>(elements: impl Iterator<Item = &'a Element>, attribute: &str) -> String {
+    Vec::from_iter(elements.map(|it| get(it, attribute))).join(" ")
+}
+
+pub(super) fn candidate_to_sdp(candidate: &Element) -> Option<String> {
+    let word = |name| {
+        candidate
+            .attribute(name)
+            .filter(|it| candidate.name() == "candidate" && it.bytes().all(|it| it.is_ascii_graphic()))
+    };
+    let words = ["foundation", "component", "protocol", "priority", "ip", "port"]
+        .map(word)
+        .into_iter()
+        .collect::<Option<Vec<_>>>()?;
+    let optional = [("raddr", "rel-addr"), ("rport", "rel-port")]
+        .map(|(key, name)| word(name).map(|it| format!(" {key} {it}")).unwrap_or_default());
+    Some(format!("candidate:{} typ {}{}", words.join(" "), word("type")?, optional.concat()))
+}
+
+fn media_attributes(description: &Element) -> Vec<String> {
+    let feedback = |id: &str, parent| {
+        Vec::from_iter(
+            children(parent, "rtcp-fb").map(|it| format!("rtcp-fb:{id} {} {}", get(it, "type"), get(it, "subtype"))),
+        )
+    };
+    let pair = |it: &Element, separator| {
+        Vec::from_iter([get(it, "name"), get(it, "value")].into_iter().filter(|it| !it.is_empty())).join(separator)
+    };
+    let mut lines = feedback("*", description);
+    for child in description.children() {
+        let id = get(child, "id");
+        match child.name() {
+            "payload-type" => {
+                let channels =
+                    child.attribute("channels").filter(|it| *it != "1").map(|it| format!("/{it}")).unwrap_or_default();
+                lines.extend(child.attribute("name").map(|name| {
+                    format!("rtpmap:{id} {name}/{}{channels}", child.attribute("clockrate").unwrap_or("8000"))
+                }));
+                let parameters = Vec::from_iter(children(child, "parameter").map(|it| pair(it, "=")));
+                lines.extend(
+                    (!parameters.is_empty())
+                        .then(|| format!("fmtp:{id} {}", parameters.join(";")))
+                        .into_iter()
+                        .chain(feedback(id, child)),
+                );
+            }
+            "rtp-hdrext" => lines.push(format!("extmap:{id} {}", get(child, "uri"))),
+            "ssrc-group" => {
+                lines.push(format!("ssrc-group:{} {}", get(child, "semantics"), joined(child.children(), "ssrc")))
+            }
+            "source" => lines.extend(
+                children(child, "parameter").map(|it| format!("ssrc:{} {}", get(child, "ssrc"), pair(it, ":"))),
+            ),
+            "rtcp-mux" => lines.push("rtcp-mux".into()),
+            _ => {}
+        }
+    }
+    let msid = children(description, "source").flat_map(Element::children).find(|it| get(it, "name") == "msid");
+    lines.extend(msid.map(|it| format!("msid:{}", get(it, "value"))));
+    lines
+}
+
+/// The SDP of a `session-initiate` or `session-accept`. A peer's value cannot add a line.
+pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String, Error> {
+    let mut lines =
+        vec!["v=0".into(), format!("o=- {} 2 IN IP4 0.0.0.0", random::number() >> 2), "s=-".into(), "t=0 0".into()];
+    lines.extend(
+        children(jingle, "group")
+            .map(|it| format!("a=group:{} {}", get(it, "semantics"), joined(it.children(), "name"))),
+    );
+    for content in contents(jingle) {
+        let (description, transport) = content
+            .child(RTP, "description")
+            .zip(content.child(ICE, "transport"))
+            .ok_or_else(|| invalid("is not RTP over ICE"))?;
+        let fingerprint = transport.child(DTLS, "fingerprint").ok_or_else(|| invalid("has no DTLS fingerprint"))?;
+        let direction = DIRECTIONS
+            .iter()
+            .find(|(_, senders)| senders[usize::from(!is_initiator)] == get(content, "senders"))
+            .map_or("sendrecv", |it| it.0);
+        lines.push(format!(
+            "m={} 9 UDP/TLS/RTP/SAVPF {}",
+            get(description, "media"),
+            joined(children(description, "payload-type"), "id")
+        ));
+        lines.push("c=IN IP4 0.0.0.0".into());
+        let attributes = [
+            format!("mid:{}", get(content, "name")),
+            direction.into(),
+            format!("ice-ufrag:{}", get(transport, "ufrag")),
+            format!("ice-pwd:{}", get(transport, "pwd")),
+            "ice-options:trickle".into(),
+            format!("fingerprint:{} {}", get(fingerprint, "hash"), fingerprint.text().trim()),
+            format!(
+                "setup:{}",
+                fingerprint.attribute("setup").unwrap_or(if is_initiator { "actpass" } else { "active" })
+            ),
+        ];
+        let attributes = attributes
+            .into_iter()
+            .chain(media_attributes(description))
+            .chain(transport.children().filter_map(candidate_to_sdp));
+        lines.extend(attributes.map(|it| format!("a={}", it.trim_end())));
+    }
+    match lines.iter().any(|line| line.contains(char::is_control)) {
+        true => Err(invalid("has a control character")),
+        false => Ok(lines.join("\r\n") + "\r\n"),
+    }
+}
+
+#[test]
+fn an_offer_comes_back_and_a_peer_cannot_add_a_line() {
+    let kept = [
+        "m=video 9 UDP/TLS/RTP/SAVPF 96 97",
+        "a=mid:v",
+        "a=sendonly",
+        "a=rtpmap:96 VP8/90000",
+        "a=rtcp-fb:96 nack pli",
+        "a=fmtp:97 apt=96;x=1",
+        "a=extmap:3 urn:x",
+        "a=ssrc-group:FID 1 2",
+        "a=ssrc:1 cname:a:b",
+        "a=rtcp-mux",
+        "a=candidate:1 1 udp 9 192.0.2.1 4 typ srflx raddr 10.0.0.1 rport 5",
+    ];
+    let offer = format!(
+        "v=0\na=group:BUNDLE v\na=fingerprint:sha-256 AB:CD\n{}\na=candidate:2 1 tcp 9 192.0.2.1 9 typ host",
+        kept.join("\n")
+    );
+    let jingle = Element::new(JINGLE, "jingle").with_children(to_jingle(&offer, true).unwrap());
+    let sdp = from_jingle(&jingle, true).unwrap();
+    assert!(
+        kept.iter()
+            .chain(&["a=group:BUNDLE v", "a=fingerprint:sha-256 AB:CD"])
+            .all(|line| sdp.lines().any(|it| it == *line))
+            && !sdp.contains(" tcp "),
+        "{sdp}"
+    );
+    assert!(
+        from_jingle(&jingle.with_child(Element::new(GROUPING, "group").with("semantics", "x\r\na=evil")), true)
+            .is_err()
+    );
+}

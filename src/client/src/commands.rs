@@ -1,0 +1,94 @@
+//! Ad-hoc commands (XEP-0050), and filling in data forms (XEP-0004).
+
+pub use vesta_xmpp::payload::command::{Action, Command, Status};
+pub use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
+use vesta_xmpp::{Element, Jid, ns};
+
+use crate::disco::Item;
+use crate::{Client, Error};
+
+/// The submission of a form, with these answers and otherwise its defaults. A name that is given several times gets several values.
+///
+/// # Errors
+/// The form has no field with one of the names, or a required field has no value.
+pub fn fill(form: &Form, answers: &[(&str, &str)]) -> Result<Form, Error> {
+    if let Some((name, _)) = answers.iter().find(|(name, _)| form.field(name).is_none()) {
+        return Err(Error::Malformed(format!("the form has no field {name:?}")));
+    }
+    let mut submission = Form::new(FormKind::Submit);
+    for (name, field) in form
+        .fields
+        .iter()
+        .filter(|it| it.kind != Some(FieldKind::Fixed))
+        .filter_map(|it| Some((it.name.as_deref()?, it)))
+    {
+        let given: Vec<_> =
+            answers.iter().filter(|(other, _)| *other == name).map(|(_, value)| value.to_string()).collect();
+        match if given.is_empty() { field.values.clone() } else { given } {
+            values if !values.is_empty() => {
+                submission.fields.push(Field { kind: field.kind, ..Field::new(name, values) })
+            }
+            _ if field.required => return Err(Error::Malformed(format!("the form's field {name:?} is required"))),
+            _ => {}
+        }
+    }
+    Ok(submission)
+}
+
+/// One stage of a running command.
+pub struct Stage {
+    /// The status, and the form to fill in or the result.
+    pub command: Command,
+    /// The notes for the user.
+    pub notes: Vec<String>,
+    client: Client,
+    at: Jid,
+}
+
+impl Client {
+    /// The commands that an entity offers to this account.
+    ///
+    /// # Errors
+    /// As [`Client::get`].
+    pub async fn commands(&self, at: impl Into<Jid>) -> Result<Vec<Item>, Error> {
+        self.items(at, Some(ns::COMMANDS)).await
+    }
+
+    /// Starts a command.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn execute(&self, at: impl Into<Jid>, node: &str) -> Result<Stage, Error> {
+        self.run_stage(at.into(), Command { node: node.into(), action: Some(Action::Execute), ..Command::default() })
+            .await
+    }
+
+    async fn run_stage(&self, at: Jid, command: Command) -> Result<Stage, Error> {
+        let answer = self
+            .set(Some(at.clone()), &command.to_element())
+            .await?
+            .ok_or_else(|| Error::Malformed("the result is empty".into()))?;
+        let notes = answer.children().filter(|it| it.is(ns::COMMANDS, "note")).map(Element::text).collect();
+        Ok(Stage { command: Command::parse(&answer)?, notes, client: self.clone(), at })
+    }
+}
+
+impl Stage {
+    /// Fills in the form, and goes on with the stage's default action.
+    ///
+    /// # Errors
+    /// As [`fill`] and [`Client::set`].
+    pub async fn submit(&self, answers: &[(&str, &str)]) -> Result<Stage, Error> {
+        self.act(Action::Execute, self.command.form.as_ref().map(|form| fill(form, answers)).transpose()?).await
+    }
+
+    /// Goes on with any action, such as [`Action::Previous`] or [`Action::Cancel`].
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn act(&self, action: Action, form: Option<Form>) -> Result<Stage, Error> {
+        self.client
+            .run_stage(self.at.clone(), Command { action: Some(action), status: None, form, ..self.command.clone() })
+            .await
+    }
+}

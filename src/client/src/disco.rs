@@ -1,0 +1,164 @@
+//! Service discovery (XEP-0030) and entity capabilities (XEP-0115).
+
+use std::collections::HashMap;
+
+use futures_util::future::join_all;
+pub use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
+use vesta_xmpp::sasl::{Hash, encode_base64};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, Jid, ns};
+
+use crate::extension::lock;
+use crate::{Client, Error};
+
+const NODE: &str = "urn:vesta:client";
+const CACHED_MAX: usize = 1_000;
+const SERVICES_MAX: usize = 64;
+
+#[derive(Default)]
+pub(crate) struct State {
+    /// What the client says of itself, and its hash. Without it, the application answers.
+    own: Option<(Info, String)>,
+    /// Other clients' verified answers, by hash.
+    cached: HashMap<String, Info>,
+}
+
+impl State {
+    pub(crate) fn answer(&self, request: &Envelope) -> Option<Envelope> {
+        let (info, hash) = self.own.as_ref()?;
+        match request.payload_element().ok()??.attribute("node") {
+            Some(node) if node.starts_with(NODE) && !node.ends_with(hash) => {
+                request.error(&Condition::ItemNotFound.into())
+            }
+            Some(node) if !node.starts_with(NODE) => None,
+            node => Some(request.result(Some(&Info { node: node.map(Into::into), ..info.clone() }.to_element()))),
+        }
+    }
+
+    pub(crate) fn add_caps(&self, presence: &mut Envelope) {
+        if let Some((_, hash)) =
+            self.own.as_ref().filter(|_| presence.to_element().is_ok_and(|it| it.child(ns::CAPS, "c").is_none()))
+        {
+            presence.append(&Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", NODE).with("ver", hash));
+        }
+    }
+
+    fn change(&mut self, change: impl FnOnce(&mut Info)) {
+        let features = [ns::DISCO_INFO, ns::CAPS, ns::PING].map(str::to_owned).into();
+        let mut info = self.own.take().map_or_else(
+            || Info { identities: vec![Identity::new("client", "bot")], features, ..Info::default() },
+            |it| it.0,
+        );
+        change(&mut info);
+        info.features.sort();
+        info.features.dedup();
+        let hash = verification_hash(&info);
+        self.own = Some((info, hash));
+    }
+}
+
+/// The SHA-1 verification string of XEP-0115 §5.1.
+pub fn verification_hash(info: &Info) -> String {
+    fn joined<T: Ord + AsRef<str>>(mut parts: Vec<T>) -> String {
+        parts.sort();
+        parts.iter().map(|it| format!("{}<", it.as_ref().replace('<', "&lt;"))).collect()
+    }
+    let identity = |it: &Identity| {
+        format!(
+            "{}/{}/{}/{}",
+            it.category,
+            it.kind,
+            it.lang.as_deref().unwrap_or_default(),
+            it.name.as_deref().unwrap_or_default()
+        )
+    };
+    let mut text = joined(info.identities.iter().map(identity).collect()) + &joined(info.features.iter().collect());
+    let mut forms: Vec<_> = info.forms.iter().filter_map(|it| Some((it.form_type()?, it))).collect();
+    forms.sort_by_key(|(form_type, _)| *form_type);
+    for (form_type, form) in forms {
+        let mut fields: Vec<_> = form
+            .fields
+            .iter()
+            .filter_map(|it| Some((it.name.as_deref().filter(|name| *name != "FORM_TYPE")?, &it.values)))
+            .collect();
+        fields.sort();
+        text += &joined(vec![form_type]);
+        text.extend(fields.into_iter().map(|(name, values)| joined(vec![name]) + &joined(values.iter().collect())));
+    }
+    encode_base64(&Hash::Sha1.of(text.as_bytes()))
+}
+
+impl Client {
+    /// Adds features to what this client says of itself. From the first call on, the library answers discovery requests and adds
+    /// capabilities to presence. Call it before [`Client::set_presence`], or send presence again. `NODE+notify` asks for a PEP node's items.
+    pub fn advertise<T: Into<String>>(&self, features: impl IntoIterator<Item = T>) {
+        lock(&self.registry.discovery).change(|info| info.features.extend(features.into_iter().map(Into::into)));
+    }
+
+    /// Sets the identity that goes with the features. Default: `client/bot`.
+    pub fn set_identity(&self, identity: Identity) {
+        lock(&self.registry.discovery).change(|info| info.identities = vec![identity]);
+    }
+
+    /// An entity's identities and features.
+    ///
+    /// # Errors
+    /// As [`Client::get`].
+    pub async fn info(&self, of: impl Into<Jid>, node: Option<&str>) -> Result<Info, Error> {
+        Ok(Info::parse(
+            &self.fetch(Some(of.into()), &Element::new(ns::DISCO_INFO, "query").with_optional("node", node)).await?,
+        )?)
+    }
+
+    /// An entity's items.
+    ///
+    /// # Errors
+    /// As [`Client::get`].
+    pub async fn items(&self, of: impl Into<Jid>, node: Option<&str>) -> Result<Vec<Item>, Error> {
+        Ok(Items::parse(
+            &self.fetch(Some(of.into()), &Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node)).await?,
+        )?
+        .items)
+    }
+
+    /// The own server and those of its services that have a feature.
+    ///
+    /// # Errors
+    /// The server does not list its services. One that does not answer is left out.
+    pub async fn find_services(&self, feature: &str) -> Result<Vec<(Jid, Info)>, Error> {
+        let server = Jid::from(self.own_jid()?.to_bare().to_domain());
+        let services = self
+            .items(server.clone(), None)
+            .await?
+            .into_iter()
+            .filter(|it| it.node.is_none())
+            .map(|it| it.jid)
+            .take(SERVICES_MAX);
+        let asked = services
+            .chain([server])
+            .map(async |jid| Some((jid.clone(), self.info(jid, None).await.ok().filter(|it| it.has(feature))?)));
+        Ok(join_all(asked).await.into_iter().flatten().collect())
+    }
+
+    /// The features of a presence's sender. An answer that matches the presence's hash is cached for all who have that hash.
+    ///
+    /// # Errors
+    /// As [`Client::get`].
+    pub async fn capabilities(&self, presence: &Envelope) -> Result<Info, Error> {
+        let (from, element) = (
+            presence.from.clone().ok_or_else(|| Error::Malformed("the presence has no sender".into()))?,
+            presence.to_element()?,
+        );
+        let caps = element.child(ns::CAPS, "c").and_then(|it| it.attribute("node").zip(it.attribute("ver")));
+        let Some((node, hash)) = caps else { return self.info(from, None).await };
+        if let Some(info) = lock(&self.registry.discovery).cached.get(hash) {
+            return Ok(info.clone());
+        }
+        let info = self.info(from, Some(&format!("{node}#{hash}"))).await?;
+        let cached = &mut lock(&self.registry.discovery).cached;
+        if cached.len() < CACHED_MAX && verification_hash(&info) == hash {
+            cached.insert(hash.into(), info.clone());
+        }
+        Ok(info)
+    }
+}

@@ -1,0 +1,303 @@
+//! Payload types and request handlers of your own, and filtered streams of stanzas.
+//!
+//! ```no_run
+//! use vesta_client::extension::Payload;
+//! use vesta_client::xmpp::{Element, payload::PayloadError};
+//!
+//! struct Temperature(f64);
+//!
+//! impl Payload for Temperature {
+//!     const NAMESPACE: &str = "urn:example:weather";
+//!     const NAME: &str = "temperature";
+//!
+//!     fn parse(element: &Element) -> Result<Self, PayloadError> {
+//!         element.text().parse().map(Self).map_err(|_| PayloadError::Invalid("temperature"))
+//!     }
+//!
+//!     fn to_element(&self) -> Element {
+//!         Element::new(Self::NAMESPACE, Self::NAME).with_text(self.0.to_string())
+//!     }
+//! }
+//!
+//! async fn watch(client: vesta_client::Client) {
+//!     let mut readings = client.messages_with::<Temperature>();
+//!     while let Some((sender, Temperature(degrees))) = readings.next().await {
+//!         println!("{sender}: {degrees}");
+//!     }
+//! }
+//! ```
+
+use std::pin::Pin;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+
+use futures_util::StreamExt;
+use tokio::sync::mpsc;
+use vesta_xmpp::payload::PayloadError;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType};
+
+use crate::{Client, Error, IqRequest};
+
+/// The most unread items of one subscription.
+const QUEUED_MAX: usize = 1_024;
+/// The most requests that one handler works on at a time.
+const HANDLED_MAX: usize = 64;
+
+/// A child element of a stanza.
+pub trait Payload: Sized + Send + 'static {
+    /// The element's namespace.
+    const NAMESPACE: &str;
+    /// The element's name.
+    const NAME: &str;
+
+    /// Reads an element that has this name and namespace.
+    ///
+    /// # Errors
+    /// It is invalid.
+    fn parse(element: &Element) -> Result<Self, PayloadError>;
+
+    /// Writes it.
+    fn to_element(&self) -> Element;
+}
+
+#[derive(Clone)]
+enum Callback {
+    /// Sees each message and presence.
+    Observe(Arc<dyn Fn(&Envelope) + Send + Sync>),
+    /// Takes a request, or gives it back.
+    Take(Arc<dyn Fn(IqRequest) -> Option<IqRequest> + Send + Sync>),
+}
+
+/// What the handles of a client and its task share. Callbacks run on the task, in the order of the stanzas.
+#[derive(Default)]
+pub(crate) struct Registry {
+    state: Mutex<State>,
+    pub(crate) discovery: Mutex<crate::disco::State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The newest last. Copied on write, so that a callback can register another.
+    callbacks: Option<Arc<Vec<(u64, Callback)>>>,
+    last_id: u64,
+    has_ended: bool,
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Registry {
+    fn callbacks(&self) -> Option<Arc<Vec<(u64, Callback)>>> {
+        lock(&self.state).callbacks.clone()
+    }
+
+    fn add(self: &Arc<Self>, callback: Callback) -> Registration {
+        let mut state = lock(&self.state);
+        state.last_id += 1;
+        let id = state.last_id;
+        if !state.has_ended {
+            Arc::make_mut(state.callbacks.get_or_insert_default()).push((id, callback));
+        }
+        Registration(self.clone(), id)
+    }
+
+    pub(crate) fn observe(&self, stanza: &Envelope) {
+        for (_, callback) in self.callbacks().iter().flat_map(|all| all.iter()) {
+            if let Callback::Observe(observe) = callback {
+                observe(stanza);
+            }
+        }
+    }
+
+    /// Returns the request unless a callback takes it.
+    pub(crate) fn offer(&self, request: IqRequest) -> Option<IqRequest> {
+        self.callbacks().iter().flat_map(|all| all.iter().rev()).try_fold(request, |request, (_, callback)| {
+            match callback {
+                Callback::Take(take) => take(request),
+                Callback::Observe(_) => Some(request),
+            }
+        })
+    }
+
+    /// Ends all subscriptions.
+    pub(crate) fn end(&self) {
+        let ended = std::mem::replace(&mut *lock(&self.state), State { has_ended: true, ..State::default() });
+        drop(ended);
+    }
+}
+
+/// Removes a callback when it is dropped.
+struct Registration(Arc<Registry>, u64);
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        let mut state = lock(&self.0.state);
+        let kept = state.callbacks.iter().flat_map(|all| all.iter()).filter(|(id, _)| *id != self.1).cloned().collect();
+        let before = state.callbacks.replace(Arc::new(kept));
+        // A callback may own registrations, so it is dropped after the lock.
+        drop(state);
+        drop(before);
+    }
+}
+
+/// A stream of selected items. It lasts across reconnections, until it is dropped or the client ends.
+///
+/// It never holds up the connection: while 1,024 items are unread, further stanzas are [missed](Subscription::missed), and further
+/// requests are refused. The client's [`Events`](crate::Events) must still be read, or [discarded](crate::Events::discard).
+pub struct Subscription<T> {
+    items: mpsc::Receiver<T>,
+    missed: Arc<AtomicU64>,
+    _registrations: Vec<Registration>,
+}
+
+/// The sending end of a [`Subscription`].
+pub(crate) struct Feed<T>(mpsc::Sender<T>, Arc<AtomicU64>);
+
+impl<T> Feed<T> {
+    pub(crate) fn push(&self, item: T) {
+        if self.0.try_send(item).is_err() {
+            self.1.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
+
+impl<T: Send + 'static> Subscription<T> {
+    /// `observe` sees messages and presence, and `take` requests.
+    pub(crate) fn new(
+        client: &Client,
+        observe: Option<impl Fn(&Envelope, &Feed<T>) + Send + Sync + 'static>,
+        take: Option<impl Fn(IqRequest, &Feed<T>) -> Option<IqRequest> + Send + Sync + 'static>,
+    ) -> Self {
+        let ((sender, items), missed) = (mpsc::channel(QUEUED_MAX), Arc::<AtomicU64>::default());
+        let [first, second] = [(); 2].map(|()| Feed(sender.clone(), missed.clone()));
+        let observe = observe.map(|observe| Callback::Observe(Arc::new(move |stanza| observe(stanza, &first))));
+        let take = take.map(|take| Callback::Take(Arc::new(move |request| take(request, &second))));
+        Self {
+            items,
+            missed,
+            _registrations: observe.into_iter().chain(take).map(|it| client.registry.add(it)).collect(),
+        }
+    }
+
+    pub(crate) fn observing(client: &Client, observe: impl Fn(&Envelope, &Feed<T>) + Send + Sync + 'static) -> Self {
+        Self::new(client, Some(observe), None::<fn(IqRequest, &Feed<T>) -> Option<IqRequest>>)
+    }
+
+    pub(crate) fn taking(
+        client: &Client,
+        take: impl Fn(IqRequest, &Feed<T>) -> Option<IqRequest> + Send + Sync + 'static,
+    ) -> Self {
+        Self::new(client, None::<fn(&Envelope, &Feed<T>)>, Some(take))
+    }
+}
+
+impl<T> Subscription<T> {
+    /// The next item. `None`: the client has ended. It is cancel safe.
+    pub async fn next(&mut self) -> Option<T> {
+        self.items.recv().await
+    }
+
+    /// How many items were lost because too many were unread.
+    pub fn missed(&self) -> u64 {
+        self.missed.load(Ordering::Relaxed)
+    }
+}
+
+impl<T> futures_util::Stream for Subscription<T> {
+    type Item = T;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<T>> {
+        self.items.poll_recv(context)
+    }
+}
+
+impl Client {
+    /// A copy of each incoming message and presence that `filter` selects. The filter must not block.
+    pub fn stanzas(&self, filter: impl Fn(&Envelope) -> bool + Send + Sync + 'static) -> Subscription<Envelope> {
+        Subscription::observing(self, move |stanza, feed| {
+            if filter(stanza) {
+                feed.push(stanza.clone());
+            }
+        })
+    }
+
+    /// The sender and the payload of each message that has a valid one of this type.
+    pub fn messages_with<P: Payload>(&self) -> Subscription<(Jid, P)> {
+        Subscription::observing(self, |stanza, feed| {
+            let element = message_element(stanza, P::NAMESPACE);
+            let payload = element.as_ref().and_then(|it| P::parse(it.child(P::NAMESPACE, P::NAME)?).ok());
+            stanza.from.clone().zip(payload).into_iter().for_each(|it| feed.push(it));
+        })
+    }
+
+    /// The IQ requests that `filter` selects, which then are no [`Event::Request`](crate::Event::Request). The newest subscription wins.
+    pub fn requests(&self, filter: impl Fn(&IqRequest) -> bool + Send + Sync + 'static) -> Subscription<IqRequest> {
+        Subscription::taking(self, move |request, feed| {
+            if !filter(&request) {
+                return Some(request);
+            }
+            feed.push(request);
+            None
+        })
+    }
+
+    /// Answers the IQ requests with a payload of type `P`, from this call on and while the returned future is polled. The handler gets
+    /// the request's stanza too, and must check its sender.
+    pub fn handle<P: Payload, R: Payload, F, H>(&self, handler: H) -> impl Future<Output = ()> + use<P, R, F, H>
+    where
+        H: Fn(Envelope, P) -> F,
+        F: Future<Output = Result<Option<R>, StanzaError>>,
+    {
+        self.requests(|request| request.is(P::NAMESPACE, P::NAME)).for_each_concurrent(HANDLED_MAX, move |request| {
+            let payload = request.payload().ok_or(PayloadError::Unexpected(P::NAME)).and_then(|it| P::parse(&it));
+            let answer = payload.map(|payload| handler(request.stanza().clone(), payload));
+            async move {
+                match async { answer?.await }.await {
+                    Ok(result) => request.answer(result.map(|it| it.to_element()).as_ref()),
+                    Err(error) => request.refuse(&error),
+                }
+            }
+        })
+    }
+
+    /// Sends an IQ with a payload of your own, and reads the result's.
+    ///
+    /// # Errors
+    /// As [`Client::request`], or the result is not an `R`.
+    pub async fn call<R: Payload>(
+        &self,
+        kind: IqType,
+        to: impl Into<Jid>,
+        payload: &impl Payload,
+    ) -> Result<Option<R>, Error> {
+        match self.ask(kind, Some(to.into()), &payload.to_element()).await? {
+            Some(result) if !result.is(R::NAMESPACE, R::NAME) => Err(PayloadError::Unexpected(R::NAME).into()),
+            result => Ok(result.as_ref().map(R::parse).transpose()?),
+        }
+    }
+
+    /// As [`Client::get`], for a result that must have a payload.
+    pub(crate) async fn fetch(&self, to: Option<Jid>, payload: &Element) -> Result<Element, Error> {
+        self.get(to, payload).await?.ok_or_else(|| Error::Malformed("the result is empty".into()))
+    }
+}
+
+/// A message as a tree, unless it is an error or cannot contain this namespace.
+pub(crate) fn message_element(stanza: &Envelope, namespace: &str) -> Option<Element> {
+    let is_candidate =
+        matches!(stanza.kind, StanzaType::Message(_)) && !stanza.kind.is_error() && stanza.payload.is_some();
+    is_candidate
+        .then(|| stanza.to_element().ok())?
+        .filter(|it| it.children().any(|child| child.namespace() == namespace))
+}
+
+/// Turns `item-not-found` into `None`.
+pub(crate) fn found<T>(outcome: Result<T, Error>) -> Result<Option<T>, Error> {
+    match outcome {
+        Err(Error::Refused(error)) if error.condition == Condition::ItemNotFound => Ok(None),
+        outcome => outcome.map(Some),
+    }
+}

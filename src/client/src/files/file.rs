@@ -1,0 +1,250 @@
+//! A file's description, and the two ends of its bytes.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use aws_lc_rs::digest::{self, Context};
+use md5::{Digest, Md5};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeekExt, AsyncWrite, AsyncWriteExt};
+
+use super::{Options, Result, TransferError, unless_stalled};
+
+pub(super) const CHUNK_BYTES: usize = 64 * 1024;
+const NAME_BYTES_MAX: usize = 200;
+
+/// What the sender says of a file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FileInfo {
+    /// Its name. A peer's can be anything, so never use it as a path.
+    pub name: String,
+    /// Its size in bytes.
+    pub size: u64,
+    /// Its media type.
+    pub media_type: Option<String>,
+    /// Its digests, each with its algorithm: `sha-256`, `sha-512`, `sha-1` or `md5`.
+    pub hashes: Vec<(String, Vec<u8>)>,
+}
+
+impl FileInfo {
+    /// The name as a single component of a path, which is neither hidden nor special on any common system.
+    pub fn safe_name(&self) -> String {
+        let is_unsafe = |it: char| {
+            it.is_control()
+                || "<>:\"|?*".contains(it)
+                || matches!(it, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+        };
+        let name = self.name.rsplit(['/', '\\']).next().unwrap_or_default().replace(is_unsafe, "_");
+        // The end has the extension.
+        let name =
+            name[name.ceil_char_boundary(name.len().saturating_sub(NAME_BYTES_MAX))..].trim_matches(['.', ' ', '-']);
+        let stem = name
+            .split('.')
+            .next()
+            .unwrap_or_default()
+            .trim_end()
+            .trim_end_matches(|it: char| it.is_ascii_digit())
+            .to_ascii_uppercase();
+        match name {
+            "" => "file".into(),
+            _ if ["CON", "PRN", "AUX", "NUL", "COM", "LPT"].contains(&stem.as_str()) => format!("_{name}"),
+            _ => name.into(),
+        }
+    }
+
+    pub(super) fn hash(&self, algorithm: &str) -> Option<&[u8]> {
+        self.hashes.iter().find(|(name, _)| name == algorithm).map(|(_, digest)| &digest[..])
+    }
+}
+
+enum Hasher {
+    Sha(Box<Context>),
+    Md5(Md5),
+}
+
+impl Hasher {
+    fn new(algorithm: &str) -> Option<Self> {
+        let sha = |algorithm| Some(Self::Sha(Box::new(Context::new(algorithm))));
+        match algorithm {
+            "sha-256" => sha(&digest::SHA256),
+            "sha-512" => sha(&digest::SHA512),
+            "sha-1" => sha(&digest::SHA1_FOR_LEGACY_USE_ONLY),
+            "md5" => Some(Self::Md5(Md5::new())),
+            _ => None,
+        }
+    }
+
+    fn update(&mut self, bytes: &[u8]) {
+        match self {
+            Self::Sha(context) => context.update(bytes),
+            Self::Md5(state) => state.update(bytes),
+        }
+    }
+
+    fn finish(self) -> Vec<u8> {
+        match self {
+            Self::Sha(context) => context.finish().as_ref().into(),
+            Self::Md5(state) => state.finalize().to_vec(),
+        }
+    }
+}
+
+/// A file to send.
+pub struct OutgoingFile {
+    /// What the recipient is told.
+    pub info: FileInfo,
+    reader: Box<dyn AsyncRead + Send + Unpin>,
+    sent: u64,
+}
+
+impl OutgoingFile {
+    /// `size` bytes from a reader. The recipient gets no hash, unless you add one to `info`.
+    pub fn new(name: &str, size: u64, reader: impl AsyncRead + Send + Unpin + 'static) -> Self {
+        Self { info: FileInfo { name: name.into(), size, ..FileInfo::default() }, reader: Box::new(reader), sent: 0 }
+    }
+
+    /// A file on disk. It is read once now, for its hashes.
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub async fn open(path: impl AsRef<Path>) -> std::io::Result<Self> {
+        let (mut file, mut chunk, mut size) = (tokio::fs::File::open(&path).await?, vec![0; CHUNK_BYTES], 0);
+        let mut hashers: Vec<_> =
+            ["sha-256", "md5"].into_iter().filter_map(|name| Some((name, Hasher::new(name)?))).collect();
+        while let count @ 1.. = file.read(&mut chunk).await? {
+            hashers.iter_mut().for_each(|(_, hasher)| hasher.update(&chunk[..count]));
+            size += count as u64;
+        }
+        file.rewind().await?;
+        let mut outgoing = Self::new(
+            &path.as_ref().file_name().unwrap_or_default().to_string_lossy().replace(char::is_control, "_"),
+            size,
+            file,
+        );
+        outgoing.info.hashes = hashers.into_iter().map(|(name, hasher)| (name.into(), hasher.finish())).collect();
+        Ok(outgoing)
+    }
+
+    /// The next chunk. `None` after the announced size.
+    pub(super) async fn next(&mut self, bytes_max: usize, options: &Options) -> std::io::Result<Option<Vec<u8>>> {
+        options.report(self.sent);
+        let mut chunk = vec![0; (self.info.size - self.sent).min(bytes_max as u64) as usize];
+        self.reader.read_exact(&mut chunk).await?;
+        self.sent += chunk.len() as u64;
+        Ok(Some(chunk).filter(|it| !it.is_empty()))
+    }
+
+    pub(super) async fn write_to(&mut self, stream: &mut (impl AsyncWrite + Unpin), options: &Options) -> Result<()> {
+        while let Some(chunk) = self.next(CHUNK_BYTES, options).await? {
+            unless_stalled(stream.write_all(&chunk)).await??;
+        }
+        Ok(stream.shutdown().await?)
+    }
+}
+
+/// Where a received file goes. It counts, hashes and reports.
+pub(super) struct Sink<'a> {
+    writer: &'a mut (dyn AsyncWrite + Send + Unpin),
+    options: &'a Options,
+    size: u64,
+    received: u64,
+    /// The algorithm in use, and the announced digest. That is empty if it comes after the data.
+    pub(super) expected: Option<(String, Vec<u8>)>,
+    hasher: Option<Hasher>,
+}
+
+impl<'a> Sink<'a> {
+    pub(super) fn new(writer: &'a mut (dyn AsyncWrite + Send + Unpin), file: &FileInfo, options: &'a Options) -> Self {
+        let expected = ["sha-256", "sha-512", "sha-1", "md5"]
+            .into_iter()
+            .find_map(|name| Some((name.to_owned(), file.hash(name)?.to_vec())));
+        Self {
+            writer,
+            options,
+            size: file.size,
+            received: 0,
+            hasher: expected.as_ref().and_then(|it| Hasher::new(&it.0)),
+            expected,
+        }
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.received == self.size
+    }
+
+    pub(super) async fn write(&mut self, bytes: &[u8]) -> Result<()> {
+        self.received = Some(self.received + bytes.len() as u64)
+            .filter(|it| *it <= self.size)
+            .ok_or(TransferError::Corrupt("size"))?;
+        self.hasher.iter_mut().for_each(|hasher| hasher.update(bytes));
+        self.writer.write_all(bytes).await?;
+        self.options.report(self.received);
+        Ok(())
+    }
+
+    pub(super) async fn read_from(&mut self, stream: &mut (impl AsyncRead + Unpin)) -> Result<()> {
+        let mut chunk = vec![0; CHUNK_BYTES];
+        while !self.is_complete()
+            && let count @ 1.. = unless_stalled(stream.read(&mut chunk)).await??
+        {
+            self.write(&chunk[..count]).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn finish(self) -> Result<()> {
+        if !self.is_complete() {
+            return Err(TransferError::Corrupt("size"));
+        }
+        if self.hasher.zip(self.expected).is_some_and(|(hasher, (_, expected))| hasher.finish() != expected) {
+            return Err(TransferError::Corrupt("hash"));
+        }
+        Ok(self.writer.flush().await?)
+    }
+}
+
+/// Removes a file when it is dropped.
+pub(super) struct Unfinished(Option<PathBuf>);
+
+impl Unfinished {
+    pub(super) fn keep(mut self) -> PathBuf {
+        self.0.take().unwrap_or_default()
+    }
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        if let Some(Err(error)) = self.0.as_ref().map(std::fs::remove_file) {
+            tracing::warn!(%error, path = ?self.0, "cannot remove an incomplete file");
+        }
+    }
+}
+
+/// Creates a file that does not exist yet, so it follows no link and overwrites nothing.
+pub(super) async fn create_in(directory: &Path, name: &str) -> std::io::Result<(tokio::fs::File, Unfinished)> {
+    for number in 1..10_000 {
+        let path = directory.join(if number == 1 { name.to_owned() } else { format!("{number}-{name}") });
+        match tokio::fs::File::create_new(&path).await {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+            created => return Ok((created?, Unfinished(Some(path)))),
+        }
+    }
+    Err(ErrorKind::AlreadyExists.into())
+}
+
+#[test]
+fn a_name_never_becomes_a_path() {
+    let cases = [
+        ("../../etc/passwd", "passwd"),
+        ("C:\\a\\b.txt", "b.txt"),
+        ("..", "file"),
+        (".bashrc", "bashrc"),
+        ("a/", "file"),
+        ("nul.txt", "_nul.txt"),
+        ("c:a\0\u{202e}", "c_a__"),
+    ];
+    for (name, safe) in cases {
+        assert_eq!(FileInfo { name: name.into(), ..FileInfo::default() }.safe_name(), safe);
+    }
+    assert!(FileInfo { name: "é".repeat(500) + ".png", ..FileInfo::default() }.safe_name().len() <= NAME_BYTES_MAX);
+}

@@ -1,0 +1,116 @@
+//! In-band bytestreams (XEP-0047), in IQ stanzas.
+
+use vesta_xmpp::sasl::encode_base64;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, IqType, Jid};
+
+use super::file::Sink;
+use super::{Options, OutgoingFile, Result, TransferError, malformed, unless_stalled};
+use crate::extension::Subscription;
+use crate::{Client, Error, IqRequest, random, stanza};
+
+pub(super) const NAMESPACE: &str = "http://jabber.org/protocol/ibb";
+/// The size that every implementation takes.
+pub(super) const BLOCK_BYTES: usize = 4096;
+
+/// The peer's requests in a namespace for one stream.
+pub(super) fn requests(client: &Client, namespace: &'static str, peer: &Jid, sid: &str) -> Subscription<IqRequest> {
+    let (peer, sid) = (peer.clone(), sid.to_owned());
+    client.requests(move |request| {
+        let is_candidate = request.stanza().from.as_ref() == Some(&peer)
+            && request.stanza().payload.as_ref().is_some_and(|it| *it.namespace == *namespace);
+        is_candidate && request.payload().is_some_and(|it| it.attribute("sid") == Some(&sid))
+    })
+}
+
+/// One stream, which takes the peer's requests from its creation on. Dropping an open one closes it.
+pub(super) struct InBand {
+    client: Client,
+    peer: Jid,
+    sid: String,
+    pub(super) requests: Subscription<IqRequest>,
+    is_open: bool,
+}
+
+impl InBand {
+    pub(super) fn new(client: &Client, peer: &Jid, sid: &str) -> Self {
+        Self {
+            client: client.clone(),
+            peer: peer.clone(),
+            sid: sid.into(),
+            requests: requests(client, NAMESPACE, peer, sid),
+            is_open: false,
+        }
+    }
+
+    fn element(&self, name: &str) -> Element {
+        Element::new(NAMESPACE, name).with("sid", &self.sid)
+    }
+
+    pub(super) async fn send(&mut self, file: &mut OutgoingFile, block_bytes: usize, options: &Options) -> Result<()> {
+        let (client, peer, mut sequence) = (self.client.clone(), Some(self.peer.clone()), 0_u16);
+        client
+            .set(peer.clone(), &self.element("open").with("block-size", block_bytes.to_string()).with("stanza", "iq"))
+            .await?;
+        self.is_open = true;
+        while let Some(block) = file.next(block_bytes, options).await? {
+            let data = self.element("data").with("seq", sequence.to_string()).with_text(encode_base64(&block));
+            tokio::select! {
+                biased;
+                acknowledged = client.set(peer.clone(), &data) => drop(acknowledged?),
+                Some(close) = self.requests.next() => {
+                    close.answer(None);
+                    self.is_open = false;
+                    return Err(TransferError::Ended("cancel".into()));
+                }
+            }
+            sequence = sequence.wrapping_add(1);
+        }
+        self.is_open = false;
+        match client.set(peer, &self.element("close")).await {
+            // A recipient that has all the data may have closed the stream already.
+            Ok(_) | Err(Error::Refused(_)) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Receives until the peer closes the stream. `first` is a request that was read already.
+    pub(super) async fn receive(&mut self, mut first: Option<IqRequest>, sink: &mut Sink<'_>) -> Result<()> {
+        let mut sequence = 0_u16;
+        loop {
+            let request = if let Some(first) = first.take() {
+                first
+            } else {
+                unless_stalled(self.requests.next()).await?.ok_or(Error::Closed)?
+            };
+            let payload = request.payload().ok_or_else(|| malformed("an empty request"))?;
+            let is_next = self.is_open && payload.attribute("seq").and_then(|it| it.parse().ok()) == Some(sequence);
+            match payload.name() {
+                "open" if payload.attribute("stanza").is_none_or(|it| it == "iq") => self.is_open = true,
+                "data" if let Some(block) = stanza::decode_base64(&payload.text()).filter(|_| is_next) => {
+                    sink.write(&block).await?;
+                    sequence = sequence.wrapping_add(1);
+                }
+                "close" => self.is_open = false,
+                _ => {
+                    request.refuse(&Condition::UnexpectedRequest.into());
+                    return Err(malformed("the in-band stream is out of order, or not in IQ stanzas"));
+                }
+            }
+            request.answer(None);
+            if !self.is_open {
+                return Ok(());
+            }
+        }
+    }
+}
+
+impl Drop for InBand {
+    fn drop(&mut self) {
+        if self.is_open {
+            self.client.try_send(
+                Envelope::iq(IqType::Set, &random::id(), Some(&self.element("close"))).with_to(self.peer.clone()),
+            );
+        }
+    }
+}

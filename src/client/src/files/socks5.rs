@@ -1,0 +1,168 @@
+//! SOCKS5 bytestreams (XEP-0065): offering stream hosts, and connecting to the peer's.
+
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::{FuturesOrdered, FuturesUnordered};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio_socks::tcp::Socks5Stream;
+use vesta_xmpp::bytestreams::{self, NAMESPACE};
+use vesta_xmpp::{Element, Jid};
+
+use super::{Options, Result, malformed, unless_stalled};
+use crate::{Client, Error, random};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const HOSTS_MAX: usize = 8;
+
+/// A stream host.
+#[derive(Clone)]
+pub(super) struct Host {
+    pub(super) jid: Jid,
+    pub(super) host: String,
+    pub(super) port: u16,
+    pub(super) is_proxy: bool,
+    /// Jingle's id and priority.
+    pub(super) id: String,
+    pub(super) priority: u32,
+}
+
+impl Host {
+    /// Reads a `<streamhost/>` or a Jingle `<candidate/>`.
+    pub(super) fn parse(element: &Element) -> Option<Self> {
+        Some(Self {
+            jid: Jid::parse(element.attribute("jid")?).ok()?,
+            host: element.attribute("host")?.trim_matches(['[', ']']).into(),
+            port: element.attribute("port").map_or(Some(1080), |it| it.parse().ok())?,
+            is_proxy: element.attribute("type") == Some("proxy"),
+            id: element.attribute("cid").map_or_else(random::id, Into::into),
+            priority: element.attribute("priority").and_then(|it| it.parse().ok()).unwrap_or(0),
+        })
+    }
+
+    pub(super) fn to_element(&self, namespace: &str, name: &str) -> Element {
+        Element::new(namespace, name)
+            .with("jid", self.jid.as_str())
+            .with("host", &self.host)
+            .with("port", self.port.to_string())
+    }
+
+    async fn connect(&self, client: &Client, address: &str) -> Result<TcpStream> {
+        let connecting = async {
+            let stream =
+                Socks5Stream::connect_with_socket(client.network.connect(&self.host, self.port).await?, (address, 0))
+                    .await;
+            Ok(stream.map_err(std::io::Error::other)?.into_inner())
+        };
+        tokio::time::timeout(CONNECT_TIMEOUT, connecting)
+            .await
+            .map_err(|_| Error::TimedOut("the connection to a stream host"))?
+    }
+}
+
+/// Tries the hosts at the same time, and returns the first in their order that works.
+pub(super) async fn connect_to_any(client: &Client, hosts: Vec<Host>, address: &str) -> Option<(Host, TcpStream)> {
+    let mut attempts: FuturesOrdered<_> = hosts
+        .into_iter()
+        .take(HOSTS_MAX)
+        .map(|host| async move { (host.connect(client, address).await, host) })
+        .collect();
+    while let Some((outcome, host)) = attempts.next().await {
+        match outcome {
+            Ok(stream) => return Some((host, stream)),
+            Err(error) => tracing::debug!(host = host.host, %error, "cannot use a stream host"),
+        }
+    }
+    None
+}
+
+/// The hosts that this side offers for one stream.
+pub(super) struct OwnHosts {
+    pub(super) hosts: Vec<Host>,
+    sid: String,
+    peer: Jid,
+    address: String,
+    accepted: oneshot::Receiver<TcpStream>,
+    _listener: JoinSet<()>,
+}
+
+impl OwnHosts {
+    /// The direct address if the options name one, and the server's proxies if they are wanted.
+    pub(super) async fn gather(
+        client: &Client,
+        peer: &Jid,
+        sid: &str,
+        options: &Options,
+        wants_proxies: bool,
+    ) -> Result<Self> {
+        let own = Jid::from(client.own_jid()?);
+        let ((sender, accepted), mut listener, mut hosts) = (oneshot::channel(), JoinSet::new(), Vec::new());
+        let address = bytestreams::address(sid, &own, peer);
+        if let Some(ip) = options.direct_address.filter(|_| !options.in_band_only) {
+            let socket = TcpListener::bind((ip, 0)).await?;
+            hosts.push(Host {
+                jid: own.clone(),
+                host: ip.to_string(),
+                port: socket.local_addr()?.port(),
+                is_proxy: false,
+                id: random::id(),
+                priority: 126 << 16,
+            });
+            // Jingle implementations disagree on the order of the two JIDs.
+            listener.spawn(accept(socket, [address.clone(), bytestreams::address(sid, peer, &own)], sender));
+        }
+        let proxies =
+            if wants_proxies && !options.in_band_only { client.find_services(NAMESPACE).await? } else { Vec::new() };
+        for (proxy, _) in proxies {
+            match client.get(Some(proxy.clone()), &Element::new(NAMESPACE, "query")).await {
+                Ok(answer) => {
+                    hosts.extend(answer.iter().flat_map(Element::children).filter_map(Host::parse).map(|it| Host {
+                        is_proxy: true,
+                        priority: 10 << 16,
+                        ..it
+                    }))
+                }
+                Err(error) => tracing::debug!(%proxy, %error, "cannot use a proxy"),
+            }
+        }
+        Ok(Self { hosts, sid: sid.into(), peer: peer.clone(), address, accepted, _listener: listener })
+    }
+
+    /// The stream through a host that the peer has connected to.
+    pub(super) async fn open(&mut self, client: &Client, host: &Host) -> Result<TcpStream> {
+        if !host.is_proxy {
+            return unless_stalled(&mut self.accepted).await?.map_err(|_| malformed("the peer has not connected"));
+        }
+        let stream = host.connect(client, &self.address).await?;
+        let activate = Element::new(NAMESPACE, "activate").with_text(self.peer.as_str());
+        client
+            .set(Some(host.jid.clone()), &Element::new(NAMESPACE, "query").with("sid", &self.sid).with_child(activate))
+            .await?;
+        Ok(stream)
+    }
+}
+
+/// Hands over the first connection that asks for one of the addresses.
+async fn accept(socket: TcpListener, addresses: [String; 2], accepted: oneshot::Sender<TcpStream>) {
+    let addresses = &addresses;
+    let greet = |mut stream: TcpStream| async move {
+        let (mut greeting, mut request) = ([0; 2], [0; bytestreams::REQUEST_BYTES]);
+        stream.read_exact(&mut greeting).await.ok()?;
+        stream.read_exact(&mut vec![0; greeting[1].into()]).await.ok()?;
+        stream.write_all(&bytestreams::METHOD_REPLY).await.ok()?;
+        stream.read_exact(&mut request).await.ok()?;
+        let (_, reply) = bytestreams::parse_request(&request).filter(|(address, _)| addresses.contains(address))?;
+        stream.write_all(&reply).await.ok().map(|()| stream)
+    };
+    let mut handshakes = FuturesUnordered::new();
+    loop {
+        tokio::select! {
+            Ok((stream, _)) = socket.accept(), if handshakes.len() < HOSTS_MAX => handshakes.push(tokio::time::timeout(CONNECT_TIMEOUT, greet(stream))),
+            Some(outcome) = handshakes.next() => if let Ok(Some(stream)) = outcome { return drop(accepted.send(stream)) },
+            else => return,
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! HTTP upload (XEP-0363), and downloads.
+
+use http_body_util::{BodyExt, StreamBody};
+use hyper::Method;
+use hyper::body::Frame;
+use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::sync::watch;
+use vesta_xmpp::{Element, ns};
+
+use super::file::CHUNK_BYTES;
+use super::{Options, OutgoingFile, Result, TransferError, malformed, unless_stalled};
+use crate::Client;
+use crate::transport::http::{failed, parse_url};
+
+/// The only headers that a server may ask for.
+const HEADERS: [&str; 3] = ["authorization", "cookie", "expires"];
+
+impl Client {
+    /// Uploads a file to the account's server, and returns its URL, for [`message::attachment`](crate::message::attachment).
+    ///
+    /// # Errors
+    /// The server has no upload service, refuses the file, or the upload fails.
+    pub async fn upload(&self, file: OutgoingFile, options: &Options) -> Result<String> {
+        let service = self.find_services(ns::HTTP_UPLOAD).await?.into_iter().next();
+        let (service, _) =
+            service.ok_or_else(|| TransferError::Unsupported("the server offers no HTTP upload".into()))?;
+        let (size, media_type) = (
+            file.info.size.to_string(),
+            file.info.media_type.clone().unwrap_or_else(|| "application/octet-stream".into()),
+        );
+        let request = Element::new(ns::HTTP_UPLOAD, "request")
+            .with("filename", file.info.safe_name())
+            .with("size", &size)
+            .with("content-type", &media_type);
+        let slot = self.fetch(Some(service), &request).await?;
+        let url_of = |name| {
+            slot.child(ns::HTTP_UPLOAD, name)
+                .and_then(|it| it.attribute("url"))
+                .ok_or_else(|| malformed("the slot has no URL"))
+        };
+        let (put, get) = (parse_url(url_of("put")?)?, url_of("get")?);
+        let asked = slot
+            .child(ns::HTTP_UPLOAD, "put")
+            .into_iter()
+            .flat_map(Element::children)
+            .filter_map(|it| Some((it.attribute("name")?, it.text().replace(['\r', '\n'], ""))));
+        let asked: Vec<_> = asked.filter(|(name, _)| HEADERS.iter().any(|it| it.eq_ignore_ascii_case(name))).collect();
+        let headers: Vec<_> = asked
+            .iter()
+            .map(|(name, value)| (*name, value.as_str()))
+            .chain([("content-length", &*size), ("content-type", &*media_type)])
+            .collect();
+        let (progress, mut moved) = watch::channel(());
+        let chunks = futures_util::stream::try_unfold(
+            (file, options.clone(), progress.clone()),
+            |(mut file, options, progress)| async move {
+                progress.send_replace(());
+                Ok(file
+                    .next(CHUNK_BYTES, &options)
+                    .await?
+                    .map(|chunk| (Frame::data(chunk.into()), (file, options, progress))))
+            },
+        );
+        let (mut connection, _) = Box::pin(self.network.http(&put)).await?;
+        let response = tokio::select! {
+            response = connection.send(Method::PUT, &put, &headers, StreamBody::new(chunks).boxed_unsync()) => response?,
+            stalled = async { loop { if let Err(stalled) = unless_stalled(moved.changed()).await { break stalled } } } => return Err(stalled),
+        };
+        if !response.status().is_success() {
+            return Err(failed(&put, format!("HTTP {}", response.status())).into());
+        }
+        options.report(size.parse().unwrap_or_default());
+        Ok(get.into())
+    }
+
+    /// Downloads a file of at most `bytes_max` into `writer`, through the configuration's proxy and trust, and returns its size.
+    ///
+    /// # Errors
+    /// The download fails, or the file is larger.
+    pub async fn download(
+        &self,
+        url: &str,
+        bytes_max: u64,
+        mut writer: impl AsyncWrite + Unpin,
+        options: &Options,
+    ) -> Result<u64> {
+        let (url, mut size) = (parse_url(url)?, 0);
+        let (_connection, mut response) = Box::pin(self.network.get(url.clone())).await?;
+        while let Some(frame) = unless_stalled(response.frame()).await? {
+            let chunk = frame.map_err(|error| failed(&url, error))?.into_data().unwrap_or_default();
+            size = Some(size + chunk.len() as u64)
+                .filter(|it| *it <= bytes_max)
+                .ok_or_else(|| failed(&url, format!("the file is larger than {bytes_max} bytes")))?;
+            writer.write_all(&chunk).await?;
+            options.report(size);
+        }
+        writer.flush().await?;
+        Ok(size)
+    }
+}

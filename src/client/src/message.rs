@@ -1,0 +1,184 @@
+//! Messages with chat states (XEP-0085), markers (0333), corrections (0308), replies (0461), reactions (0444) and retractions (0424).
+//!
+//! ```no_run
+//! # async fn example(client: vesta_client::Client, stanza: vesta_client::xmpp::Envelope) -> Result<(), vesta_client::Error> {
+//! use vesta_client::message::Message;
+//!
+//! if let Some(message) = Message::parse(&stanza) {
+//!     client.send(message.displayed()).await?;
+//!     client.send(message.react(["👍"])).await?;
+//!     client.send(message.reply("Agreed.")).await?;
+//! }
+//! # Ok(()) }
+//! ```
+
+use vesta_xmpp::{Element, Envelope, Jid, MessageType, StanzaType, ns};
+
+use crate::extension::Subscription;
+use crate::{Client, random, stanza};
+
+const REPLY: &str = "urn:xmpp:reply:0";
+const FALLBACK: &str = "urn:xmpp:fallback:0";
+const OOB: &str = "jabber:x:oob";
+
+/// The features of this module, for [`Client::advertise`].
+pub const FEATURES: [&str; 6] = [ns::CHAT_STATES, ns::MARKERS, ns::CORRECTION, REPLY, ns::REACTIONS, ns::RETRACTION];
+
+/// What the other side is doing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChatState {
+    /// Paying attention.
+    Active,
+    /// Typing.
+    Composing,
+    /// Has stopped typing.
+    Paused,
+    /// Has not looked for a while.
+    Inactive,
+    /// Has left the chat.
+    Gone,
+}
+
+const STATES: [(ChatState, &str); 5] = [
+    (ChatState::Active, "active"),
+    (ChatState::Composing, "composing"),
+    (ChatState::Paused, "paused"),
+    (ChatState::Inactive, "inactive"),
+    (ChatState::Gone, "gone"),
+];
+
+/// A received message. Apply a correction or retraction only if its sender is that of the original.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Message {
+    /// The sender.
+    pub from: Jid,
+    /// The type.
+    pub kind: MessageType,
+    /// The sender's id, which corrections refer to.
+    pub id: Option<String>,
+    /// The id that all else refers to: in a room the room's, and otherwise the sender's.
+    pub reference: Option<String>,
+    /// The text, without a quotation or other text for clients that lack an extension.
+    pub body: Option<String>,
+    /// The sender's chat state.
+    pub state: Option<ChatState>,
+    /// The message that the sender has read up to.
+    pub displayed: Option<String>,
+    /// The message that this one corrects.
+    pub corrects: Option<String>,
+    /// The message that this one replies to.
+    pub replies_to: Option<String>,
+    /// A message, and all of the sender's reactions to it.
+    pub reactions: Option<(String, Vec<String>)>,
+    /// The message that this one retracts.
+    pub retracts: Option<String>,
+    /// The URL of an attached file (XEP-0066).
+    pub attachment: Option<String>,
+}
+
+fn build(kind: MessageType, to: Jid, body: Option<&str>, children: impl IntoIterator<Item = Element>) -> Envelope {
+    let empty =
+        || Envelope { id: Some(random::id().into()), ..Envelope::new(StanzaType::Message(kind)).with_to(to.clone()) };
+    let mut message = body.map_or_else(empty, |body| stanza::message(kind, to.clone(), body));
+    children.into_iter().for_each(|child| message.append(&child));
+    message
+}
+
+fn store() -> Element {
+    Element::new(ns::HINTS, "store")
+}
+
+/// A chat state on its own.
+pub fn chat_state(kind: MessageType, to: impl Into<Jid>, state: ChatState) -> Envelope {
+    build(
+        kind,
+        to.into(),
+        None,
+        STATES.iter().filter(|(it, _)| *it == state).map(|(_, name)| Element::new(ns::CHAT_STATES, name)),
+    )
+}
+
+/// A message that replaces the text of an own one with this `id`.
+pub fn correction(kind: MessageType, to: impl Into<Jid>, id: &str, body: &str) -> Envelope {
+    build(kind, to.into(), Some(body), [Element::new(ns::CORRECTION, "replace").with("id", id)])
+}
+
+/// A message that retracts an own one with this [reference](Message::reference).
+pub fn retraction(kind: MessageType, to: impl Into<Jid>, reference: &str) -> Envelope {
+    let children = [
+        Element::new(ns::RETRACTION, "retract").with("id", reference),
+        Element::new(FALLBACK, "fallback").with("for", ns::RETRACTION),
+        store(),
+    ];
+    build(kind, to.into(), Some("/me has retracted a message."), children)
+}
+
+/// A message that clients show as the file at this URL.
+pub fn attachment(kind: MessageType, to: impl Into<Jid>, url: &str) -> Envelope {
+    build(kind, to.into(), Some(url), [Element::new(OOB, "x").with_child(Element::new(OOB, "url").with_text(url))])
+}
+
+impl Message {
+    /// `None` for other stanzas, and for errors.
+    pub fn parse(stanza: &Envelope) -> Option<Self> {
+        let StanzaType::Message(kind) = stanza.kind else { return None };
+        let (from, element) = (stanza.from.clone().filter(|_| kind != MessageType::Error)?, stanza.to_element().ok()?);
+        let id_of = |namespace, name| element.child(namespace, name)?.attribute("id").map(str::to_owned);
+        let (id, retracts) = (stanza.id.as_deref().map(str::to_owned), id_of(ns::RETRACTION, "retract"));
+        let quotation = element.children().find(|it| it.is(FALLBACK, "fallback") && it.attribute("for") == Some(REPLY));
+        let bound = |name| quotation?.child(FALLBACK, "body")?.attribute(name)?.parse::<usize>().ok();
+        let quoted = bound("start").unwrap_or(0)..bound("end").unwrap_or(0);
+        let body = element.child(ns::CLIENT, "body").filter(|_| retracts.is_none());
+        let reactions = element.child(ns::REACTIONS, "reactions").map(|it| it.children().map(Element::text).collect());
+        Some(Self {
+            reference: if kind == MessageType::Groupchat {
+                stanza::archive_id(stanza, &from.to_bare())
+            } else {
+                id.clone()
+            },
+            body: body.map(|it| {
+                it.text().chars().enumerate().filter(|(at, _)| !quoted.contains(at)).map(|(_, it)| it).collect()
+            }),
+            state: STATES.iter().find(|(_, name)| element.child(ns::CHAT_STATES, name).is_some()).map(|it| it.0),
+            displayed: id_of(ns::MARKERS, "displayed"),
+            corrects: id_of(ns::CORRECTION, "replace"),
+            replies_to: id_of(REPLY, "reply"),
+            reactions: id_of(ns::REACTIONS, "reactions").zip(reactions),
+            attachment: element.child(OOB, "x").and_then(|it| it.child(OOB, "url")).map(Element::text),
+            from,
+            kind,
+            id,
+            retracts,
+        })
+    }
+
+    /// A message back to the sender or the room, with an element that refers to this one if it has an id.
+    fn respond(&self, body: Option<&str>, reference: Element, more: Option<Element>) -> Envelope {
+        let to = if self.kind == MessageType::Groupchat { self.from.to_bare().into() } else { self.from.clone() };
+        build(self.kind, to, body, self.reference.as_ref().map(|id| reference.with("id", id)).into_iter().chain(more))
+    }
+
+    /// A reply to this message.
+    pub fn reply(&self, body: &str) -> Envelope {
+        self.respond(Some(body), Element::new(REPLY, "reply").with("to", self.from.as_str()), None)
+    }
+
+    /// Sets all own reactions to this message. An empty list removes them.
+    pub fn react<T: Into<String>>(&self, reactions: impl IntoIterator<Item = T>) -> Envelope {
+        let reactions = reactions.into_iter().map(|it| Element::new(ns::REACTIONS, "reaction").with_text(it));
+        self.respond(None, Element::new(ns::REACTIONS, "reactions").with_children(reactions), Some(store()))
+    }
+
+    /// Says that the user has read up to this message.
+    pub fn displayed(&self) -> Envelope {
+        self.respond(None, Element::new(ns::MARKERS, "displayed"), Some(store()))
+    }
+}
+
+impl Client {
+    /// All incoming messages, also those in rooms.
+    pub fn messages(&self) -> Subscription<Message> {
+        Subscription::observing(self, |stanza, feed| Message::parse(stanza).into_iter().for_each(|it| feed.push(it)))
+    }
+}

@@ -1,0 +1,81 @@
+//! Avatars (XEP-0084) and vCards (XEP-0054).
+
+pub use vesta_xmpp::payload::vcard::VCard;
+use vesta_xmpp::sasl::{Hash, encode_base64};
+use vesta_xmpp::{BareJid, Element};
+
+use crate::extension::found;
+use crate::stanza::{decode_base64, hex};
+use crate::{Client, Error};
+
+/// The node that changes with an avatar, for [`Client::notifications`].
+pub const AVATAR_NODE: &str = "urn:xmpp:avatar:metadata";
+const DATA: &str = "urn:xmpp:avatar:data";
+
+/// A picture.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Avatar {
+    /// Such as `image/png`.
+    pub media_type: String,
+    /// The image. Keep it below 100 KiB, because it travels in one stanza.
+    pub bytes: Vec<u8>,
+}
+
+impl Client {
+    /// Publishes the account's avatar, or withdraws it.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn set_avatar(&self, avatar: Option<&Avatar>) -> Result<(), Error> {
+        let (mut metadata, id) =
+            (Element::new(AVATAR_NODE, "metadata"), avatar.map(|it| hex(&Hash::Sha1.of(&it.bytes))));
+        if let Some((Avatar { media_type, bytes }, id)) = avatar.zip(id.as_ref()) {
+            self.personal_node(DATA)
+                .publish(Some(id), Element::new(DATA, "data").with_text(encode_base64(bytes)))
+                .await?;
+            metadata.push(
+                Element::new(AVATAR_NODE, "info")
+                    .with("id", id)
+                    .with("type", media_type)
+                    .with("bytes", bytes.len().to_string()),
+            );
+        }
+        self.personal_node(AVATAR_NODE).publish(id.as_deref(), metadata).await.map(drop)
+    }
+
+    /// An account's avatar.
+    ///
+    /// # Errors
+    /// As [`Client::get`], or the image does not have its announced hash.
+    pub async fn avatar(&self, of: &BareJid) -> Result<Option<Avatar>, Error> {
+        let metadata =
+            found(self.node(of.clone(), AVATAR_NODE).items(Some(1)).await)?.and_then(|mut items| items.pop()?.payload);
+        let Some(info) =
+            metadata.iter().flat_map(Element::children).find(|it| it.name() == "info" && it.attribute("url").is_none())
+        else {
+            return Ok(None);
+        };
+        let id = info.attribute("id").unwrap_or_default();
+        let Some(data) = self.node(of.clone(), DATA).item(id).await?.and_then(|it| it.payload) else { return Ok(None) };
+        let bytes = decode_base64(&data.text()).filter(|it| hex(&Hash::Sha1.of(it)).eq_ignore_ascii_case(id));
+        let bytes = bytes.ok_or_else(|| Error::Malformed("the avatar does not match its hash".into()))?;
+        Ok(Some(Avatar { media_type: info.attribute("type").unwrap_or_default().into(), bytes }))
+    }
+
+    /// An account's vCard. It is empty if there is none.
+    ///
+    /// # Errors
+    /// As [`Client::get`]. Some servers refuse if another account has none.
+    pub async fn vcard(&self, of: &BareJid) -> Result<VCard, Error> {
+        let card = found(self.get(Some(of.clone().into()), VCard::empty().as_element()).await)?.flatten();
+        Ok(card.map_or_else(|| Ok(VCard::empty()), VCard::parse)?)
+    }
+
+    /// Replaces the account's vCard.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn set_vcard(&self, card: &VCard) -> Result<(), Error> {
+        self.set(None, card.as_element()).await.map(drop)
+    }
+}

@@ -1,0 +1,232 @@
+//! Publish-subscribe (XEP-0060) and personal eventing (XEP-0163).
+
+use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, ns};
+
+use crate::extension::{Subscription, message_element};
+use crate::{Client, Error};
+
+/// An item of a node.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Item {
+    /// Its id.
+    pub id: String,
+    /// Its content.
+    pub payload: Option<Element>,
+}
+
+/// What has happened to a node.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Change {
+    /// An item was published.
+    Published(Item),
+    /// The item with this id was removed.
+    Retracted(String),
+    /// All items were removed.
+    Purged,
+    /// The node was deleted.
+    Deleted,
+}
+
+/// A notification. Anyone can send one, so check `service`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Notification {
+    /// The service, or the account that a personal node belongs to.
+    pub service: Jid,
+    /// The node.
+    pub node: String,
+    /// What has happened.
+    pub change: Change,
+}
+
+fn item(element: &Element) -> Item {
+    Item { id: element.attribute("id").unwrap_or_default().into(), payload: element.children().next().cloned() }
+}
+
+impl Notification {
+    /// The notifications in a message.
+    pub fn all(message: &Envelope) -> Vec<Self> {
+        let (Some(element), Some(service)) = (message_element(message, ns::PUBSUB_EVENT), &message.from) else {
+            return Vec::new();
+        };
+        let of_node = |it: &Element| {
+            let change = |child: &Element| match child.name() {
+                "item" => Some(Change::Published(item(child))),
+                "retract" => Some(Change::Retracted(child.attribute("id")?.into())),
+                _ => None,
+            };
+            let changes = match it.name() {
+                "purge" => vec![Change::Purged],
+                "delete" => vec![Change::Deleted],
+                _ => it.children().filter_map(change).collect(),
+            };
+            Vec::from_iter(changes.into_iter().map(|change| Self {
+                service: service.clone(),
+                node: it.attribute("node").unwrap_or_default().into(),
+                change,
+            }))
+        };
+        element.child(ns::PUBSUB_EVENT, "event").into_iter().flat_map(Element::children).flat_map(of_node).collect()
+    }
+}
+
+/// A node at a service or an account. All methods fail as [`Client::request`] does.
+#[derive(Clone)]
+pub struct Node {
+    client: Client,
+    service: Option<Jid>,
+    name: String,
+}
+
+impl Client {
+    /// A node of a service, or a personal node of another account.
+    pub fn node(&self, service: impl Into<Jid>, name: &str) -> Node {
+        Node { client: self.clone(), service: Some(service.into()), name: name.into() }
+    }
+
+    /// A personal node of the own account.
+    pub fn personal_node(&self, name: &str) -> Node {
+        Node { client: self.clone(), service: None, name: name.into() }
+    }
+
+    /// The notifications of nodes with this name. It also asks for those of the contacts' personal nodes, with the next presence.
+    pub fn notifications(&self, node: &str) -> Subscription<Notification> {
+        self.advertise([format!("{node}+notify")]);
+        let node = node.to_owned();
+        Subscription::observing(self, move |stanza, feed| {
+            Notification::all(stanza).into_iter().filter(|it| it.node == node).for_each(|it| feed.push(it))
+        })
+    }
+}
+
+/// Options are fields without their prefix `pubsub#`.
+fn form(form_type: &str, options: &[(&str, &str)]) -> Element {
+    let form = Form::of_type(FormKind::Submit, &format!("{}#{form_type}", ns::PUBSUB));
+    options
+        .iter()
+        .fold(form, |form, (name, value)| form.with(Field::new(&format!("pubsub#{name}"), [*value])))
+        .to_element()
+}
+
+impl Node {
+    fn verb(&self, namespace: &str, name: &str) -> Element {
+        Element::new(namespace, name).with("node", &self.name)
+    }
+
+    /// Returns the answer in the result's `<pubsub/>`. Paging information may stand before it.
+    async fn ask(&self, kind: IqType, verb: Element, more: Option<Element>) -> Result<Option<Element>, Error> {
+        let request = Element::new(verb.namespace(), "pubsub").with_child(verb).with_children(more);
+        Ok(self
+            .client
+            .ask(kind, self.service.clone(), &request)
+            .await?
+            .and_then(|it| it.children().find(|it| it.namespace() != ns::RSM).cloned()))
+    }
+
+    async fn change(&self, verb: Element) -> Result<(), Error> {
+        self.ask(IqType::Set, verb, None).await.map(drop)
+    }
+
+    /// Creates the node, with options such as `("access_model", "open")`.
+    pub async fn create(&self, options: &[(&str, &str)]) -> Result<(), Error> {
+        let configure = (!options.is_empty())
+            .then(|| Element::new(ns::PUBSUB, "configure").with_child(form("node_config", options)));
+        self.ask(IqType::Set, self.verb(ns::PUBSUB, "create"), configure).await.map(drop)
+    }
+
+    /// The node's configuration form.
+    pub async fn configuration(&self) -> Result<Form, Error> {
+        let configure = self.ask(IqType::Get, self.verb(ns::PUBSUB_OWNER, "configure"), None).await?;
+        Ok(Form::parse(
+            configure
+                .as_ref()
+                .and_then(|it| it.child(ns::DATA_FORMS, "x"))
+                .ok_or_else(|| Error::Malformed("no form".into()))?,
+        )?)
+    }
+
+    /// Changes options.
+    pub async fn configure(&self, options: &[(&str, &str)]) -> Result<(), Error> {
+        self.change(self.verb(ns::PUBSUB_OWNER, "configure").with_child(form("node_config", options))).await
+    }
+
+    /// Publishes an item, and returns its id. It replaces an item with the same id.
+    pub async fn publish(&self, id: Option<&str>, payload: Element) -> Result<String, Error> {
+        self.publish_with(id, payload, &[]).await
+    }
+
+    /// Publishes only if the node has these options, or creates it with them.
+    pub async fn publish_with(
+        &self,
+        id: Option<&str>,
+        payload: Element,
+        options: &[(&str, &str)],
+    ) -> Result<String, Error> {
+        let publish = self
+            .verb(ns::PUBSUB, "publish")
+            .with_child(Element::new(ns::PUBSUB, "item").with_optional("id", id).with_child(payload));
+        let options = (!options.is_empty())
+            .then(|| Element::new(ns::PUBSUB, "publish-options").with_child(form("publish-options", options)));
+        let published = self.ask(IqType::Set, publish, options).await?;
+        Ok(published.as_ref().and_then(|it| it.children().next()?.attribute("id")).or(id).unwrap_or_default().into())
+    }
+
+    async fn select(&self, items: Element) -> Result<Vec<Item>, Error> {
+        Ok(self.ask(IqType::Get, items, None).await?.iter().flat_map(Element::children).map(item).collect())
+    }
+
+    /// The items, or only the newest.
+    pub async fn items(&self, newest: Option<u32>) -> Result<Vec<Item>, Error> {
+        self.select(self.verb(ns::PUBSUB, "items").with_optional("max_items", newest.map(|it| it.to_string()))).await
+    }
+
+    /// One item.
+    pub async fn item(&self, id: &str) -> Result<Option<Item>, Error> {
+        Ok(self
+            .select(self.verb(ns::PUBSUB, "items").with_child(Element::new(ns::PUBSUB, "item").with("id", id)))
+            .await?
+            .pop())
+    }
+
+    /// Removes an item, and notifies the subscribers.
+    pub async fn retract(&self, id: &str) -> Result<(), Error> {
+        self.change(
+            self.verb(ns::PUBSUB, "retract")
+                .with("notify", "true")
+                .with_child(Element::new(ns::PUBSUB, "item").with("id", id)),
+        )
+        .await
+    }
+
+    /// Subscribes the account. `false`: an owner must approve it first. [`Client::notifications`] has the items.
+    pub async fn subscribe(&self) -> Result<bool, Error> {
+        let answer = self
+            .ask(IqType::Set, self.verb(ns::PUBSUB, "subscribe").with("jid", self.client.own_jid()?.bare_str()), None)
+            .await?;
+        Ok(answer.is_none_or(|it| it.attribute("subscription") != Some("pending")))
+    }
+
+    /// Ends the account's subscription.
+    pub async fn unsubscribe(&self) -> Result<(), Error> {
+        self.change(self.verb(ns::PUBSUB, "unsubscribe").with("jid", self.client.own_jid()?.bare_str())).await
+    }
+
+    /// Makes an account an `owner`, `publisher`, `member` or `outcast`, or `none` of them.
+    pub async fn set_affiliation(&self, account: &BareJid, affiliation: &str) -> Result<(), Error> {
+        let entry = Element::new(ns::PUBSUB_OWNER, "affiliation")
+            .with("jid", account.as_str())
+            .with("affiliation", affiliation);
+        self.change(self.verb(ns::PUBSUB_OWNER, "affiliations").with_child(entry)).await
+    }
+
+    /// Removes all items.
+    pub async fn purge(&self) -> Result<(), Error> {
+        self.change(self.verb(ns::PUBSUB_OWNER, "purge")).await
+    }
+
+    /// Deletes the node.
+    pub async fn delete(&self) -> Result<(), Error> {
+        self.change(self.verb(ns::PUBSUB_OWNER, "delete")).await
+    }
+}

@@ -1,0 +1,37 @@
+//! Registration for push notifications (XEP-0357).
+
+use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
+use vesta_xmpp::{Element, Jid, ns};
+
+use crate::{Client, Error};
+
+const NAMESPACE: &str = "urn:xmpp:push:0";
+
+impl Client {
+    /// Has the server notify a push service's node. `options` are what that service asks for, such as `("secret", …)`.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn enable_push(&self, service: &Jid, node: &str, options: &[(&str, &str)]) -> Result<(), Error> {
+        let form = Form::of_type(FormKind::Submit, &format!("{}#publish-options", ns::PUBSUB));
+        let form = (!options.is_empty()).then(|| {
+            options.iter().fold(form, |form, (name, value)| form.with(Field::new(name, [*value]))).to_element()
+        });
+        self.set(
+            None,
+            &Element::new(NAMESPACE, "enable").with("jid", service.as_str()).with("node", node).with_children(form),
+        )
+        .await
+        .map(drop)
+    }
+
+    /// Ends the notifications to one node of a service, or to all.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn disable_push(&self, service: &Jid, node: Option<&str>) -> Result<(), Error> {
+        self.set(None, &Element::new(NAMESPACE, "disable").with("jid", service.as_str()).with_optional("node", node))
+            .await
+            .map(drop)
+    }
+}

@@ -1,0 +1,73 @@
+//! What moderators and owners read and do in a room, beyond roles and affiliations.
+
+use vesta_xmpp::payload::data_form::Form;
+use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin, owner};
+use vesta_xmpp::{BareJid, Element, ns};
+
+use super::Room;
+use crate::commands::fill;
+use crate::{Client, Error};
+
+impl Client {
+    /// A handle to a room without joining it, for administration.
+    pub fn room(&self, room: &BareJid) -> Room {
+        Room { client: self.clone(), jid: room.clone() }
+    }
+}
+
+impl Room {
+    async fn fetch(&self, query: &Element) -> Result<Element, Error> {
+        self.client.fetch(Some(self.jid.clone().into()), query).await
+    }
+
+    /// The configuration form.
+    ///
+    /// # Errors
+    /// As [`Client::get`].
+    pub async fn configuration(&self) -> Result<Form, Error> {
+        match owner::Query::parse(&self.fetch(&owner::Query::Configure(None).to_element()).await?)? {
+            owner::Query::Configure(Some(form)) => Ok(form),
+            _ => Err(Error::Malformed("the room has sent no form".into())),
+        }
+    }
+
+    /// Changes fields of the configuration, such as `("muc#roomconfig_membersonly", "1")`, and keeps the others.
+    ///
+    /// # Errors
+    /// As [`fill`] and [`Client::set`].
+    pub async fn set_options(&self, options: &[(&str, &str)]) -> Result<(), Error> {
+        self.configure(fill(&self.configuration().await?, options)?).await
+    }
+
+    /// The accounts that have an affiliation.
+    ///
+    /// # Errors
+    /// As [`Client::get`].
+    pub async fn affiliated(&self, affiliation: Affiliation) -> Result<Vec<Item>, Error> {
+        self.list(Item { affiliation: Some(affiliation), ..Item::default() }).await
+    }
+
+    /// The occupants that have a role.
+    ///
+    /// # Errors
+    /// As [`Client::get`].
+    pub async fn with_role(&self, role: Role) -> Result<Vec<Item>, Error> {
+        self.list(Item { role: Some(role), ..Item::default() }).await
+    }
+
+    async fn list(&self, wanted: Item) -> Result<Vec<Item>, Error> {
+        Ok(admin::Query::parse(&self.fetch(&admin::Query { items: vec![wanted] }.to_element()).await?)?.items)
+    }
+
+    /// Retracts anyone's message (XEP-0425). `reference` is the room's id of it.
+    ///
+    /// # Errors
+    /// As [`Client::set`].
+    pub async fn moderate(&self, reference: &str, reason: Option<&str>) -> Result<(), Error> {
+        let request = Element::new(ns::MODERATION, "moderate")
+            .with("id", reference)
+            .with_child(Element::new(ns::RETRACTION, "retract"));
+        let request = request.with_children(reason.map(|it| Element::new(ns::MODERATION, "reason").with_text(it)));
+        self.client.set(Some(self.jid.clone().into()), &request).await.map(drop)
+    }
+}

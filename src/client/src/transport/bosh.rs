@@ -1,0 +1,207 @@
+//! BOSH (XEP-0124, XEP-0206), presented as the byte stream that TCP would carry.
+//!
+//! One request waits at the server, and a second one carries what is sent. A failed request is repeated once. After that the stream
+//! ends, and stream management takes over.
+
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesOrdered;
+use hyper::Method;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, ReadBuf};
+use tokio::task::JoinSet;
+use url::Url;
+use vesta_xmpp::framing::{self, Part};
+use vesta_xmpp::{Element, ns};
+
+use super::Network;
+use super::http::{self, Connection, failed};
+use super::web::read_body;
+use crate::{Config, Error, TlsInfo, Transport, random};
+
+const WAIT_SECONDS: u64 = 50;
+const PIPE_BYTES: usize = 64 * 1024;
+/// A request takes no further stanza once it is this large.
+const REQUEST_BYTES: usize = 8 * 1024;
+
+struct Bosh {
+    pipe: DuplexStream,
+    task: JoinSet<Result<(), Error>>,
+}
+
+pub(super) async fn connect(
+    network: Network,
+    url: Url,
+    config: &Config,
+) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
+    let ((connection, tls), (pipe, far), mut task) =
+        (network.http(&url).await?, tokio::io::duplex(PIPE_BYTES), JoinSet::new());
+    let target = Target { network, url, bytes_max: 8 * config.stanza_bytes_max };
+    // Request ids must stay below 2^53.
+    let session =
+        Session { domain: config.account.domain().into(), sid: None, rid: random::number() >> 16, is_ending: false };
+    task.spawn(async move { session.run(&target, connection, far).await });
+    Ok((Box::new(Bosh { pipe, task }), tls))
+}
+
+struct Target {
+    network: Network,
+    url: Url,
+    bytes_max: usize,
+}
+
+impl Target {
+    async fn post(&self, idle: Option<Connection>, request: Bytes) -> Result<(Connection, Bytes), Error> {
+        let attempt = async |idle: Option<Connection>| {
+            let mut connection = if let Some(idle) = idle { idle } else { self.network.http(&self.url).await?.0 };
+            let response = connection
+                .send(
+                    Method::POST,
+                    &self.url,
+                    &[("content-type", "text/xml; charset=utf-8")],
+                    http::body(request.clone()),
+                )
+                .await?;
+            if !response.status().is_success() {
+                return Err(failed(&self.url, format!("HTTP {}", response.status())));
+            }
+            Ok((connection, read_body(&self.url, response, self.bytes_max).await?))
+        };
+        let limit = Duration::from_secs(WAIT_SECONDS + 15);
+        match tokio::time::timeout(limit, attempt(idle)).await {
+            Ok(Ok(response)) => Ok(response),
+            _ => tokio::time::timeout(limit, attempt(None)).await.map_err(|_| Error::TimedOut("a BOSH request"))?,
+        }
+    }
+}
+
+struct Session {
+    domain: String,
+    sid: Option<String>,
+    rid: u64,
+    is_ending: bool,
+}
+
+impl Session {
+    async fn run(mut self, target: &Target, first: Connection, pipe: DuplexStream) -> Result<(), Error> {
+        let ((mut from_client, mut to_client), mut requests) = (tokio::io::split(pipe), FuturesOrdered::new());
+        let (mut idle, mut output, mut input) = (vec![first], Vec::new(), Vec::new());
+        loop {
+            while requests.len() < 1 + usize::from(self.sid.is_some())
+                && let Some(request) = self.next_request(&mut output, &mut input, requests.is_empty())
+            {
+                requests.push_back(target.post(idle.pop(), request));
+            }
+            tokio::select! {
+                read = from_client.read_buf(&mut output), if requests.len() < 2 => if read? == 0 { return Ok(()) },
+                written = to_client.write(&input), if !input.is_empty() => drop(input.drain(..written?)),
+                Some(response) = requests.next(), if input.len() < PIPE_BYTES => {
+                    let (connection, body) = response?;
+                    idle.push(connection);
+                    if let Some(outcome) = self.on_response(&target.url, &body, &mut input).transpose() {
+                        to_client.write_all(&input).await?;
+                        return outcome;
+                    }
+                }
+            }
+        }
+    }
+
+    /// The request for what the client has written, or a poll if none is at the server.
+    fn next_request(&mut self, output: &mut Vec<u8>, input: &mut Vec<u8>, may_poll: bool) -> Option<Bytes> {
+        let (mut rest, mut content, mut attributes) = (&output[..], Vec::new(), Vec::new());
+        while content.len() < REQUEST_BYTES
+            && attributes.is_empty()
+            && let Some(part) = framing::next_part(&mut rest)
+        {
+            match part {
+                Part::Open(_) => {
+                    framing::write_stream_start(
+                        [("from", self.domain.as_str()), ("id", "bosh"), ("version", "1.0")],
+                        input,
+                    );
+                    attributes = vec![("to", self.domain.clone()), ("xmlns:xmpp", ns::XBOSH.into())];
+                    match self.sid {
+                        Some(_) => attributes.push(("xmpp:restart", "true".into())),
+                        None => attributes.extend([
+                            ("hold", "1".into()),
+                            ("wait", WAIT_SECONDS.to_string()),
+                            ("ver", "1.11".into()),
+                            ("xmpp:version", "1.0".into()),
+                        ]),
+                    }
+                }
+                Part::Close => attributes.push(("type", "terminate".into())),
+                Part::Element(_) | Part::Whitespace => part.write_document(&mut content),
+            }
+        }
+        output.drain(..output.len() - rest.len());
+        if self.is_ending || (content.is_empty() && attributes.is_empty() && !(may_poll && self.sid.is_some())) {
+            return None;
+        }
+        (self.rid, self.is_ending) = (self.rid + 1, attributes.iter().any(|(name, _)| *name == "type"));
+        attributes.extend(
+            [("xmlns", ns::HTTP_BIND.into()), ("rid", self.rid.to_string())]
+                .into_iter()
+                .chain(self.sid.clone().map(|sid| ("sid", sid))),
+        );
+        let mut request = b"<body".to_vec();
+        attributes.iter().for_each(|(name, value)| framing::write_attribute(name, value, &mut request));
+        Some([&request[..], b">", &content, b"</body>"].concat().into())
+    }
+
+    /// Passes the content on. `Some`: the session has ended in order.
+    fn on_response(&mut self, url: &Url, body: &[u8], input: &mut Vec<u8>) -> Result<Option<()>, Error> {
+        let (body, malformed) =
+            (framing::without_declaration(body.trim_ascii()), || failed(url, "the response is not BOSH"));
+        let (tag, rest) = body.split_at(framing::tag_length(body).ok_or_else(malformed)?);
+        let header = Element::parse(&if tag.ends_with(b"/>") { tag.to_vec() } else { [tag, b"</body>"].concat() })
+            .map_err(|_| malformed())?;
+        input.extend_from_slice(rest.strip_suffix(b"</body>").unwrap_or_default());
+        if header.attribute("type") == Some("terminate") {
+            if let Some(condition) =
+                header.attribute("condition").filter(|it| !self.is_ending && *it != "remote-stream-error")
+            {
+                return Err(failed(url, format!("the BOSH session has ended: {condition}")));
+            }
+            input.extend_from_slice(framing::STREAM_END);
+            return Ok(Some(()));
+        }
+        self.sid = Some(self.sid.take().or(header.attribute("sid").map(str::to_owned)).ok_or_else(malformed)?);
+        Ok(None)
+    }
+}
+
+impl AsyncRead for Bosh {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<std::io::Result<()>> {
+        let before = buffer.filled().len();
+        std::task::ready!(Pin::new(&mut self.pipe).poll_read(context, buffer))?;
+        if buffer.filled().len() == before
+            && let Some(Ok(Err(error))) = std::task::ready!(self.task.poll_join_next(context))
+        {
+            return Poll::Ready(Err(std::io::Error::other(error)));
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for Bosh {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<std::io::Result<usize>> {
+        Pin::new(&mut self.pipe).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<std::io::Result<()>> {
+        Pin::new(&mut self.pipe).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<std::io::Result<()>> {
+        Pin::new(&mut self.pipe).poll_shutdown(context)
+    }
+}

@@ -1,0 +1,104 @@
+//! HTTP/1.1 over the configuration's proxy and trust. It follows no redirect by itself.
+
+use bytes::Bytes;
+use http_body_util::BodyExt;
+use http_body_util::combinators::UnsyncBoxBody;
+use hyper::body::Incoming;
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper::{Method, Request, Response};
+use hyper_util::rt::TokioIo;
+use rustls::pki_types::ServerName;
+use tokio::task::JoinSet;
+use tokio_rustls::TlsConnector;
+use url::{Position, Url};
+
+use super::Network;
+use crate::{Error, TlsInfo, Transport};
+
+pub(crate) type Body = UnsyncBoxBody<Bytes, std::io::Error>;
+
+pub(crate) fn body(bytes: impl Into<Bytes>) -> Body {
+    http_body_util::Full::new(bytes.into()).map_err(|never| match never {}).boxed_unsync()
+}
+
+/// The error names only the origin, because a path can be a secret.
+pub(crate) fn failed(url: &Url, reason: impl std::fmt::Display) -> Error {
+    Error::Connect { address: url.origin().ascii_serialization(), reason: reason.to_string() }
+}
+
+pub(crate) fn parse_url(text: &str) -> Result<Url, Error> {
+    let url = Url::parse(text).ok().filter(|it| ["http", "https", "ws", "wss"].contains(&it.scheme()));
+    url.ok_or_else(|| Error::Malformed(format!("{text:?} is not an HTTP or WebSocket URL")))
+}
+
+/// One connection, which can carry requests one after the other.
+pub(crate) struct Connection {
+    sender: SendRequest<Body>,
+    _driver: JoinSet<hyper::Result<()>>,
+}
+
+impl Network {
+    /// Connects to a URL's host, with TLS if its scheme says so.
+    pub(crate) async fn open(&self, url: &Url) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
+        let ((known, trust, requires_tls), is_secure) = (&self.tls, ["https", "wss"].contains(&url.scheme()));
+        if *requires_tls && !is_secure {
+            return Err(Error::Tls(format!(
+                "{} has no TLS, which the configuration requires",
+                url.origin().ascii_serialization()
+            )));
+        }
+        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        let connection = self.connect(host, url.port_or_known_default().unwrap_or(443)).await?;
+        if !is_secure {
+            return Ok((Box::new(connection), None));
+        }
+        let name = ServerName::try_from(host.to_owned()).map_err(|error| failed(url, error))?;
+        let handshake =
+            tokio::time::timeout(self.timeout, TlsConnector::from(known.tls(trust, false)?).connect(name, connection));
+        let secured =
+            handshake.await.map_err(|_| Error::TimedOut("the TLS handshake"))?.map_err(|error| failed(url, error))?;
+        let tls = TlsInfo::of(secured.get_ref().1);
+        Ok((Box::new(secured), tls))
+    }
+
+    pub(crate) async fn http(&self, url: &Url) -> Result<(Connection, Option<TlsInfo>), Error> {
+        let (transport, tls) = self.open(url).await?;
+        let ((sender, connection), mut driver) =
+            (handshake(TokioIo::new(transport)).await.map_err(|error| failed(url, error))?, JoinSet::new());
+        driver.spawn(connection);
+        Ok((Connection { sender, _driver: driver }, tls))
+    }
+
+    /// A GET that follows up to five redirects. The connection must live while the body is read.
+    pub(crate) async fn get(&self, mut url: Url) -> Result<(Connection, Response<Incoming>), Error> {
+        for _ in 0..=5 {
+            let (mut connection, _) = self.http(&url).await?;
+            let response =
+                tokio::time::timeout(3 * self.timeout, connection.send(Method::GET, &url, &[], body(""))).await;
+            let response = response.map_err(|_| Error::TimedOut("the HTTP response"))??;
+            match response.headers().get("location").and_then(|it| url.join(it.to_str().ok()?).ok()) {
+                Some(next) if response.status().is_redirection() => url = parse_url(next.as_str())?,
+                _ if response.status().is_success() => return Ok((connection, response)),
+                _ => return Err(failed(&url, format!("HTTP {}", response.status()))),
+            }
+        }
+        Err(failed(&url, "too many redirects"))
+    }
+}
+
+impl Connection {
+    pub(crate) async fn send(
+        &mut self,
+        method: Method,
+        url: &Url,
+        headers: &[(&str, &str)],
+        body: Body,
+    ) -> Result<Response<Incoming>, Error> {
+        let request = Request::builder().method(method).uri(&url[Position::BeforePath..Position::AfterQuery]);
+        let request = request.header("host", &url[Position::BeforeHost..Position::AfterPort]);
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value)).body(body);
+        let request = request.map_err(|error| failed(url, error))?;
+        self.sender.ready().await.map_err(|error| failed(url, error))?;
+        self.sender.send_request(request).await.map_err(|error| failed(url, error))
+    }
+}

@@ -1,0 +1,75 @@
+//! The ways to the server: TCP, perhaps through a proxy, and WebSocket or BOSH on top of it.
+
+#[cfg(feature = "bosh")]
+mod bosh;
+#[cfg(any(feature = "websocket", feature = "bosh", feature = "files"))]
+pub(crate) mod http;
+#[cfg(feature = "proxy")]
+mod proxy;
+#[cfg(any(feature = "websocket", feature = "bosh"))]
+pub(crate) mod web;
+#[cfg(feature = "websocket")]
+pub(crate) mod websocket;
+
+use std::time::Duration;
+
+use tokio::net::TcpStream;
+
+use crate::{Config, Error};
+
+/// The part of a configuration that its features add.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Settings {
+    #[cfg(feature = "proxy")]
+    proxy: Option<std::sync::Arc<proxy::Proxy>>,
+    #[cfg(any(feature = "websocket", feature = "bosh"))]
+    pub(crate) web: Option<web::Choice>,
+}
+
+impl Settings {
+    pub(crate) fn has_proxy(&self) -> bool {
+        cfg_select! { feature = "proxy" => self.proxy.is_some(), _ => false }
+    }
+
+    pub(crate) fn is_web(&self) -> bool {
+        cfg_select! { any(feature = "websocket", feature = "bosh") => self.web.is_some(), _ => false }
+    }
+}
+
+/// Makes connections as a configuration says.
+#[derive(Clone)]
+pub(crate) struct Network {
+    timeout: Duration,
+    #[cfg(feature = "proxy")]
+    proxy: Option<std::sync::Arc<proxy::Proxy>>,
+    #[cfg(any(feature = "websocket", feature = "bosh", feature = "files"))]
+    tls: (crate::Known, crate::Trust, bool),
+}
+
+impl Network {
+    pub(crate) fn of(config: &Config) -> Self {
+        Self {
+            timeout: config.timeouts.connect,
+            #[cfg(feature = "proxy")]
+            proxy: config.known.transport.proxy.clone(),
+            #[cfg(any(feature = "websocket", feature = "bosh", feature = "files"))]
+            tls: (config.known.clone(), config.trust.clone(), config.require_tls),
+        }
+    }
+
+    pub(crate) async fn connect(&self, host: &str, port: u16) -> Result<TcpStream, Error> {
+        let connecting = async {
+            #[cfg(feature = "proxy")]
+            if let Some(proxy) = &self.proxy {
+                return Box::pin(proxy.connect(host, port)).await;
+            }
+            TcpStream::connect((host, port)).await.map_err(|error| error.to_string())
+        };
+        let connected =
+            tokio::time::timeout(self.timeout, connecting).await.unwrap_or_else(|_| Err("it does not answer".into()));
+        let connection = connected.map_err(|reason| Error::Connect { address: format!("{host}:{port}"), reason })?;
+        // Stanzas are written whole, so waiting for more only delays them.
+        connection.set_nodelay(true)?;
+        Ok(connection)
+    }
+}

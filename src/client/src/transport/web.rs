@@ -1,0 +1,135 @@
+//! The choice of WebSocket or BOSH: by URL, or by host-meta (XEP-0156).
+
+use http_body_util::{BodyExt, Limited};
+use hyper::Response;
+use hyper::body::Incoming;
+use url::Url;
+use vesta_xmpp::{Element, framing};
+
+use super::Network;
+use super::http::{failed, parse_url};
+use crate::discovery::ascii_domain;
+use crate::{Config, Endpoint, Error, Security, TlsInfo, Transport};
+
+const HOST_META_BYTES_MAX: usize = 64 * 1024;
+/// The link relations in the order of preference, each with whether this build speaks it.
+const RELATIONS: [(&str, bool); 2] = [
+    ("urn:xmpp:alt-connections:websocket", cfg!(feature = "websocket")),
+    ("urn:xmpp:alt-connections:xbosh", cfg!(feature = "bosh")),
+];
+
+#[derive(Clone, Debug)]
+pub(crate) enum Choice {
+    Urls(Vec<String>),
+    Discover,
+}
+
+impl Config {
+    /// Connects by WebSocket (`wss://`, feature `websocket`) or BOSH (`https://`, feature `bosh`). Each further call adds a fallback. The
+    /// certificate must be valid for the URL's host. `ws://` and `http://` need [`Config::require_tls`] to be off.
+    #[must_use]
+    pub fn with_url(mut self, url: impl Into<String>) -> Self {
+        match &mut self.known.transport.web {
+            Some(Choice::Urls(urls)) => urls.push(url.into()),
+            choice => *choice = Some(Choice::Urls(vec![url.into()])),
+        }
+        self
+    }
+
+    /// Connects at the URLs in `https://DOMAIN/.well-known/host-meta` (XEP-0156), WebSocket first.
+    #[must_use]
+    pub fn with_web_discovery(mut self) -> Self {
+        self.known.transport.web = Some(Choice::Discover);
+        self
+    }
+}
+
+/// A URL stands in an endpoint's host, and port 0 marks it.
+pub(crate) fn url_of(endpoint: &Endpoint) -> Option<String> {
+    (endpoint.port == 0 && endpoint.host.contains("://")).then(|| endpoint.host.clone())
+}
+
+pub(crate) async fn endpoints(config: &Config, choice: &Choice) -> Result<Vec<Endpoint>, Error> {
+    let urls = match choice {
+        Choice::Urls(urls) => urls.clone(),
+        Choice::Discover => discover(config).await?,
+    };
+    Ok(urls.into_iter().map(|host| Endpoint { host, port: 0, security: Security::DirectTls }).collect())
+}
+
+pub(super) async fn read_body(
+    url: &Url,
+    response: Response<Incoming>,
+    bytes_max: usize,
+) -> Result<bytes::Bytes, Error> {
+    Ok(Limited::new(response.into_body(), bytes_max).collect().await.map_err(|error| failed(url, error))?.to_bytes())
+}
+
+async fn discover(config: &Config) -> Result<Vec<String>, Error> {
+    let (domain, network) = (ascii_domain(config.account.domain())?, Network::of(config));
+    let fetch = async |name: &str| {
+        let url = parse_url(&format!("https://{domain}/.well-known/{name}"))?;
+        let (_connection, response) = network.get(url.clone()).await?;
+        tokio::time::timeout(config.timeouts.connect, read_body(&url, response, HOST_META_BYTES_MAX))
+            .await
+            .map_err(|_| Error::TimedOut("host-meta"))?
+    };
+    let from_xml = |bytes: bytes::Bytes| {
+        let document = Element::parse(framing::without_declaration(
+            bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes).trim_ascii(),
+        ))
+        .ok()?;
+        Some(Vec::from_iter(
+            document
+                .children()
+                .filter_map(|it| Some((it.attribute("rel")?.to_owned(), it.attribute("href")?.to_owned()))),
+        ))
+    };
+    let links = match fetch("host-meta").await.ok().and_then(from_xml) {
+        Some(links) => links,
+        None => {
+            let document: serde_json::Value =
+                serde_json::from_slice(&fetch("host-meta.json").await?).unwrap_or_default();
+            let link = |it: &serde_json::Value| Some((it["rel"].as_str()?.to_owned(), it["href"].as_str()?.to_owned()));
+            document["links"].as_array().into_iter().flatten().filter_map(link).collect()
+        }
+    };
+    let is_secure = |url: &str| url.starts_with("wss://") || url.starts_with("https://");
+    let wanted = RELATIONS.iter().filter(|(_, is_built)| *is_built);
+    let urls: Vec<_> = wanted
+        .flat_map(|(wanted, _)| links.iter().filter(move |(rel, url)| rel == wanted && is_secure(url)))
+        .map(|it| it.1.clone())
+        .take(8)
+        .collect();
+    if urls.is_empty() {
+        Err(Error::Lookup { domain, reason: "its host-meta has no secure WebSocket or BOSH URL".into() })
+    } else {
+        Ok(urls)
+    }
+}
+
+pub(crate) async fn connect(config: &Config, url: &str) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
+    let (url, network) = (parse_url(url)?, Network::of(config));
+    match url.scheme() {
+        #[cfg(feature = "websocket")]
+        "ws" | "wss" => {
+            let (transport, tls) = network.open(&url).await?;
+            let upgrade = tokio::time::timeout(
+                config.timeouts.negotiate,
+                super::websocket::connect(url.as_str(), transport, config.stanza_bytes_max),
+            );
+            Ok((
+                Box::new(
+                    upgrade
+                        .await
+                        .map_err(|_| Error::TimedOut("the WebSocket handshake"))?
+                        .map_err(|error| failed(&url, error))?,
+                ),
+                tls,
+            ))
+        }
+        #[cfg(feature = "bosh")]
+        "http" | "https" => super::bosh::connect(network, url, config).await,
+        _ => Err(failed(&url, "vesta-client was built without the feature for this transport")),
+    }
+}

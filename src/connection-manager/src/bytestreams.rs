@@ -1,0 +1,207 @@
+//! The sockets of the SOCKS5 proxy (XEP-0065). The routers' module `proxy` pairs them.
+//!
+//! The party that connects second drives the stream. It reads from and writes to the first party's socket by requests, which go through
+//! a router if that socket is at another manager. One request per direction is in flight, so the slower side sets the pace.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::net::tcp::{ReadHalf, WriteHalf};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use vesta_xmpp::Element;
+use vesta_xmpp::bytestreams::{METHOD_REPLY, REQUEST_BYTES, parse_request};
+
+use crate::connection::Shared;
+
+const INTERNAL: &str = "urn:vesta:proxy";
+const CHUNK_BYTES: usize = 64 * 1024;
+/// How long a connection may wait for its activation.
+const PAIRING: Duration = Duration::from_secs(60);
+/// How long a stream may carry nothing in either direction.
+const IDLE: Duration = Duration::from_secs(300);
+/// The most connections of one address (P7).
+const PER_ADDRESS_MAX: usize = 32;
+/// A request is one of these, the socket's number, and for a write the bytes. No bytes mean the end. No XML begins like this.
+const READ: u8 = 0;
+const WRITE: u8 = 1;
+
+/// Bytes to write, or none for a read, and where the response goes. A response is one byte and the bytes read. An empty one is a failure.
+type Operation = (Bytes, oneshot::Sender<Bytes>);
+
+#[derive(Debug, Default)]
+pub(crate) struct Bytestreams {
+    /// The queues for reads and for writes of each first party's socket.
+    sockets: Mutex<HashMap<u64, [mpsc::Sender<Operation>; 2]>>,
+    addresses: Mutex<HashMap<IpAddr, usize>>,
+}
+
+/// One connection's entries in the tables.
+struct Entry<'a>(&'a Bytestreams, IpAddr, u64);
+
+impl Drop for Entry<'_> {
+    fn drop(&mut self) {
+        self.0.sockets.lock().remove(&self.2);
+        let mut addresses = self.0.addresses.lock();
+        let left = addresses.remove(&self.1).unwrap_or(1) - 1;
+        addresses.extend((left > 0).then_some((self.1, left)));
+    }
+}
+
+impl Bytestreams {
+    /// Whether a request from another manager is for this module.
+    pub(crate) fn is_request(payload: &[u8]) -> bool {
+        matches!(payload.first(), Some(&(READ | WRITE)))
+    }
+
+    pub(crate) async fn perform(&self, mut request: Bytes) -> Bytes {
+        let (Ok(kind), Ok(socket)) = (request.try_get_u8(), request.try_get_u64()) else { return Bytes::new() };
+        let (sender, response) = oneshot::channel();
+        let queue = self.sockets.lock().get(&socket).map(|queues| queues[usize::from(kind == WRITE)].clone());
+        drop(queue.map(|queue| queue.try_send((request, sender))));
+        response.await.unwrap_or_default()
+    }
+
+    /// Serves one connection. Whatever fails closes it, which is all that the protocol can say.
+    pub(crate) async fn serve(&self, shared: &Arc<Shared>, mut stream: TcpStream, client: IpAddr) -> Option<()> {
+        let (_slot, number) = (shared.admission.reserve()?, crate::random::number());
+        let count = *self.addresses.lock().entry(client).and_modify(|count| *count += 1).or_insert(1);
+        let _entry = Some(Entry(self, client, number)).filter(|_| count <= PER_ADDRESS_MAX)?;
+        let (address, reply) = timeout(shared.limits.handshake_timeout, handshake(&mut stream)).await.ok()??;
+        let ((reads, read_queue), (writes, write_queue), host) =
+            (mpsc::channel(1), mpsc::channel(1), shared.offer().hosts[0].clone());
+        self.sockets.lock().insert(number, [reads, writes]);
+        let call = |request: Element| {
+            let entity = (Some(address.as_str()), "proxy", &*host);
+            async move { shared.uplink.call(entity, &request).await.ok() }
+        };
+        let connect = Element::new(INTERNAL, "connect")
+            .with("manager", shared.uplink.incarnation().to_string())
+            .with("socket", number.to_string());
+        let is_second = call(connect).await?.is_some();
+        stream.write_all(&reply).await.ok()?;
+        let (deadline, (reader, writer)) = (Mutex::new(Instant::now() + PAIRING), stream.split());
+        let touch = || *deadline.lock() = Instant::now() + IDLE;
+        let relay = async {
+            if !is_second {
+                return tokio::try_join!(
+                    serve_reads(reader, read_queue, touch),
+                    serve_writes(writer, write_queue, touch)
+                )
+                .ok()
+                .map(drop);
+            }
+            let mut pause = Duration::from_millis(5);
+            let first = loop {
+                sleep(pause).await;
+                pause = Duration::from_secs(1).min(pause * 2);
+                if let Some(first) = call(Element::new(INTERNAL, "poll")).await? {
+                    break first;
+                }
+            };
+            let [manager, socket] =
+                ["manager", "socket"].map(|name| first.attribute(name).and_then(|it| it.parse().ok()));
+            self.drive(shared, (manager?, socket?), (reader, writer), touch).await
+        };
+        let expired = async {
+            while let until = { *deadline.lock() }
+                && until > Instant::now()
+            {
+                sleep_until(until).await;
+            }
+        };
+        tokio::select! {
+            outcome = relay => outcome,
+            () = expired => None,
+        }
+    }
+
+    async fn drive(
+        &self,
+        shared: &Shared,
+        (manager, socket): (u64, u64),
+        (mut reader, mut writer): (ReadHalf<'_>, WriteHalf<'_>),
+        touch: impl Fn(),
+    ) -> Option<()> {
+        let touch = &touch;
+        let header = |kind: u8| BytesMut::from(&[&[kind][..], &socket.to_be_bytes()].concat()[..]);
+        let ask = |request: Bytes| async move {
+            let response = match manager == shared.uplink.incarnation() {
+                true => self.perform(request).await,
+                false => shared.uplink.relay(manager, request).await.unwrap_or_default(),
+            };
+            touch();
+            if response.is_empty() { Err(()) } else { Ok(response.slice(1..)) }
+        };
+        let up = async {
+            loop {
+                let mut request = header(WRITE);
+                request.reserve(CHUNK_BYTES);
+                // A broken connection ends the direction too, so that the other party learns of it.
+                let count = reader.read_buf(&mut request).await.unwrap_or(0);
+                ask(request.freeze()).await?;
+                if count == 0 {
+                    return Ok::<(), ()>(());
+                }
+            }
+        };
+        let down = async {
+            loop {
+                match ask(header(READ).freeze()).await? {
+                    bytes if bytes.is_empty() => return writer.shutdown().await.map_err(drop),
+                    bytes => writer.write_all(&bytes).await.map_err(drop)?,
+                }
+            }
+        };
+        tokio::try_join!(up, down).ok().map(drop)
+    }
+}
+
+async fn handshake(stream: &mut TcpStream) -> Option<(String, [u8; REQUEST_BYTES])> {
+    let (mut greeting, mut request) = ([0; 2], [0; REQUEST_BYTES]);
+    stream.read_exact(&mut greeting).await.ok().filter(|_| greeting[0] == 5)?;
+    stream.read_exact(&mut vec![0; greeting[1].into()]).await.ok()?;
+    stream.write_all(&METHOD_REPLY).await.ok()?;
+    stream.read_exact(&mut request).await.ok()?;
+    parse_request(&request)
+}
+
+async fn serve_reads(
+    mut reader: ReadHalf<'_>,
+    mut queue: mpsc::Receiver<Operation>,
+    touch: impl Fn(),
+) -> Result<(), ()> {
+    while let Some((_, response)) = queue.recv().await {
+        let mut bytes = BytesMut::with_capacity(1 + CHUNK_BYTES);
+        bytes.put_u8(READ);
+        touch();
+        let count = reader.read_buf(&mut bytes).await.map_err(drop)?;
+        response.send(bytes.freeze()).map_err(drop)?;
+        if count == 0 {
+            break;
+        }
+    }
+    Ok(())
+}
+
+async fn serve_writes(
+    mut writer: WriteHalf<'_>,
+    mut queue: mpsc::Receiver<Operation>,
+    touch: impl Fn(),
+) -> Result<(), ()> {
+    while let Some((bytes, response)) = queue.recv().await {
+        touch();
+        if bytes.is_empty() { writer.shutdown().await } else { writer.write_all(&bytes).await }.map_err(drop)?;
+        response.send(Bytes::from_static(&[WRITE])).map_err(drop)?;
+        if bytes.is_empty() {
+            break;
+        }
+    }
+    Ok(())
+}

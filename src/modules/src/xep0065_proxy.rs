@@ -1,0 +1,194 @@
+//! XEP-0065: SOCKS5 Bytestreams (version 1.8.2): the proxy's address, and the pairing of its connections.
+//!
+//! Connection managers hold the sockets. The two parties may reach different ones, so both report to the entity that is named by the
+//! stream's address, through [`Service::call`]. A pairing lives only in the memory of that entity's router, for a minute.
+//!
+//! | request | response |
+//! |---|---|
+//! | `<connect manager='' socket=''/>` | nothing for the first party, and `<second/>` for the second |
+//! | `<poll/>` | nothing until the activation, and then the first party's `<connect/>` |
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use async_trait::async_trait;
+use vesta_engine::DomainKind;
+use vesta_engine::hooks::{AccountError, Context, DiscoItem, Hooks, IqAnswer};
+use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::service::Service;
+use vesta_xmpp::bytestreams::{self, NAMESPACE};
+use vesta_xmpp::payload::disco::{Identity, Info, Items};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, Jid, StanzaError, StanzaType, ns};
+
+use crate::entity::address;
+use crate::refusal::respond;
+
+/// The specification.
+pub const SPEC: Spec = Spec {
+    number: 65,
+    title: "SOCKS5 Bytestreams",
+    version: "1.8.2",
+    status: Status::Complete,
+    since: "0.1.1",
+    note: "a TCP proxy, off by default",
+};
+
+const PAIRING_MS: u64 = 60_000;
+/// The most streams that wait for their activation at one router (P7).
+const PAIRINGS_MAX: usize = 10_000;
+
+/// What the server's table `[proxy]` says.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Config {
+    /// The virtual host whose subdomain `proxy` serves all hosts.
+    pub domain: String,
+    /// Where clients connect.
+    pub host: String,
+    /// The port there.
+    pub port: u16,
+}
+
+struct Pairing {
+    first: Element,
+    has_second: bool,
+    is_active: bool,
+    until: u64,
+}
+
+/// The module.
+pub struct Proxy {
+    config: Config,
+    pairings: Mutex<HashMap<String, Pairing>>,
+}
+
+impl Proxy {
+    /// With `config`.
+    pub fn new(config: Config) -> Self {
+        Self { config, pairings: Mutex::default() }
+    }
+
+    fn pairings(&self) -> MutexGuard<'_, HashMap<String, Pairing>> {
+        self.pairings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn answer(&self, context: &Context<'_>, stanza: &Envelope) -> IqAnswer {
+        let query = stanza
+            .payload_element()
+            .ok()
+            .flatten()
+            .filter(|_| matches!(stanza.kind, StanzaType::Iq(_)))
+            .ok_or(Condition::ServiceUnavailable)?;
+        let is_local =
+            stanza.from.as_ref().is_some_and(|from| context.domain_kind(from.domain()) == Some(DomainKind::Host));
+        match (query.namespace(), context.account.jid.local()) {
+            (ns::DISCO_INFO, None) => {
+                let (identity, features) = (
+                    Identity::new("proxy", "bytestreams").with_name("File transfer proxy"),
+                    [ns::DISCO_INFO, NAMESPACE],
+                );
+                Ok(Some(
+                    Info {
+                        identities: vec![identity],
+                        features: features.map(str::to_owned).into(),
+                        ..Info::default()
+                    }
+                    .to_element(),
+                ))
+            }
+            (ns::DISCO_ITEMS, None) => Ok(Some(Items::default().to_element())),
+            (NAMESPACE, _) if !is_local => Err(Condition::Forbidden.into()),
+            (NAMESPACE, None) if query.children().next().is_some() => Err(Condition::BadRequest.into()),
+            (NAMESPACE, None) => {
+                let host = Element::new(NAMESPACE, "streamhost")
+                    .with("jid", context.account.jid.as_str())
+                    .with("host", &self.config.host);
+                Ok(Some(Element::new(NAMESPACE, "query").with_child(host.with("port", self.config.port.to_string()))))
+            }
+            // Only the requester's own activation leads to this entity.
+            (NAMESPACE, Some(stream)) if self.locate(stanza).as_deref() == Some(stream) => {
+                match self.pairings().get_mut(stream) {
+                    Some(Pairing { has_second: true, is_active, .. }) => {
+                        *is_active = true;
+                        context.count("proxy", "activated", 1);
+                        Ok(None)
+                    }
+                    Some(_) => Err(StanzaError::new(Condition::NotAllowed).with_text("Only one party is connected.")),
+                    None => Err(Condition::ItemNotFound.into()),
+                }
+            }
+            _ => Err(Condition::ServiceUnavailable.into()),
+        }
+    }
+}
+
+impl Module for Proxy {
+    fn name(&self) -> &'static str {
+        "proxy"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[SPEC]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        let Some(service) = address(None, "proxy", &self.config.domain) else { return };
+        hooks.server.item(DiscoItem {
+            jid: service.clone().into(),
+            node: None,
+            name: Some("File transfer proxy".into()),
+        });
+        if hooks.host().domain == self.config.domain {
+            hooks.service(service.domain().to_owned(), self);
+        }
+    }
+}
+
+#[async_trait]
+impl Service for Proxy {
+    fn locate(&self, stanza: &Envelope) -> Option<String> {
+        let query = stanza.payload.as_ref()?.is(NAMESPACE, "query").then(|| stanza.payload_element().ok())???;
+        let target = Jid::parse(query.child(NAMESPACE, "activate")?.text().trim()).ok()?;
+        Some(bytestreams::address(query.attribute("sid")?, stanza.from.as_ref()?, &target))
+    }
+
+    async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
+        if stanza.kind.may_be_answered() && !matches!(stanza.kind, StanzaType::Presence(_)) {
+            respond(context, &stanza, self.answer(context, &stanza).map_err(Into::into));
+        }
+    }
+
+    async fn administer(&self, _: &mut Context<'_>, _: &Arc<Envelope>) -> IqAnswer {
+        Err(Condition::ServiceUnavailable.into())
+    }
+
+    async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
+        let (stream, now, mut pairings) =
+            (context.account.jid.local().ok_or(Condition::BadRequest)?, context.now().0, self.pairings());
+        if pairings.len() >= PAIRINGS_MAX || pairings.get(stream).is_some_and(|it| it.until <= now) {
+            pairings.retain(|_, it| it.until > now);
+        }
+        let is_full = pairings.len() >= PAIRINGS_MAX;
+        match (request.name(), pairings.get_mut(stream)) {
+            ("connect", None) if is_full => Err(Condition::ResourceConstraint.into()),
+            ("connect", None) => {
+                pairings.insert(
+                    stream.into(),
+                    Pairing { first: request.clone(), has_second: false, is_active: false, until: now + PAIRING_MS },
+                );
+                Ok(None)
+            }
+            ("connect", Some(Pairing { has_second: has_second @ false, .. })) => {
+                *has_second = true;
+                Ok(Some(Element::new(request.namespace(), "second")))
+            }
+            ("poll", Some(Pairing { is_active: false, .. })) => Ok(None),
+            ("poll", Some(_)) => Ok(pairings.remove(stream).map(|it| it.first)),
+            _ => Err(Condition::NotAllowed.into()),
+        }
+    }
+
+    async fn account_removed(&self, _: &Context<'_>, _: &str) -> Result<(), AccountError> {
+        Ok(())
+    }
+}

@@ -1,0 +1,47 @@
+//! The table `[proxy]`.
+
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Settings, address};
+
+const PORT: u16 = 7777;
+
+/// The SOCKS5 proxy.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Proxy {
+    /// Enables the service `proxy.` at the first virtual host, for the users of all hosts. Set it on all nodes.
+    pub enabled: bool,
+    /// The connection managers' listen addresses.
+    #[serde(deserialize_with = "address::list")]
+    pub listen: Vec<SocketAddr>,
+    /// The name or IP address at which clients reach them. Default: the first virtual host's domain.
+    pub public_host: Option<String>,
+    /// The port there. Default: that of the first listen address.
+    pub public_port: Option<u16>,
+}
+
+impl Default for Proxy {
+    fn default() -> Self {
+        Self {
+            enabled: false,
+            listen: vec![(Ipv4Addr::UNSPECIFIED, PORT).into(), (Ipv6Addr::UNSPECIFIED, PORT).into()],
+            public_host: None,
+            public_port: None,
+        }
+    }
+}
+
+/// The module's configuration, if the proxy is enabled.
+pub fn module(Settings { proxy, hosts, .. }: &Settings) -> Option<vesta_modules::xep0065_proxy::Config> {
+    let (domain, port) =
+        (hosts[0].domain.clone(), proxy.public_port.or(proxy.listen.first().map(SocketAddr::port)).unwrap_or(PORT));
+    proxy.enabled.then(|| vesta_modules::xep0065_proxy::Config {
+        host: proxy.public_host.clone().unwrap_or(domain.clone()),
+        domain,
+        port,
+    })
+}

@@ -1,0 +1,237 @@
+//! The typed APIs.
+
+use vesta_client::bookmarks::Bookmark;
+use vesta_client::extension::Payload;
+use vesta_client::message::{self, ChatState};
+use vesta_client::profile::{AVATAR_NODE, Avatar, VCard};
+use vesta_client::pubsub::{Change, Item};
+use vesta_client::xmpp::payload::PayloadError;
+use vesta_client::xmpp::payload::muc::join::Join;
+use vesta_client::xmpp::payload::muc::{Affiliation, Role};
+use vesta_client::xmpp::stanza_error::Condition;
+use vesta_client::xmpp::{Element, IqType, MessageType, StanzaType, ns};
+use vesta_client::{Client, Config, Error, account, blocking, commands, search, stanza};
+use vesta_tests::deployment::PASSWORD;
+use vesta_tests::until;
+
+use super::next;
+use super::server::{Server, User};
+
+type Outcome = Result<(), Error>;
+
+pub async fn check(server: &Server, romeo: &User, juliet: &User) {
+    discovery(server, romeo, juliet).await.expect("discovery");
+    pubsub(server, romeo, juliet).await.expect("pubsub");
+    profile(server, romeo, juliet).await.expect("profile");
+    rooms(server, romeo, juliet).await.expect("rooms");
+    messages(romeo, juliet).await.expect("messages");
+    extensions(romeo, juliet).await.expect("extensions");
+    settings(server, romeo).await.expect("settings");
+    Box::pin(accounts(server, romeo)).await.expect("accounts");
+}
+
+fn is_refused<T>(outcome: Result<T, Error>, condition: Condition) -> bool {
+    matches!(outcome, Err(Error::Refused(error)) if error.condition == condition)
+}
+
+async fn discovery(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+    assert_eq!(romeo.find_services(ns::MUC).await?[0].0, server.jid("rooms."));
+    let hers = juliet.jid.clone();
+    let mut presence = romeo.stanzas(move |it| {
+        it.from.as_ref() == Some(&hers) && it.kind == StanzaType::Presence(vesta_xmpp::PresenceType::Available)
+    });
+    let mut requests = juliet.stanzas(|it| it.kind == StanzaType::Presence(vesta_xmpp::PresenceType::Subscribe));
+    juliet.advertise(["urn:example:rose"]);
+    juliet.announce().await;
+    romeo.subscribe(&juliet.account).await?;
+    next(&mut requests).await;
+    juliet.approve_subscription(&romeo.account).await?;
+    assert!(romeo.capabilities(&next(&mut presence).await).await?.has("urn:example:rose"));
+    // Other servers learn which personal nodes a contact wants only from that contact's presence.
+    let mut requests = romeo.stanzas(|it| it.kind == StanzaType::Presence(vesta_xmpp::PresenceType::Subscribe));
+    juliet.subscribe(&romeo.account).await?;
+    next(&mut requests).await;
+    romeo.approve_subscription(&juliet.account).await?;
+    Ok(())
+}
+
+async fn pubsub(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+    let [owned, read] = [romeo, juliet].map(|it| it.node(server.jid("pubsub."), "news"));
+    let (mut notifications, payload) =
+        (juliet.notifications("news"), Element::new("urn:example", "news").with_text("<b> & é"));
+    owned.create(&[("max_items", "5")]).await?;
+    assert!(is_refused(owned.create(&[]).await, Condition::Conflict));
+    owned.configure(&[("title", "Verona")]).await?;
+    assert_eq!(owned.configuration().await?.field("pubsub#title").expect("a title").values, ["Verona"]);
+    assert!(read.subscribe().await?);
+    let item = Item { id: owned.publish(None, payload.clone()).await?, payload: Some(payload.clone()) };
+    assert_eq!(next(&mut notifications).await.change, Change::Published(item.clone()));
+    assert_eq!((read.items(None).await?, read.item(&item.id).await?), (vec![item.clone()], Some(item.clone())));
+    owned.retract(&item.id).await?;
+    assert_eq!(next(&mut notifications).await.change, Change::Retracted(item.id));
+    read.unsubscribe().await?;
+    assert!(read.publish(None, payload.clone()).await.is_err());
+    owned.set_affiliation(&juliet.account, "publisher").await?;
+    read.publish(None, payload).await?;
+    owned.purge().await?;
+    assert_eq!(read.items(None).await?, []);
+    owned.delete().await
+}
+
+async fn profile(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+    assert_eq!(juliet.avatar(&juliet.account).await?, None);
+    juliet.set_vcard(&VCard::empty().with_field("NICKNAME", "Jule").with_field("FN", "Juliet Capulet")).await?;
+    assert_eq!(romeo.vcard(&juliet.account).await?.field("NICKNAME").as_deref(), Some("Jule"));
+    // The server verifies the capabilities' hash before it notifies.
+    let mut changes = romeo.notifications(AVATAR_NODE);
+    romeo.announce().await;
+    let avatar = Avatar { media_type: "image/png".into(), bytes: (0..=255).collect() };
+    juliet.set_avatar(Some(&avatar)).await?;
+    while !matches!(next(&mut changes).await.change, Change::Published(Item { payload: Some(it), .. }) if it.children().next().is_some())
+    {
+    }
+    assert_eq!(romeo.avatar(&juliet.account).await?, Some(avatar));
+    // Prosody comes without search.
+    if server.make != "prosody" {
+        let service = romeo.find_services(search::NAMESPACE).await?.remove(0).0;
+        let form = romeo.search_form(&service).await?.expect("a form");
+        let field = ["nick", "search"].into_iter().find(|it| form.field(it).is_some()).expect("a known field");
+        assert_eq!(romeo.search(&service, &[(field, "Jule")]).await?[0]["jid"], juliet.account.as_str());
+    }
+    Ok(())
+}
+
+async fn rooms(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+    let address = server.jid("garden@rooms.").to_bare();
+    let room = romeo.enter(&address, "Romeo", Join::default()).await?;
+    room.set_options(&[("muc#roomconfig_roomname", "The garden")]).await?;
+    assert_eq!(room.configuration().await?.field("muc#roomconfig_roomname").expect("a name").values, ["The garden"]);
+    room.set_affiliation(&juliet.account, Affiliation::Member, None).await?;
+    assert_eq!(romeo.room(&address).affiliated(Affiliation::Member).await?.len(), 1);
+    let bookmark =
+        Bookmark { nick: Some("Jule".into()), name: Some("Garden".into()), ..Bookmark::new(address.clone()) };
+    juliet.set_bookmark(&bookmark).await?;
+    let (stored, joined) = juliet.autojoin().await?.remove(0);
+    assert_eq!((stored, room.with_role(Role::Participant).await?[0].nick.as_deref()), (bookmark, Some("Jule")));
+    // The other two come without moderation.
+    if server.make == "vesta" {
+        let mut messages = romeo.messages();
+        joined?.say("Spam").await?;
+        let spam = loop {
+            if let it = next(&mut messages).await
+                && it.body.is_some()
+            {
+                break it;
+            }
+        };
+        room.moderate(spam.reference.as_deref().expect("the room's id"), None).await?;
+        assert_eq!(next(&mut messages).await.retracts, spam.reference);
+    }
+    juliet.remove_bookmark(&address).await?;
+    assert_eq!(juliet.bookmarks().await?, []);
+    Ok(())
+}
+
+/// The next chat message.
+pub async fn chat(messages: &mut vesta_client::extension::Subscription<message::Message>) -> message::Message {
+    loop {
+        if let message = next(messages).await
+            && message.kind == MessageType::Chat
+        {
+            return message;
+        }
+    }
+}
+
+async fn messages(romeo: &User, juliet: &User) -> Outcome {
+    let (mut his, mut hers, kind, to) = (romeo.messages(), juliet.messages(), MessageType::Chat, || juliet.jid.clone());
+    romeo.send(message::chat_state(kind, to(), ChatState::Composing)).await?;
+    assert_eq!(chat(&mut hers).await.state, Some(ChatState::Composing));
+    romeo.chat(to(), "Helo").await?;
+    let first = chat(&mut hers).await;
+    let id = first.id.clone().expect("an id");
+    for answer in [first.displayed(), first.react(["🌹"]), first.reply("Who?")] {
+        juliet.send(answer).await?;
+    }
+    assert_eq!(chat(&mut his).await.displayed, first.id);
+    assert_eq!(chat(&mut his).await.reactions, Some((id.clone(), vec!["🌹".into()])));
+    assert_eq!(chat(&mut his).await.replies_to, first.id);
+    romeo.send(message::correction(kind, to(), &id, "Hello")).await?;
+    romeo.send(message::retraction(kind, to(), &id)).await?;
+    let (correction, retraction) = (chat(&mut hers).await, chat(&mut hers).await);
+    assert_eq!((correction.corrects, correction.body.as_deref()), (first.id.clone(), Some("Hello")));
+    assert_eq!((retraction.retracts, retraction.body), (first.id, None));
+    Ok(())
+}
+
+#[derive(Debug, PartialEq)]
+struct Number(u32);
+
+impl Payload for Number {
+    const NAMESPACE: &str = "urn:example:numbers";
+    const NAME: &str = "number";
+
+    fn parse(element: &Element) -> Result<Self, PayloadError> {
+        element.text().parse().map(Self).map_err(|_| PayloadError::Invalid("number"))
+    }
+
+    fn to_element(&self) -> Element {
+        Element::new(Self::NAMESPACE, Self::NAME).with_text(self.0.to_string())
+    }
+}
+
+async fn extensions(romeo: &User, juliet: &User) -> Outcome {
+    let (mut numbers, mut message) = (juliet.messages_with::<Number>(), stanza::chat(juliet.jid.clone(), "seven"));
+    message.append(&Number(7).to_element());
+    romeo.send(message).await?;
+    assert_eq!(next(&mut numbers).await, (romeo.jid.clone(), Number(7)));
+    let double = juliet.handle(|_, Number(number)| async move { Ok(Some(Number(2 * number))) });
+    let ask = async {
+        assert_eq!(romeo.call(IqType::Get, juliet.jid.clone(), &Number(21)).await?, Some(Number(42)));
+        assert!(is_refused(
+            romeo.get(Some(juliet.jid.clone()), &Element::new(Number::NAMESPACE, Number::NAME)).await,
+            Condition::BadRequest
+        ));
+        Ok(())
+    };
+    tokio::select! {
+        () = double => Err(Error::Closed),
+        outcome = ask => outcome,
+    }
+}
+
+async fn settings(server: &Server, romeo: &User) -> Outcome {
+    let (tybalt, mut changes) = (server.jid("tybalt@"), romeo.block_list_changes());
+    assert_eq!(romeo.block_list().await?, []);
+    romeo.block(&tybalt).await?;
+    assert_eq!(next(&mut changes).await, blocking::Change::Blocked(romeo.block_list().await?));
+    romeo.unblock(&tybalt).await?;
+    assert_eq!(next(&mut changes).await, blocking::Change::Unblocked(vec![tybalt]));
+    // Prosody comes without push.
+    if server.make != "prosody" {
+        romeo.enable_push(&server.jid("pubsub."), "phone", &[("secret", "hush")]).await?;
+        romeo.disable_push(&server.jid("pubsub."), Some("phone")).await?;
+    }
+    Ok(())
+}
+
+async fn accounts(server: &Server, romeo: &User) -> Outcome {
+    const ADD_USER: &str = "http://jabber.org/protocol/admin#add-user";
+    assert!(is_refused(account::register(&server.config("romeo")).await, Condition::Conflict));
+    if let Some(vesta) = &server.vesta {
+        vesta.access.administer(&["role", "grant", romeo.account.as_str(), "administrator"], "").await;
+    }
+    until("the commands", async || romeo.commands(server.jid("")).await.ok().filter(|it| !it.is_empty())).await;
+    let (stage, nurse) = (romeo.execute(server.jid(""), ADD_USER).await?, server.jid("nurse@"));
+    assert!(stage.submit(&[("colour", "red")]).await.is_err());
+    let done =
+        stage.submit(&[("accountjid", nurse.as_str()), ("password", PASSWORD), ("password-verify", PASSWORD)]).await?;
+    assert_eq!(done.command.status, Some(commands::Status::Completed));
+    User::online(server.config("nurse")).await.change_password("a new password").await?;
+    assert!(Client::connect(server.config("nurse")).await.is_err());
+    let changed = Config { password: "a new password".into(), ..server.config("nurse") };
+    let removal = User::online(changed.clone()).await.remove_account().await;
+    assert!(!matches!(removal, Err(Error::Refused(_))), "{removal:?}");
+    until("the removal", async || Client::connect(changed.clone()).await.err()).await;
+    Ok(())
+}

@@ -1,0 +1,143 @@
+//! File transfer between two clients of the library, and the server's SOCKS5 proxy.
+
+use std::io::Cursor;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use tokio::io::AsyncWriteExt;
+use vesta_client::files::{Options, OutgoingFile, Protocol, TransferError};
+use vesta_client::xmpp::{Element, bytestreams};
+use vesta_tests::deployment::{self, Cluster, DOMAIN, Single, free_address};
+use vesta_tests::{run, within};
+
+use super::next;
+use super::server::{LIMITS, User};
+use crate::bridges::{launch_system, write};
+
+pub fn content(size: usize) -> Vec<u8> {
+    (0..size).map(|at| (at % 251) as u8).collect()
+}
+
+pub fn file(name: &str, bytes: &[u8]) -> OutgoingFile {
+    OutgoingFile::new(name, bytes.len() as u64, Cursor::new(bytes.to_vec()))
+}
+
+pub fn options(protocol: Protocol, in_band_only: bool) -> Options {
+    let mut options = Options::default();
+    (options.protocol, options.in_band_only) = (Some(protocol), in_band_only);
+    options
+}
+
+/// Sends a file, and returns whether it went in band, which shows in the size of the first chunk.
+async fn transfer(from: &User, to: &User, bytes: &[u8], sending: Options, receiving: &Options) -> bool {
+    let (mut offers, directory, first) =
+        (to.file_offers(), tempfile::tempdir().expect("a directory"), Arc::new(AtomicU64::new(0)));
+    let (source, seen) = (directory.path().join("résumé <1>.bin"), first.clone());
+    std::fs::write(&source, bytes).expect("a writable directory");
+    let sending =
+        sending.on_progress(move |bytes| _ = seen.compare_exchange(0, bytes, Ordering::Relaxed, Ordering::Relaxed));
+    let mut file = OutgoingFile::open(&source).await.expect("the file");
+    file.info.name.insert_str(0, "../");
+    let receive = async { next(&mut offers).await.save_in(directory.path(), receiving).await };
+    let (sent, saved) =
+        within("a transfer", Box::pin(async { tokio::join!(from.send_file(to.jid.clone(), file, &sending), receive) }))
+            .await;
+    assert_eq!((sent.expect("sent"), saved.expect("received")), ((), directory.path().join("résumé _1_.bin")));
+    assert!(std::fs::read(directory.path().join("résumé _1_.bin")).expect("the file") == bytes);
+    first.load(Ordering::Relaxed) == 4096
+}
+
+pub async fn check(romeo: &User, juliet: &User) {
+    let (bytes, plain) = (content(150_001), Options::default());
+    for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
+        let mut direct = options(protocol, false);
+        direct.direct_address = Some(Ipv4Addr::LOCALHOST.into());
+        assert!(!transfer(romeo, juliet, &bytes, options(protocol, false), &plain).await, "{protocol:?} by proxy");
+        assert!(!transfer(romeo, juliet, &bytes, direct, &plain).await);
+        assert!(transfer(romeo, juliet, &bytes, options(protocol, true), &plain).await);
+        assert!(
+            transfer(romeo, juliet, &bytes, options(protocol, false), &options(protocol, true)).await,
+            "{protocol:?} falls back"
+        );
+        transfer(romeo, juliet, &[], options(protocol, false), &plain).await;
+        Box::pin(failures(romeo, juliet, &options(protocol, false))).await;
+    }
+    let (url, mut downloaded) = (romeo.upload(file("a b.bin", &bytes), &plain).await.expect("the upload"), Vec::new());
+    juliet.download(&url, 150_001, &mut downloaded, &plain).await.expect("the download");
+    assert!(downloaded == bytes && juliet.download(&url, 150_000, Vec::new(), &plain).await.is_err());
+}
+
+/// A file is declined, corrupt or cancelled, and nothing is left of it.
+async fn failures(romeo: &User, juliet: &User, options: &Options) {
+    let (mut offers, directory) = (juliet.file_offers(), tempfile::tempdir().expect("a directory"));
+    let send = |file| romeo.send_file(juliet.jid.clone(), file, options);
+    let (sent, ()) = tokio::join!(send(file("a", b"a")), async { drop(next(&mut offers).await) });
+    assert!(matches!(sent, Err(TransferError::Declined)), "{sent:?}");
+    let mut corrupt = file("a", b"a");
+    corrupt.info.hashes = vec![("sha-256".into(), vec![0; 32]), ("md5".into(), vec![0; 16])];
+    let (_, saved) =
+        tokio::join!(send(corrupt), async { next(&mut offers).await.save_in(directory.path(), options).await });
+    assert!(matches!(saved, Err(TransferError::Corrupt("hash"))), "{saved:?}");
+    let (mut writer, reader) = tokio::io::duplex(1024);
+    let cancel = async {
+        tokio::select! {
+            sent = send(OutgoingFile::new("a", 1 << 30, reader)) => panic!("{sent:?}"),
+            written = writer.write_all(&[0; 200_000]) => written.expect("the pipe"),
+        }
+    };
+    let ((), saved) = tokio::join!(cancel, async {
+        within("the cancellation", next(&mut offers).await.save_in(directory.path(), options)).await
+    });
+    assert!(saved.is_err() && directory.path().read_dir().expect("a directory").next().is_none());
+}
+
+#[test]
+fn the_proxy_is_off_by_default_and_files_then_go_in_band() {
+    run(Box::pin(async {
+        let single = Single::start().await;
+        single.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let online = || User::online(single.access.client(&format!("romeo@{DOMAIN}"), 0));
+        let (phone, laptop) = (online().await, online().await);
+        assert!(phone.find_services(bytestreams::NAMESPACE).await.unwrap().is_empty());
+        assert!(transfer(&phone, &laptop, &content(10_000), Options::default(), &Options::default()).await);
+    }));
+}
+
+#[test]
+fn the_proxy_works_across_connection_managers() {
+    run(Box::pin(async {
+        let [public, first, second] = [(); 3].map(|()| free_address(None));
+        let mut settings = deployment::Options::with_overrides(&format!(
+            "{LIMITS}proxy = {{ enabled = true, public_host = '127.0.0.1', public_port = {} }}",
+            public.port()
+        ));
+        settings.node_overrides = [("manager-0", first), ("manager-1", second)]
+            .map(|(name, at)| (name.into(), format!("proxy.listen = ['{at}']")))
+            .into();
+        let cluster = Cluster::start_with(&settings).await;
+        // The two parties of a stream connect one after the other, so they reach different managers.
+        let balancer = format!(
+            "listen proxy\n bind {public}\n timeout client 1m\n timeout server 1m\n timeout connect 5s\n balance roundrobin\n server a {first}\n server b {second}\n"
+        );
+        let _haproxy = launch_system(
+            "haproxy",
+            &["-db", "-f", &write(cluster.directory(), "haproxy.cfg", &balancer)],
+            cluster.directory(),
+            public,
+        )
+        .await;
+        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let online = |manager| User::online(cluster.access.client(&format!("romeo@{DOMAIN}"), manager));
+        let (phone, laptop) = (online(0).await, online(1).await);
+        for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
+            assert!(
+                !transfer(&phone, &laptop, &content(5_000_000), options(protocol, false), &Options::default()).await
+            );
+        }
+        let activate = Element::new(bytestreams::NAMESPACE, "activate").with_text(laptop.jid.as_str());
+        let query = Element::new(bytestreams::NAMESPACE, "query").with("sid", "unknown").with_child(activate);
+        let proxy = phone.find_services(bytestreams::NAMESPACE).await.unwrap().remove(0).0;
+        assert!(matches!(phone.set(Some(proxy), &query).await, Err(vesta_client::Error::Refused(_))));
+    }));
+}

@@ -1,0 +1,225 @@
+//! The examples, and `vesta send`.
+
+use vesta_client::files::Options;
+use vesta_client::pubsub::Change;
+use vesta_client::xmpp::Element;
+use vesta_client::xmpp::PresenceType::Available;
+use vesta_client::xmpp::StanzaType::Presence;
+use vesta_client::xmpp::payload::muc::join::Join;
+use vesta_tests::deployment::{DOMAIN, PASSWORD, free_address};
+use vesta_tests::process::{Place, Process, binary, run_program, vesta_with};
+use vesta_tests::{run, until};
+
+use super::apis::chat;
+use super::next;
+use super::server::{Server, User};
+use crate::bridges::write;
+
+fn certificate(server: &Server) -> String {
+    server.single().access.certificate.certificate.display().to_string()
+}
+
+/// Starts an example as Juliet.
+pub fn example(server: &Server, name: &str, arguments: &[&str]) -> Process {
+    let login = [format!("juliet@{DOMAIN}"), PASSWORD.into(), server.starttls.to_string(), certificate(server)];
+    let environment =
+        ["XMPP_ACCOUNT", "XMPP_PASSWORD", "XMPP_SERVER", "XMPP_CA"].map(String::from).into_iter().zip(login).collect();
+    let program = std::env::current_exe().expect("a path").with_file_name("../examples").join(name);
+    let log = server.single().directory().join(format!("{name}.log"));
+    Process::start_program(name, &program, arguments, &log, &Place { environment, ..Place::default() })
+}
+
+/// The message waits in offline storage until the bot is there.
+async fn echoes(server: &Server, start: impl FnOnce(&[&str]) -> Process, romeo: &User) {
+    let mut messages = romeo.messages();
+    romeo.chat(server.jid("juliet@"), "Hello").await.expect("a session");
+    let _bot = start(&[
+        &format!("juliet@{DOMAIN}"),
+        PASSWORD,
+        "127.0.0.1",
+        &server.starttls.port().to_string(),
+        &certificate(server),
+    ]);
+    assert_eq!(chat(&mut messages).await.body.as_deref(), Some("Hello"));
+}
+
+#[test]
+fn the_examples_run() {
+    run(Box::pin(async {
+        let listen = free_address(None);
+        let server = Server::vesta(&format!(
+            "components = {{ listen = ['{listen}'], external = [{{ domain = 'loud.{DOMAIN}', secret = 'hush' }}] }}"
+        ))
+        .await;
+        let (romeo, juliet) = server.romeo_and_juliet().await;
+        juliet.close().await;
+        echoes(&server, |arguments| example(&server, "echo_bot", arguments), &romeo).await;
+
+        let (address, mut messages) = (server.jid("garden@rooms."), romeo.messages());
+        let room = romeo.enter(&address.to_bare(), "Romeo", Join::default()).await.unwrap();
+        room.set_options(&[]).await.unwrap();
+        let mut joins = romeo.stanzas(|it| {
+            it.kind == Presence(Available) && it.from.as_ref().is_some_and(|from| from.as_str().ends_with("/Bot"))
+        });
+        let _bot = example(&server, "room_bot", &[address.as_str()]);
+        next(&mut joins).await;
+        room.say("!ping").await.unwrap();
+        while next(&mut messages).await.body.as_deref() != Some("pong") {}
+
+        let (mut offers, mut received) = (romeo.file_offers(), Vec::new());
+        let mut sender = example(
+            &server,
+            "send_file",
+            &[romeo.jid.as_str(), &write(server.single().directory(), "letter", "Dear Romeo")],
+        );
+        next(&mut offers).await.accept(&mut received, &Options::default()).await.unwrap();
+        assert!(received == b"Dear Romeo" && sender.ended().await.success());
+
+        let (mut readings, service) = (romeo.notifications("load"), server.jid("pubsub."));
+        let _sensor = example(&server, "pubsub_sensor", &[service.as_str(), "load"]);
+        until("the node", async || romeo.node(service.clone(), "load").subscribe().await.ok()).await;
+        assert!(
+            matches!(next(&mut readings).await.change, Change::Published(it) if it.payload.as_ref().map(Element::name) == Some("load"))
+        );
+
+        let _component = example(
+            &server,
+            "component",
+            &[server.jid("loud.").as_str(), "hush", "127.0.0.1", &listen.port().to_string()],
+        );
+        until("the component", async || romeo.ping(Some(server.jid("loud."))).await.ok()).await;
+        romeo.chat(server.jid("a@loud."), "Hello").await.unwrap();
+        assert_eq!(chat(&mut messages).await.body.as_deref(), Some("HELLO"));
+    }));
+}
+
+#[test]
+#[ignore = "compiles a project: tests/run --full library"]
+fn the_tutorials_bot_builds_from_a_git_url() {
+    run(Box::pin(async {
+        let (project, root) =
+            (tempfile::tempdir().unwrap(), std::fs::canonicalize(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).unwrap());
+        let manual = std::fs::read_to_string(root.join("docs/developers/client.md")).unwrap();
+        let dependencies = manual
+            .split("```toml\n")
+            .nth(1)
+            .unwrap()
+            .split("```")
+            .next()
+            .unwrap()
+            .replace("REPOSITORY_URL", &format!("file://{}", root.display()));
+        let manifest = write(
+            project.path(),
+            "Cargo.toml",
+            &format!(
+                "[package]\nname = 'bot'\nedition = '2024'\n[[bin]]\nname = 'bot'\npath = 'main.rs'\n{dependencies}"
+            ),
+        );
+        std::fs::copy(root.join("src/client/examples/echo_bot.rs"), project.path().join("main.rs")).unwrap();
+        let target = binary().with_file_name("tutorial");
+        run_program(
+            "cargo",
+            &["build", "--quiet", "--manifest-path", &manifest, "--target-dir", target.to_str().unwrap()],
+        )
+        .await;
+        let server = Server::vesta("").await;
+        let ((romeo, juliet), log) = (server.romeo_and_juliet().await, project.path().join("log"));
+        juliet.close().await;
+        echoes(
+            &server,
+            |arguments| Process::start_program("bot", &target.join("debug/bot"), arguments, &log, &Place::default()),
+            &romeo,
+        )
+        .await;
+    }));
+}
+
+#[test]
+fn vesta_send_delivers_or_says_why_not() {
+    run(Box::pin(async {
+        let server = Server::vesta("").await;
+        let ((romeo, _), from, at, ca) = (
+            server.romeo_and_juliet().await,
+            format!("juliet@{DOMAIN}"),
+            server.starttls.to_string(),
+            certificate(&server),
+        );
+        let login = ["send", "--from", &from, "--server", &at, "--ca", &ca];
+        let send = async |password: &str, arguments: &[&str], input: &str| {
+            vesta_with(&[("XMPP_PASSWORD", password)], &[&login, arguments].concat(), input).await
+        };
+        let (mut messages, mut offers, mut received, to) =
+            (romeo.messages(), romeo.file_offers(), Vec::new(), romeo.account.as_str());
+        send(PASSWORD, &[to], "\u{feff}<disk>\r\n\u{1b}full\n").await.success();
+        assert_eq!(chat(&mut messages).await.body.as_deref(), Some("<disk>\nfull"));
+        let letter = write(server.single().directory(), "letter", "Dear Romeo");
+        let arguments = [romeo.jid.as_str(), "--file", &letter];
+        let (sent, accepted) = tokio::join!(send(PASSWORD, &arguments, ""), async {
+            next(&mut offers).await.accept(&mut received, &Options::default()).await
+        });
+        assert_eq!((sent.code, accepted.unwrap(), &received[..]), (Some(0), (), &b"Dear Romeo"[..]));
+        let room = romeo.enter(&server.jid("garden@rooms.").to_bare(), "Romeo", Join::default()).await.unwrap();
+        room.set_options(&[]).await.unwrap();
+        send(PASSWORD, &[room.jid().as_str(), "--nick", "Cron", "Done"], "").await.success();
+        while next(&mut messages).await.body.as_deref() != Some("Done") {}
+        let failures: [(&str, &[&str], &str); 4] = [
+            ("wrong", &[to, "Hello"], "not-authorized"),
+            (PASSWORD, &[to], "the text is empty"),
+            (PASSWORD, &[to, "--file", "missing.txt"], "missing.txt"),
+            (PASSWORD, &[room.jid().as_str(), "Hello", "--nick", "Romeo"], "conflict"),
+        ];
+        for (password, arguments, cause) in failures {
+            let output = send(password, arguments, "").await;
+            assert!(output.code != Some(0) && output.errors.contains(cause), "{output:?}");
+        }
+    }));
+}
+
+#[test]
+fn vesta_send_uploads_a_file_for_an_account() {
+    run(Box::pin(async {
+        let https = free_address(None);
+        let directory = tempfile::tempdir().unwrap();
+        let issued =
+            vesta_tests::deployment::Certificate::make_for(directory.path(), vec![DOMAIN.into(), "127.0.0.1".into()]);
+        let (ca, key) = (issued.certificate.display().to_string(), issued.key.display().to_string());
+        let settings = format!(
+            "web.https = ['{https}']\nweb.public_url = 'https://{https}'\nhosts = [{{ domain = '{DOMAIN}', certificate = '{ca}', key = '{key}' }}]"
+        );
+        let mut single =
+            vesta_tests::deployment::Single::start_with(&vesta_tests::deployment::Options::with_overrides(&settings))
+                .await;
+        let (account, letter) = (format!("romeo@{DOMAIN}"), write(directory.path(), "letter.txt", "Dear Romeo"));
+        single.access.certificate = issued;
+        single.access.add_user(&account).await;
+        let (romeo, at, mut received) =
+            (User::online(single.access.client(&account, 0)).await, single.access.starttls[0].to_string(), Vec::new());
+        let (mut messages, password) =
+            (romeo.messages(), write(directory.path(), "password", &format!("{PASSWORD}\n")));
+        vesta_with(
+            &[],
+            &[
+                "send",
+                &account,
+                "--from",
+                &account,
+                "--password-file",
+                &password,
+                "--server",
+                &at,
+                "--ca",
+                &ca,
+                "--file",
+                &letter,
+            ],
+            "",
+        )
+        .await
+        .success();
+        romeo
+            .download(&chat(&mut messages).await.attachment.unwrap(), 100, &mut received, &Options::default())
+            .await
+            .unwrap();
+        assert_eq!(received, b"Dear Romeo");
+    }));
+}

@@ -1,0 +1,137 @@
+//! A server of any make, and users who are online there.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use tempfile::TempDir;
+use tokio::task::JoinSet;
+use vesta_client::xmpp::{BareJid, Jid};
+use vesta_client::{Client, Config, Security, Trust, account};
+use vesta_tests::deployment::{DOMAIN, Options, PASSWORD, Single, free_address};
+use vesta_tests::process::run_program;
+
+use super::next;
+
+pub const LIMITS: &str = "limits.bytes_per_second = '1 GiB'\nlimits.stanzas_per_second = 100000.0\n";
+
+pub struct Server {
+    pub make: &'static str,
+    pub domain: &'static str,
+    pub starttls: SocketAddr,
+    /// WebSocket and BOSH.
+    pub urls: [String; 2],
+    pub vesta: Option<Single>,
+    trust: Trust,
+    peer: Option<(PathBuf, TempDir)>,
+}
+
+impl Server {
+    pub async fn vesta(more: &str) -> Self {
+        let (http, proxy) = (free_address(None), free_address(None));
+        let options = format!(
+            "{LIMITS}web.http = ['{http}']\nweb.public_url = 'http://{http}'\nclients.require_tls = false\nmodules.registration.enabled = true\nmodules.search.enabled = true\n\
+             proxy = {{ enabled = true, listen = ['{proxy}'], public_host = '127.0.0.1' }}\n{more}"
+        );
+        let single = Single::start_with(&Options::with_overrides(&options)).await;
+        let (starttls, trust, urls) = (
+            single.access.starttls[0],
+            single.access.trust(),
+            [format!("ws://{http}/ws"), format!("http://{http}/http-bind")],
+        );
+        Self { make: "vesta", domain: DOMAIN, starttls, urls, vesta: Some(single), trust, peer: None }
+    }
+
+    pub async fn peer(make: &'static str) -> Self {
+        let script = PathBuf::from(format!("{}/../loadtest/peers/{make}", env!("CARGO_MANIFEST_DIR")));
+        let directory = tempfile::tempdir().expect("a directory");
+        let facts = run_program(&script, &["start", &directory.path().to_string_lossy(), "--services"]).await;
+        let address = |name| {
+            facts.split_whitespace().find_map(|it| it.strip_prefix(name)?.parse::<SocketAddr>().ok()).expect(name)
+        };
+        let (port, trust) = (
+            address("http=").port(),
+            Trust::Pinned(vec![crate::peers::fingerprint(&directory.path().join("clients.pem")).await]),
+        );
+        let urls = [format!("ws://localhost:{port}/xmpp-websocket"), format!("http://localhost:{port}/http-bind")];
+        Self {
+            make,
+            domain: "localhost",
+            starttls: address("starttls="),
+            urls,
+            vesta: None,
+            trust,
+            peer: Some((script, directory)),
+        }
+    }
+
+    pub fn single(&self) -> &Single {
+        self.vesta.as_ref().expect("the server is Vesta")
+    }
+
+    /// `prefix` ends with `@` or `.`, or is empty.
+    pub fn jid(&self, prefix: &str) -> Jid {
+        Jid::parse(&format!("{prefix}{}", self.domain)).expect("a JID")
+    }
+
+    pub fn config(&self, name: &str) -> Config {
+        let config = Config::new(&format!("{name}@{}", self.domain), PASSWORD).expect("a JID");
+        let config =
+            config.with_server("127.0.0.1", self.starttls.port(), Security::StartTls).with_trust(self.trust.clone());
+        let mut config = Config { require_tls: false, reconnect: None, ..config };
+        // ejabberd 23.01 offers channel binding, but knows no type that TLS 1.3 has.
+        config.mechanisms.retain(|it| self.make != "ejabberd" || !it.is_plus());
+        config
+    }
+
+    pub async fn romeo_and_juliet(&self) -> (User, User) {
+        for name in ["romeo", "juliet"] {
+            account::register(&self.config(name)).await.expect("the registration");
+        }
+        (User::online(self.config("romeo")).await, User::online(self.config("juliet")).await)
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        if let Some((script, directory)) = &self.peer
+            && let Err(error) = std::process::Command::new(script).arg("stop").arg(directory.path()).status()
+        {
+            eprintln!("cannot stop {}: {error}", self.make);
+        }
+    }
+}
+
+/// A client whose events are discarded.
+pub struct User {
+    pub client: Client,
+    pub jid: Jid,
+    pub account: BareJid,
+    _events: JoinSet<()>,
+}
+
+impl User {
+    pub async fn online(config: Config) -> Self {
+        let ((client, events), mut tasks) = (Client::connect(config).await.expect("the login"), JoinSet::new());
+        tasks.spawn(events.discard());
+        let jid = Jid::from(client.jid().expect("a session"));
+        let user = Self { account: jid.to_bare(), client, jid, _events: tasks };
+        user.announce().await;
+        user
+    }
+
+    /// Sends presence, and waits until the server has it.
+    pub async fn announce(&self) {
+        let own = self.jid.clone();
+        let mut presence = self.stanzas(move |it| it.from.as_ref() == Some(&own));
+        self.set_presence(None, None, 0).await.expect("a session");
+        next(&mut presence).await;
+    }
+}
+
+impl std::ops::Deref for User {
+    type Target = Client;
+
+    fn deref(&self) -> &Client {
+        &self.client
+    }
+}

@@ -1,0 +1,96 @@
+//! WebSocket, BOSH, host-meta and proxies.
+
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use vesta_client::{Client, Config};
+use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
+use vesta_tests::run;
+
+use super::apis::chat;
+use super::server::{Server, User};
+use crate::bridges::{launch_system, write};
+
+/// Messages go both ways, whole and in order.
+async fn converse(config: Config, romeo: &User) {
+    let juliet = User::online(config).await;
+    for (from, to) in [(romeo, &juliet), (&juliet, romeo)] {
+        let (mut messages, texts) = (to.messages(), (0..30).map(|it| "<é>".repeat(1 + 50 * it)));
+        for text in texts.clone() {
+            from.chat(to.jid.clone(), &text).await.expect("a session");
+        }
+        for text in texts {
+            assert_eq!(chat(&mut messages).await.body, Some(text));
+        }
+    }
+    juliet.close().await;
+}
+
+pub async fn check(server: &Server, romeo: &User) {
+    for url in &server.urls {
+        converse(server.config("juliet").with_url(format!("ws://{}", free_address(None))).with_url(url), romeo).await;
+        assert!(Client::connect(Config { require_tls: true, ..server.config("juliet").with_url(url) }).await.is_err());
+    }
+}
+
+#[test]
+fn every_transport_goes_through_socks5_and_http_proxies() {
+    run(Box::pin(async {
+        let (server, socks, http) = (Server::vesta("").await, free_address(None), free_address(None));
+        let ((romeo, _), directory) = (server.romeo_and_juliet().await, server.single().directory());
+        let _socks = launch_system(
+            "microsocks",
+            &["-i", "127.0.0.1", "-p", &socks.port().to_string(), "-u", "nurse", "-P", "p@ss"],
+            directory,
+            socks,
+        )
+        .await;
+        let settings = write(
+            directory,
+            "tinyproxy.conf",
+            &format!("Listen 127.0.0.1\nPort {}\nBasicAuth nurse pass\n", http.port()),
+        );
+        let _http = launch_system("tinyproxy", &["-d", "-c", &settings], directory, http).await;
+        for proxy in [format!("socks5://nurse:p%40ss@{socks}"), format!("http://nurse:pass@{http}")] {
+            let config = server.config("juliet").with_proxy(&proxy).unwrap();
+            for config in [config.clone(), config.clone().with_url(&server.urls[0]), config.with_url(&server.urls[1])] {
+                converse(config, &romeo).await;
+            }
+            let refused =
+                Client::connect(server.config("juliet").with_proxy(&proxy.replace("nurse", "tybalt")).unwrap()).await;
+            assert!(refused.err().unwrap().to_string().contains("the proxy"));
+        }
+    }));
+}
+
+#[test]
+fn host_meta_leads_to_a_secure_websocket() {
+    run(Box::pin(async {
+        let (https, proxy, mut tasks) =
+            (free_address(None), TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
+        let single = Single::start_with(&Options::with_overrides(&format!(
+            "web.https = ['{https}']\nweb.public_url = 'https://chat.{DOMAIN}'"
+        )))
+        .await;
+        single.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let config = single
+            .access
+            .client(&format!("romeo@{DOMAIN}"), 0)
+            .with_proxy(&format!("http://{}", proxy.local_addr().unwrap()))
+            .unwrap();
+        // It stands in for DNS and port 443.
+        let forward = async {
+            for host in [DOMAIN.to_owned(), format!("chat.{DOMAIN}")] {
+                let (mut client, mut head) = (BufReader::new(proxy.accept().await.unwrap().0), String::new());
+                while client.read_line(&mut head).await.unwrap() > 2 {}
+                assert!(head.starts_with(&format!("CONNECT {host}:443 ")), "{head}");
+                client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
+                tasks.spawn(async move {
+                    tokio::io::copy_bidirectional(&mut client, &mut TcpStream::connect(https).await?).await
+                });
+            }
+        };
+        let (romeo, ()) = tokio::join!(User::online(config.with_web_discovery()), forward);
+        romeo.ping(None).await.unwrap();
+    }));
+}
