@@ -52,7 +52,7 @@ async fn receive(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
 #[cfg(feature = "tokio-xmpp")]
 async fn receive_with_tokio_xmpp(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
     use futures_util::StreamExt;
-    use tokio_xmpp::{Client, Event, Stanza, connect::DnsConfig, jid::Jid};
+    use tokio_xmpp::{Client, Event, Stanza, connect::DnsConfig, jid::Jid, parsers::iq::Iq};
     for number in 1..=count {
         let (jid, server) =
             (Jid::new(&format!("user{number}@localhost/benchmark"))?, DnsConfig::addr(&format!("127.0.0.1:{port}")));
@@ -60,8 +60,19 @@ async fn receive_with_tokio_xmpp(port: u16, count: u64, tasks: &mut JoinSet<()>)
         client.next().await.filter(Event::is_online).ok_or("no login")?;
         tasks.spawn(async move {
             while let Some(event) = client.next().await {
-                if matches!(event, Event::Stanza(Stanza::Message(message)) if !message.bodies.is_empty()) {
-                    count_message(&mut received);
+                match event {
+                    Event::Stanza(Stanza::Message(message)) if !message.bodies.is_empty() => {
+                        count_message(&mut received)
+                    }
+                    // The other libraries answer a ping by themselves.
+                    Event::Stanza(Stanza::Iq(Iq::Get { from, id, .. })) => {
+                        if let Err(error) =
+                            client.send_stanza(Iq::Result { from: None, to: from, id, payload: None }.into()).await
+                        {
+                            return eprintln!("cannot answer a ping: {error}");
+                        }
+                    }
+                    _ => {}
                 }
             }
         });
