@@ -27,7 +27,7 @@ use crate::{Error, random, stanza};
 /// [`Events`] are dropped.
 #[derive(Clone)]
 pub struct Client {
-    commands: mpsc::Sender<Command>,
+    commands: mpsc::Sender<Box<Command>>,
     session: watch::Receiver<Option<Arc<SessionInfo>>>,
     pub(crate) forged: Arc<AtomicU64>,
     pub(crate) registry: Arc<Registry>,
@@ -63,6 +63,7 @@ impl Client {
 
     /// Takes over a stream that is up.
     pub fn over(stream: Stream, established: Established, config: Config) -> (Self, Events) {
+        // The items are boxed, because an empty channel holds room for 32.
         let (commands, obeyed) = mpsc::channel(COMMANDS_MAX);
         let (answers, answered) = mpsc::channel(UNANSWERED_MAX);
         let (events, told) = mpsc::channel(EVENTS_MAX);
@@ -207,7 +208,7 @@ impl Client {
 
     /// Queues a stanza without waiting, for a destructor. It is lost if the queue is full.
     pub(crate) fn try_send(&self, stanza: Envelope) {
-        if self.commands.try_send(Command::Send(stanza)).is_err() {
+        if self.commands.try_send(Box::new(Command::Send(stanza))).is_err() {
             tracing::debug!("cannot tell the peer that a session has ended");
         }
     }
@@ -227,6 +228,6 @@ impl Client {
         if self.session.borrow().is_none() {
             return Err(Error::NotConnected);
         }
-        self.commands.send(command).await.map_err(|_| Error::Closed)
+        self.commands.send(Box::new(command)).await.map_err(|_| Error::Closed)
     }
 }

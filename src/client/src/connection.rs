@@ -61,11 +61,11 @@ pub(crate) const UNANSWERED_MAX: usize = 256;
 pub(crate) struct Connection {
     pub config: Config,
     pub registry: Arc<crate::extension::Registry>,
-    pub commands: mpsc::Receiver<Command>,
+    pub commands: mpsc::Receiver<Box<Command>>,
     /// Room for the answers to requests of others.
-    pub answers: mpsc::Sender<Envelope>,
-    pub answered: mpsc::Receiver<Envelope>,
-    pub events: mpsc::Sender<Event>,
+    pub answers: mpsc::Sender<Box<Envelope>>,
+    pub answered: mpsc::Receiver<Box<Envelope>>,
+    pub events: mpsc::Sender<Box<Event>>,
     /// Events for which the channel had no room yet.
     pub undelivered: VecDeque<Event>,
     pub session: watch::Sender<Option<Arc<SessionInfo>>>,
@@ -158,7 +158,7 @@ impl Connection {
     }
 
     /// Waits until there is room for an event, or nobody to read it.
-    pub(crate) async fn room(events: &mpsc::Sender<Event>) {
+    pub(crate) async fn room(events: &mpsc::Sender<Box<Event>>) {
         let _ = events.reserve().await;
     }
 
@@ -166,7 +166,7 @@ impl Connection {
     pub(crate) fn deliver(&mut self) {
         while let Ok(permit) = self.events.try_reserve() {
             match self.undelivered.pop_front() {
-                Some(event) => permit.send(event),
+                Some(event) => permit.send(Box::new(event)),
                 None => return,
             }
         }
@@ -177,7 +177,7 @@ impl Connection {
         self.commands.close();
         let mut unacknowledged = self.management.give_up();
         while let Ok(command) = self.commands.try_recv() {
-            if let Command::Send(stanza) = command {
+            if let Command::Send(stanza) = *command {
                 unacknowledged.push(stanza);
             }
         }
@@ -189,7 +189,7 @@ impl Connection {
         self.deliver();
         while let Some(event) = self.undelivered.pop_front() {
             tokio::select! {
-                outcome = self.events.send(event) => if outcome.is_err() { return },
+                outcome = self.events.send(Box::new(event)) => if outcome.is_err() { return },
                 () = self.closing.cancelled() => return,
             }
         }

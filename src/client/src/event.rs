@@ -81,11 +81,11 @@ pub enum Event {
 #[derive(Debug)]
 pub struct IqRequest {
     stanza: Envelope,
-    answer: Option<mpsc::OwnedPermit<Envelope>>,
+    answer: Option<mpsc::OwnedPermit<Box<Envelope>>>,
 }
 
 impl IqRequest {
-    pub(crate) fn new(stanza: Envelope, answer: mpsc::OwnedPermit<Envelope>) -> Self {
+    pub(crate) fn new(stanza: Envelope, answer: mpsc::OwnedPermit<Box<Envelope>>) -> Self {
         Self { stanza, answer: Some(answer) }
     }
 
@@ -118,7 +118,7 @@ impl IqRequest {
 
     fn send(&mut self, answer: Option<Envelope>) {
         if let (Some(permit), Some(answer)) = (self.answer.take(), answer) {
-            permit.send(answer);
+            permit.send(Box::new(answer));
         }
     }
 }
@@ -131,12 +131,12 @@ impl Drop for IqRequest {
 }
 
 /// The events of a client, in order. Dropped, the client ends.
-pub struct Events(pub(crate) mpsc::Receiver<Event>);
+pub struct Events(pub(crate) mpsc::Receiver<Box<Event>>);
 
 impl Events {
     /// The next event. `None`: the client has ended. May be dropped and called again without loss.
     pub async fn next(&mut self) -> Option<Event> {
-        self.0.recv().await
+        self.0.recv().await.map(|event| *event)
     }
 
     /// Drops all events until the client ends, for a program that only sends or only uses subscriptions.
@@ -152,6 +152,6 @@ impl futures_util::Stream for Events {
         mut self: std::pin::Pin<&mut Self>,
         context: &mut std::task::Context<'_>,
     ) -> std::task::Poll<Option<Event>> {
-        self.0.poll_recv(context)
+        self.0.poll_recv(context).map(|event| event.map(|event| *event))
     }
 }

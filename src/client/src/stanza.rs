@@ -115,7 +115,15 @@ pub fn available(show: Option<Show>, status: Option<&str>, priority: i8) -> Enve
 
 /// The body of a message, if it has one.
 pub fn body(message: &Envelope) -> Option<String> {
-    Some(message.to_element().ok()?.child(ns::CLIENT, "body")?.text())
+    let parsed = || Some(message.to_element().ok()?.child(ns::CLIENT, "body")?.text());
+    plain_body(&message.content).map(str::to_owned).or_else(parsed)
+}
+
+/// A body that comes first and has nothing to decode, which needs no tree.
+fn plain_body(content: &[u8]) -> Option<&str> {
+    let rest = content.strip_prefix(b"<body>")?;
+    let (text, end) = rest.split_at(rest.iter().position(|byte| b"<&\r".contains(byte))?);
+    std::str::from_utf8(text).ok().filter(|_| end.starts_with(b"</body>"))
 }
 
 /// The error that a stanza of type `error` tells of.
@@ -126,6 +134,21 @@ pub fn error(stanza: &Envelope) -> Option<StanzaError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_body_is_the_same_with_and_without_a_tree() {
+        for content in [
+            "<body>é\n</body><x xmlns='urn:x'/>",
+            "<body></body>",
+            "<body>a &lt; b</body>",
+            "<body>a<![CDATA[b]]></body>",
+            "<body>a\r\nb</body>",
+            "<thread>t</thread><body>a</body>",
+        ] {
+            let message = Envelope { content: content.into(), ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
+            assert_eq!(body(&message), Some(message.to_element().unwrap().child(ns::CLIENT, "body").unwrap().text()));
+        }
+    }
 
     fn written(stanza: &Envelope) -> String {
         let mut out = Vec::new();

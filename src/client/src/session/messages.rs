@@ -17,7 +17,7 @@ impl Session<'_> {
         }
         let is_error = message.kind == StanzaType::Message(MessageType::Error);
         // Without a child in a foreign namespace it is a message and nothing else; an error echoes what we have sent.
-        let element = (!is_error && message.payload.is_some()).then(|| message.to_element().ok()).flatten();
+        let element = (!is_error && may_concern_the_session(&message)).then(|| message.to_element().ok()).flatten();
         let Some(element) = element else {
             self.tell(Event::Message(message));
             return Ok(());
@@ -81,6 +81,14 @@ impl Session<'_> {
 }
 
 /// Only these are copies: `<private/>` (§9) stands in messages that aren't.
+/// Whether an element has the name of an archive's result, a copy or a receipt. Most messages have none, and need no tree.
+fn may_concern_the_session(message: &Envelope) -> bool {
+    message.content.split(|&byte| byte == b'<').any(|tag| {
+        let name = tag.split(|byte| byte.is_ascii_whitespace() || b"/>".contains(byte)).next().unwrap_or_default();
+        matches!(name.rsplit(|&byte| byte == b':').next(), Some(b"result" | b"received" | b"sent" | b"request"))
+    })
+}
+
 fn is_copy(child: &Element) -> bool {
     matches!(child.name(), "received" | "sent")
 }

@@ -135,8 +135,8 @@ impl<'a> Session<'a> {
                 self.connection.deliver();
             }
             outcome = self.writer.write(), if !self.writer.is_done() => outcome?,
-            Some(command) = self.connection.commands.recv(), if has_room => self.obey(command)?,
-            Some(answer) = self.connection.answered.recv(), if has_room => self.send(answer)?,
+            Some(command) = self.connection.commands.recv(), if has_room => self.obey(*command)?,
+            Some(answer) = self.connection.answered.recv(), if has_room => self.send(*answer)?,
             () = Connection::room(&self.connection.events), if undelivered => self.connection.deliver(),
             () = tick(ticks) => {
                 // After a pause of our own both may be there, a tick and what the server has said: it was not silent.
@@ -284,7 +284,7 @@ impl<'a> Session<'a> {
     async fn settle(&mut self) -> Result<(), Error> {
         self.connection.commands.close();
         while let Ok(command) = self.connection.commands.try_recv() {
-            self.obey(command)?;
+            self.obey(*command)?;
         }
         while !self.connection.management.is_settled() {
             self.step_management(Input::Paused)?;
