@@ -39,6 +39,10 @@ pub struct Client {
     tasks: TaskTracker,
 }
 
+// These auto traits are part of the released API. The trait objects in the registry would remove them.
+impl std::panic::UnwindSafe for Client {}
+impl std::panic::RefUnwindSafe for Client {}
+
 /// The session that a client has just now.
 #[derive(Clone, Debug)]
 pub struct SessionInfo {

@@ -22,6 +22,10 @@ pub struct Known {
     pub(crate) transport: crate::transport::Settings,
 }
 
+// The settings hold trait objects, which hide these auto traits. They do not change once a client uses them.
+impl std::panic::UnwindSafe for Known {}
+impl std::panic::RefUnwindSafe for Known {}
+
 #[derive(Debug, Default)]
 struct Left {
     /// With the password, as typed.
