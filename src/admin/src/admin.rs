@@ -44,6 +44,8 @@ pub struct Parts {
     pub warnings: fn() -> Vec<Warning>,
     /// The state of plug-ins, webhooks and rules.
     pub hub: Arc<vesta_plugins::Hub>,
+    /// The storage of uploaded files.
+    pub files: vesta_migration::personal::Files,
 }
 
 /// A router's administration layer.
@@ -57,14 +59,16 @@ pub struct Admin {
     pub(crate) settings: Current,
     pub(crate) nodes: Nodes,
     pub(crate) hub: Arc<vesta_plugins::Hub>,
+    pub(crate) files: vesta_migration::personal::Files,
 }
 
 impl Admin {
     /// Starts the background tasks, which end with the router.
     pub fn start(parts: Parts) -> Arc<Self> {
-        let Parts { config, router, backend, store, configuration, warnings, hub } = parts;
+        let Parts { config, router, backend, store, configuration, warnings, hub, files } = parts;
         let (settings, nodes) = Default::default();
-        let admin = Arc::new(Self { config, router, backend, store, configuration, warnings, settings, nodes, hub });
+        let admin =
+            Arc::new(Self { config, router, backend, store, configuration, warnings, settings, nodes, hub, files });
         let handler: Weak<Self> = Arc::downgrade(&admin);
         admin.router.inspection.set_handler(handler);
         admin.router.spawn(crate::settings::follow(admin.clone()));
@@ -115,6 +119,24 @@ impl Admin {
         let service =
             BareJid::parse(&format!("{subdomain}.{host}")).ok().filter(|it| self.host_of(it.domain()).is_some());
         service.ok_or_else(|| ErrorKind::Conflict.because(format!("modules.{module} is disabled at {host}")))
+    }
+
+    /// The room services of a virtual host, beginning with the main one. None if rooms are disabled.
+    pub(crate) fn room_services(&self, domain: &str) -> Result<Vec<BareJid>> {
+        let host = self.host_of(domain).ok_or_else(|| missing(format!("domain {domain}")))?;
+        let subdomain = self.setting(&host, "modules.muc.subdomain")?;
+        let additional = self.setting(&host, "modules.muc.additional_services")?;
+        let additional_services = additional.split(", ").filter(|it| !it.is_empty()).map(str::to_owned).collect();
+        let config = vesta_modules::xep0045_muc::Config { subdomain, additional_services, ..Default::default() };
+        let services = config.subdomains().into_iter().filter_map(|it| BareJid::parse(&format!("{it}.{host}")).ok());
+        Ok(services.filter(|service| self.host_of(service.domain()).is_some()).collect())
+    }
+
+    /// Fails unless the address is at a room service.
+    pub(crate) fn check_room(&self, room: &BareJid) -> Result<()> {
+        self.service("muc", room.domain())?;
+        let is_served = self.room_services(room.domain())?.contains(&room.to_domain());
+        is_served.then_some(()).ok_or_else(|| missing(format!("room {room}")))
     }
 
     pub(crate) async fn act(&self, account: &BareJid, action: AccountAction) -> Result<Outcome> {

@@ -14,7 +14,7 @@ pub(crate) fn redacted(command: &Command, input: &Input) -> String {
     let sets_secret = input.get("name").is_some_and(|name| is_secret(&text_of(name)))
         || input.get("key").is_some_and(|key| crate::settings::SECRETS.contains(&text_of(key).as_str()));
     let entries = input.iter().map(|(name, value)| {
-        let is_hidden = command.input(name).is_some_and(|field| field.format == "password")
+        let is_hidden = command.input(name).is_some_and(|field| field.format == "password" || field.is_file())
             || (name == "value" && sets_secret)
             || (name == "settings" && is_secret(&text_of(value)));
         (name.clone(), if is_hidden { "(hidden)".into() } else { value.clone() })

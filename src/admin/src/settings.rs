@@ -40,6 +40,24 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// All rows.
+    ///
+    /// # Errors
+    /// The database's.
+    pub async fn read_all(store: &vesta_storage::SqlStore) -> std::result::Result<Vec<Self>, vesta_engine::StoreError> {
+        let rows =
+            store.query("SELECT scope, key, value, changed_at FROM runtime_settings ORDER BY scope, key", &[]).await?;
+        let entry = |row: &vesta_storage::sql::Record| {
+            Ok(Self {
+                scope: row.text("scope")?,
+                key: row.text("key")?,
+                value: row.text("value")?,
+                changed_at: row.number("changed_at")?,
+            })
+        };
+        rows.iter().map(entry).collect()
+    }
+
     /// The row as connection managers get it: they hold no secrets, and need only the plug-ins' namespaces.
     pub(crate) fn for_managers(&self) -> Option<Self> {
         match self.key.as_str() {
@@ -143,19 +161,7 @@ impl Admin {
     }
 
     pub(crate) async fn entries(&self) -> Result<Vec<Entry>> {
-        let rows = self
-            .store
-            .query("SELECT scope, key, value, changed_at FROM runtime_settings ORDER BY scope, key", &[])
-            .await?;
-        let entry = |row: &vesta_storage::sql::Record| {
-            Ok(Entry {
-                scope: row.text("scope")?,
-                key: row.text("key")?,
-                value: row.text("value")?,
-                changed_at: row.number("changed_at")?,
-            })
-        };
-        rows.iter().map(entry).collect()
+        Ok(Entry::read_all(&self.store).await?)
     }
 
     /// Reads the rows and applies them.

@@ -86,6 +86,10 @@ text_type!(
     Password(Secret), "password", "a password", |text| (!text.is_empty()).then(|| text.into()), |_| "(hidden)".into()
 );
 text_type!(
+    /// A file's content, in base64. It is never shown or logged.
+    File(Vec<u8>), "byte", "base64", |text| vesta_xmpp::sasl::decode_base64(text).ok(), |_| "(hidden)".into()
+);
+text_type!(
     /// Text that may have several lines.
     Prose(String), "multiline", "text", |text| Some(text.replace("\r\n", "\n")), String::clone
 );

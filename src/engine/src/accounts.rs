@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use vesta_xmpp::sasl::Hash;
-use vesta_xmpp::sasl::scram::{self, Keys};
+use vesta_xmpp::sasl::scram;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Secret, StreamError};
 
@@ -16,7 +16,7 @@ use crate::hooks::{AccountError, AccountRemoved, Context};
 use crate::login::{devices, identity_key};
 use crate::ports::Undecided;
 use crate::roster::subscribing;
-use crate::store::{Credentials, StoreError, Verifier};
+use crate::store::{Credentials, StoreError};
 use crate::{Ports, passwords};
 
 /// Bytes of a salt. Those of unknown accounts are as long.
@@ -173,17 +173,8 @@ async fn credentials(context: &Context<'_>, password: &Secret) -> Result<Credent
     let forms = passwords::forms(password).map_err(|reason| AccountError::Password(reason.into()))?;
     policy.passwords.check(password).map_err(AccountError::Password)?;
     let iterations = context.settings.scram_iterations;
-    let salts = HASHES.map(|hash| (hash, salt(context.ports)));
-    let derive = move || {
-        let verifiers = salts.into_iter().map(|(hash, salt)| {
-            let derive = |form: &Secret| Keys::derive(hash, form, &salt, iterations);
-            let Keys { stored_key, server_key } = derive(&forms.primary);
-            let alternatives = forms.alternatives.iter().map(derive).collect();
-            (hash, Verifier { salt, iterations, stored_key, server_key, alternatives })
-        });
-        Credentials { verifiers: verifiers.collect::<BTreeMap<_, _>>() }
-    };
-    Ok(run_blocking(context.ports, derive).await?)
+    let salts = HASHES.map(|_| salt(context.ports));
+    Ok(run_blocking(context.ports, move || forms.derive(salts, iterations)).await?)
 }
 
 /// 128 random bits, spread evenly over the bytes of a salt.

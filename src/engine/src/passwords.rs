@@ -8,6 +8,11 @@ use stringprep::tables::{commonly_mapped_to_nothing, non_ascii_space_character, 
 use unicode_normalization::UnicodeNormalization;
 use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::prepare_password;
+use vesta_xmpp::sasl::scram::Keys;
+
+use crate::accounts::HASHES;
+use crate::login::PasswordRules;
+use crate::store::{Credentials, Verifier};
 
 /// A new password in all forms that clients may use.
 pub(crate) struct Forms {
@@ -15,6 +20,38 @@ pub(crate) struct Forms {
     pub(crate) primary: Secret,
     /// The other forms that differ from it. Empty for ASCII.
     pub(crate) alternatives: Vec<Secret>,
+}
+
+impl Forms {
+    /// The verifiers for all hash functions, each with one of the salts.
+    pub(crate) fn derive(&self, salts: [Vec<u8>; 3], iterations: u32) -> Credentials {
+        let verifiers = HASHES.into_iter().zip(salts).map(|(hash, salt)| {
+            let derive = |form: &Secret| Keys::derive(hash, form, &salt, iterations);
+            let Keys { stored_key, server_key } = derive(&self.primary);
+            let alternatives = self.alternatives.iter().map(derive).collect();
+            (hash, Verifier { salt, iterations, stored_key, server_key, alternatives })
+        });
+        Credentials { verifiers: verifiers.collect() }
+    }
+}
+
+impl Credentials {
+    /// The verifiers of a password that is already in use, so that no rule for new passwords applies. Takes milliseconds.
+    pub fn of_accepted(password: &Secret, salts: [Vec<u8>; 3], iterations: u32) -> Self {
+        let as_typed = |_| Forms { primary: password.clone(), alternatives: Vec::new() };
+        forms(password).unwrap_or_else(as_typed).derive(salts, iterations)
+    }
+}
+
+impl PasswordRules {
+    /// Checks a new password against the rules, and that clients can log in with it.
+    ///
+    /// # Errors
+    /// Why it is refused.
+    pub fn check_usable(&self, password: &Secret) -> Result<(), String> {
+        forms(password)?;
+        self.check(password)
+    }
 }
 
 /// The forms of a new password, or why it can't be used.

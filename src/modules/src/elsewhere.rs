@@ -70,6 +70,14 @@ pub const ELSEWHERE: &[Spec] = &[
         note: "only where the operator allows it; outgoing streams carry one pair of domains",
     },
     Spec {
+        number: 227,
+        title: "Portable Import/Export Format for XMPP-IM Servers",
+        version: "1.1",
+        status: Status::Complete,
+        since: "0.1.1",
+        note: "`vesta import xep0227` and `vesta export`",
+    },
+    Spec {
         number: 288,
         title: "Bidirectional Server-to-Server Connections",
         version: "1.0.1",

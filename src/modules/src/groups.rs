@@ -22,9 +22,10 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
 use crate::entity::{address, hashed, jid_of, scan, stored};
 use crate::refusal::respond;
 
-/// The namespace of administrators' requests: `list` to the service; `create`, `show`, `add`, `remove` and `delete` to a group.
+/// The namespace of administrators' requests: `list` to the service; `create`, `show`, `add`, `remove`, `configure` and `delete` to a group.
 pub const NAMESPACE: &str = "urn:vesta:groups";
-const SUBDOMAIN: &str = "roster-groups";
+/// The subdomain of the groups' entities.
+pub const SUBDOMAIN: &str = "roster-groups";
 const GROUP: &str = "group";
 const MEMBER: &str = "group:member:";
 const CHANGED: &str = "group";
@@ -123,29 +124,29 @@ impl Groups {
     async fn load(&self, context: &Context<'_>, entity: &BareJid) -> Result<Option<Arc<Group>>, StoreError> {
         let Some(value) = context.store().data(entity, GROUP).await? else { return Ok(None) };
         let head = stored(&value)?;
-        let [name, version] =
-            ["name", "version"].map(|attribute| head.attribute(attribute).unwrap_or_default().to_owned());
-        if let Some(group) = self.cached(entity, &version) {
+        let mut group = without_members(&head);
+        if let Some(group) = self.cached(entity, &group.version) {
             return Ok(Some(group));
         }
-        let rows = context.store().data_with_prefix(entity, MEMBER).await?;
-        let members = rows.iter().map(|(key, _)| Jid::from_prepared(&key[MEMBER.len()..])).collect::<Result<_, _>>();
-        let members = members.map_err(|error| StoreError::Broken(format!("a member of the group {name}: {error}")))?;
-        Ok(Some(self.share(entity, Group { name, version, members })))
+        for (key, name) in context.store().data_with_prefix(entity, MEMBER).await? {
+            let member = Jid::from_prepared(&key[MEMBER.len()..]);
+            let member =
+                member.map_err(|error| StoreError::Broken(format!("a member of the group {}: {error}", group.name)))?;
+            if !name.is_empty() {
+                group.names.insert(member.clone(), String::from_utf8_lossy(&name).into_owned());
+            }
+            group.members.insert(member);
+        }
+        Ok(Some(self.share(entity, group)))
     }
 
     async fn create(&self, context: &mut Context<'_>, name: &str) -> IqAnswer {
-        if name.trim() != name || name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
-            return Err(refusal(
-                Condition::BadRequest,
-                "a group's name has 1 to 255 bytes, no control characters, and no spaces at its ends".into(),
-            ));
-        }
+        check_name(name).map_err(|text| refusal(Condition::BadRequest, text.into()))?;
         if group_address(&context.host.domain, Some(name)).as_ref() != Some(&context.account.jid) {
             return Err(Condition::BadRequest.into());
         }
         context.create_entity().await?;
-        context.write(vec![head(name, &new_version(context))]).await?;
+        context.write(vec![put_head(&head(name, None, false, &new_version(context)))]).await?;
         Ok(None)
     }
 
@@ -182,18 +183,35 @@ impl Groups {
     }
 
     /// Stores a change and signals it. A repeated command signals again, in case the first was interrupted.
-    async fn change(&self, context: &mut Context<'_>, group: &Group, verb: &str, members: &BTreeSet<Jid>) -> IqAnswer {
+    async fn change(
+        &self,
+        context: &mut Context<'_>,
+        group: &Group,
+        request: &Element,
+        members: &BTreeSet<Jid>,
+    ) -> IqAnswer {
+        let verb = request.name();
         let version = new_version(context);
+        let old = stored(&context.store().data(&context.account.jid, GROUP).await?.ok_or(Condition::ItemNotFound)?)?;
+        let settings = if verb == "configure" { request } else { &old };
+        let (label, is_hidden) = (settings.attribute("label"), settings.attribute("hidden").is_some());
+        label.map(check_name).transpose().map_err(|text| refusal(Condition::BadRequest, text.into()))?;
+        let head = head(old.attribute("name").unwrap_or_default(), label, is_hidden, &version);
         let change = |member| match verb {
-            "add" => Change::DataPut { key: member_key(member), value: Default::default() },
-            _ => Change::DataRemove { key: member_key(member) },
+            "add" if !group.members.contains(member) => {
+                Some(Change::DataPut { key: member_key(member), value: Default::default() })
+            }
+            "remove" => Some(Change::DataRemove { key: member_key(member) }),
+            _ => None,
         };
         match verb {
             "delete" => context.remove_entity().await?,
-            _ => context.write(members.iter().map(change).chain([head(&group.name, &version)]).collect()).await?,
+            _ => context.write(members.iter().filter_map(change).chain([put_head(&head)]).collect()).await?,
         }
         let before = Some(&group.version).filter(|_| !group.members.is_empty());
-        let signal = member_list(verb, members).with("name", &group.name).with_optional("before", before);
+        let signal =
+            head.attributes().fold(member_list(verb, members), |signal, (_, name, value)| signal.with(name, value));
+        let signal = signal.with_optional("before", before);
         context.signal_online(
             CHANGED,
             &version,
@@ -208,19 +226,21 @@ impl Groups {
         let change = stored(&signal.body)?;
         let mut affected = members_of(&change)?;
         // The new version is derived from the cached one. Otherwise thousands of members would each read it at the same time.
-        if self.cached(&signal.from, &signal.topic).is_none()
-            && let Some(before) = change
-                .attribute("before")
-                .map_or(Some(BTreeSet::new()), |version| Some(self.cached(&signal.from, version)?.members.clone()))
-        {
-            let members = if change.name() == "add" { &before | &affected } else { &before - &affected };
+        let before = match change.attribute("before") {
+            Some(version) => self.cached(&signal.from, version),
+            None => Some(Arc::new(without_members(&change))),
+        };
+        if let Some(before) = before.filter(|_| self.cached(&signal.from, &signal.topic).is_none()) {
+            let members = if matches!(change.name(), "add" | "configure") {
+                &before.members | &affected
+            } else {
+                &before.members - &affected
+            };
+            let mut names = before.names.clone();
+            names.retain(|member, _| members.contains(member));
             self.share(
                 &signal.from,
-                Group {
-                    name: change.attribute("name").unwrap_or_default().to_owned(),
-                    version: signal.topic.to_string(),
-                    members,
-                },
+                Group { version: signal.topic.to_string(), members, names, ..without_members(&change) },
             );
         }
         if affected.contains(context.account.jid.as_str()) {
@@ -235,11 +255,54 @@ fn new_version(context: &Context<'_>) -> String {
     hashed(&context.random_id())[..12].to_owned()
 }
 
-fn head(name: &str, version: &str) -> Change {
-    Change::DataPut {
-        key: GROUP.into(),
-        value: Element::new("", "group").with("name", name).with("version", version).to_bytes(""),
+fn check_name(name: &str) -> Result<(), &'static str> {
+    let is_invalid =
+        name.trim() != name || name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(char::is_control);
+    if is_invalid {
+        Err("a group's name has 1 to 255 bytes, no control characters, and no spaces at its ends")
+    } else {
+        Ok(())
     }
+}
+
+/// The value [`GROUP`]. `label` is the name in rosters, if that differs.
+fn head(name: &str, label: Option<&str>, is_hidden: bool, version: &str) -> Element {
+    let head = Element::new("", "group").with("name", name).with("version", version);
+    head.with_optional("label", label).with_optional("hidden", is_hidden.then_some("true"))
+}
+
+fn put_head(head: &Element) -> Change {
+    Change::DataPut { key: GROUP.into(), value: head.to_bytes("") }
+}
+
+fn without_members(head: &Element) -> Group {
+    let text = |name| head.attribute(name).map(str::to_owned);
+    let (name, version) =
+        (text("label").or_else(|| text("name")).unwrap_or_default(), text("version").unwrap_or_default());
+    Group {
+        name,
+        version,
+        members: BTreeSet::new(),
+        names: Default::default(),
+        is_hidden: head.attribute("hidden").is_some(),
+    }
+}
+
+/// Stores an imported group in its entity. `label` is its name in rosters, and each member may have a name there too.
+///
+/// # Errors
+/// A name is invalid.
+pub fn stored_group(
+    name: &str,
+    label: Option<&str>,
+    is_hidden: bool,
+    members: &[(BareJid, String)],
+) -> Result<Vec<Change>, &'static str> {
+    check_name(name).and(label.map_or(Ok(()), check_name))?;
+    let version = hashed(&format!("{label:?} {is_hidden} {members:?}"));
+    let members =
+        members.iter().map(|(jid, name)| Change::DataPut { key: member_key(jid), value: name.clone().into() });
+    Ok(members.chain([put_head(&head(name, label, is_hidden, &version[..12]))]).collect())
 }
 
 #[async_trait]
@@ -249,7 +312,11 @@ impl GroupSource for Groups {
         for (entity, _) in
             context.store().data_by_account(&domain, &member_key(account), None, GROUPS_PER_ACCOUNT_MAX).await?
         {
-            groups.extend(self.load(context, &entity).await?.filter(|group| group.members.contains(account.as_str())));
+            groups.extend(
+                self.load(context, &entity)
+                    .await?
+                    .filter(|group| !group.is_hidden && group.members.contains(account.as_str())),
+            );
         }
         Ok(groups)
     }
@@ -281,7 +348,11 @@ impl Service for Groups {
         if is_service_itself(&context.account.jid) {
             let mut list = Element::new(NAMESPACE, "list");
             for (_, value) in scan(context, context.account.jid.domain(), GROUP).await? {
-                list.push(Element::new(NAMESPACE, "group").with_optional("name", stored(&value)?.attribute("name")));
+                let head = stored(&value)?;
+                list.push(
+                    head.attributes()
+                        .fold(Element::new(NAMESPACE, "group"), |group, (_, name, value)| group.with(name, value)),
+                );
             }
             return Ok(Some(list));
         }
@@ -294,10 +365,10 @@ impl Service for Groups {
             ("show", Some(group)) => Ok(Some(member_list("group", &group.members))),
             ("add", Some(group)) => {
                 self.check_additions(context, &group, &members).await?;
-                self.change(context, &group, "add", &members).await
+                self.change(context, &group, &payload, &members).await
             }
-            ("remove", Some(group)) => self.change(context, &group, "remove", &members).await,
-            ("delete", Some(group)) => self.change(context, &group, "delete", &group.members).await,
+            ("remove", Some(group)) => self.change(context, &group, &payload, &members).await,
+            ("delete" | "configure", Some(group)) => self.change(context, &group, &payload, &group.members).await,
             _ => Err(Condition::BadRequest.into()),
         }
     }

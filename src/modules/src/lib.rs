@@ -58,6 +58,7 @@ pub mod groups;
 mod paging;
 mod refusal;
 pub mod shared_state;
+pub mod stored;
 pub mod strangers;
 mod switch;
 #[cfg(test)]
@@ -235,7 +236,7 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
     let reports = Arc::new(xep0377_spam_reports::SpamReports(config.spam_reports.clone()));
     let blocking =
         xep0191_blocking::Blocking(config.blocking.clone(), config.spam_reports.enabled.then(|| reports.clone()));
-    let channel_search = xep0433_channel_search::ChannelSearch { subdomain: config.muc.subdomain.clone() };
+    let channel_search = xep0433_channel_search::ChannelSearch { subdomains: config.muc.subdomains() };
     vec![
         (config.disco.enabled, Arc::new(xep0030_disco::ServiceDiscovery)),
         (

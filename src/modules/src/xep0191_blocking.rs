@@ -39,7 +39,7 @@ pub const SPEC: Spec = Spec {
 
 const NAMESPACE: &str = "urn:xmpp:blocking";
 /// The list's key in the store. Its value has one prepared JID per line.
-const KEY: &str = "blocklist";
+pub(crate) const KEY: &str = "blocklist";
 const BYTES_MAX: usize = 256 * 1024;
 /// Set once a session has requested the list, and therefore gets pushes (§3.3).
 const REQUESTED: Slot = Slot(191);

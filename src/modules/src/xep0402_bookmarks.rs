@@ -35,8 +35,8 @@ const OLD_BOOKMARKS: Spec = Spec {
     note: "in PEP and in private XML storage, converted both ways",
 };
 
-const NATIVE: &str = "urn:xmpp:bookmarks:1";
-const LEGACY: &str = "storage:bookmarks";
+pub(crate) const NATIVE: &str = "urn:xmpp:bookmarks:1";
+pub(crate) const LEGACY: &str = "storage:bookmarks";
 const CURRENT: &str = "current";
 
 /// The module.

@@ -36,8 +36,8 @@ const TERMS_MAX: usize = 16;
 
 /// The module.
 pub struct ChannelSearch {
-    /// That of the room service.
-    pub subdomain: String,
+    /// Those of the room services.
+    pub subdomains: Vec<String>,
 }
 
 impl Module for ChannelSearch {
@@ -50,8 +50,9 @@ impl Module for ChannelSearch {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        if let Some(service) = address(None, &self.subdomain, &hooks.host().domain) {
-            hooks.extend_service(service.domain().to_owned(), NAMESPACE, self);
+        let host = hooks.host().domain.clone();
+        for service in self.subdomains.iter().filter_map(|subdomain| address(None, subdomain, &host)) {
+            hooks.extend_service(service.domain().to_owned(), NAMESPACE, self.clone());
         }
     }
 }

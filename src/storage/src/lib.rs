@@ -10,6 +10,7 @@
 //! | `collections` | the SQL of ordered collections |
 //! | [`search`] | the optional full-text index of the archives |
 //! | [`sql`] | statements of the administration layer, which owns its tables |
+//! | [`import`], `copy`, `erasure` | bulk writes of imports; snapshots and the copy into PostgreSQL; deleting an account's traces |
 //! | `fence` | only the newest leader of a shard writes |
 //! | `queue` | where writes wait for their turn |
 //! | `writer` | group commit: many writes, one transaction, one fsync |
@@ -31,10 +32,13 @@
 
 mod checkpoint;
 mod collections;
+mod copy;
 mod database;
 mod durability;
+mod erasure;
 mod fault;
 mod fence;
+pub mod import;
 mod log;
 pub mod metrics;
 mod operation;
@@ -59,6 +63,7 @@ use tokio_util::task::TaskTracker;
 use tracing::{Instrument, info, info_span, warn};
 use vesta_engine::StoreError;
 
+pub use copy::{CopyError, SqliteCopy, snapshot};
 use database::Database;
 pub use durability::Durability;
 use fault::Fault;
@@ -119,6 +124,7 @@ pub struct SqlStore {
     is_indexed: Arc<AtomicBool>,
     writers: Vec<Queue>,
     readiness: watch::Receiver<Readiness>,
+    opened: tokio::time::Instant,
     tasks: TaskTracker,
     stop: CancellationToken,
 }
@@ -216,7 +222,19 @@ impl SqlStore {
         let reader = Reader::new(database.clone(), patience, readiness.clone());
         let (verifiers, gatherer) = Verifiers::new(reader.clone(), stop.clone());
         tasks.spawn(gatherer.run());
-        Self { database, reader, verifiers, pruner: Pruner::default(), is_indexed, writers, readiness, tasks, stop }
+        let opened = tokio::time::Instant::now();
+        Self {
+            database,
+            reader,
+            verifiers,
+            pruner: Pruner::default(),
+            is_indexed,
+            writers,
+            readiness,
+            opened,
+            tasks,
+            stop,
+        }
     }
 
     /// How the first attempt went; `Starting` if that takes long.

@@ -151,7 +151,7 @@ impl SqlStore {
     /// which is an id and an owner.
     pub async fn search_domains(
         &self,
-        domains: [&str; 2],
+        domains: &[&str],
         text: &str,
         after: LogId,
         before: (LogId, &str),
@@ -162,13 +162,14 @@ impl SqlStore {
             self,
             "SELECT a.account, s.id, e.stanza FROM search_entries s JOIN logs l ON l.number = s.owner \
              JOIN accounts a ON a.account = l.account JOIN log_entries e ON e.owner = s.owner AND e.id = s.id WHERE",
-            "AND (a.domain || '') IN ($2, $3) AND s.id > $4 AND (s.id < $5 OR (s.id = $5 AND a.account < $6)) \
-             ORDER BY s.id DESC, a.account DESC LIMIT $7"
+            "AND replace($2, ' ' || a.domain || ' ', '') <> $2 AND s.id > $3 AND (s.id < $4 OR (s.id = $4 AND a.account < $5)) \
+             ORDER BY s.id DESC, a.account DESC LIMIT $6"
         );
+        // A list that both dialects can search. No domain has a space.
+        let domains = format!(" {} ", domains.join(" "));
         let values = [
             Value::Text(&words),
-            Value::Text(domains[0]),
-            Value::Text(domains[1]),
+            Value::Text(&domains),
             Value::number(after.0),
             Value::number(before.0.0),
             Value::Text(before.1),

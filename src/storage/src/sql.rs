@@ -21,6 +21,12 @@ impl<'a> From<Option<&'a str>> for Param<'a> {
     }
 }
 
+impl<'a> From<&'a [u8]> for Param<'a> {
+    fn from(bytes: &'a [u8]) -> Self {
+        Self(Value::Bytes(bytes))
+    }
+}
+
 impl From<u64> for Param<'_> {
     fn from(number: u64) -> Self {
         Self(Value::number(number))

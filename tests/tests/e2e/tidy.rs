@@ -8,7 +8,7 @@ use serde_json::Value;
 const EDGES: &[(&str, &str)] = &[
     (
         "vesta-admin",
-        "vesta-engine vesta-identity vesta-modules vesta-plugins vesta-router vesta-storage vesta-wire vesta-xmpp",
+        "vesta-engine vesta-identity vesta-migration vesta-modules vesta-plugins vesta-router vesta-storage vesta-wire vesta-xmpp",
     ),
     ("vesta-bridges", "vesta-client vesta-common vesta-xmpp"),
     ("vesta-client", "vesta-xmpp"),
@@ -18,6 +18,7 @@ const EDGES: &[(&str, &str)] = &[
     ("vesta-example-extension", "vesta-server"),
     ("vesta-identity", "vesta-common vesta-engine vesta-xmpp"),
     ("vesta-loadtest", "vesta-client vesta-xmpp"),
+    ("vesta-migration", "vesta-engine vesta-modules vesta-storage vesta-xmpp"),
     ("vesta-modules", "vesta-engine vesta-xmpp"),
     ("vesta-plugins", "vesta-common vesta-engine vesta-xmpp"),
     (
@@ -26,7 +27,7 @@ const EDGES: &[(&str, &str)] = &[
     ),
     (
         "vesta-server",
-        "vesta-admin vesta-bridges vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-modules vesta-plugins vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
+        "vesta-admin vesta-bridges vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-migration vesta-modules vesta-plugins vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
     ),
     ("vesta-storage", "vesta-engine vesta-telemetry vesta-xmpp"),
     ("vesta-telemetry", ""),

@@ -83,8 +83,17 @@ impl Admin {
         Ok(!self.store.is_locked(&identity.account).await?)
     }
 
+    /// An imported account may have only one. All are read, so that the time does not show whether the account exists.
+    async fn any_verifier(&self, account: &BareJid) -> Result<Option<(Hash, Verifier)>> {
+        let mut found = None;
+        for hash in [Hash::Sha1, Hash::Sha512, Hash::Sha256] {
+            found = self.store.verifier(account, hash).await?.map(|verifier| (hash, verifier)).or(found);
+        }
+        Ok(found)
+    }
+
     async fn verify_stored(&self, account: &BareJid, password: Secret) -> Result<Outcome> {
-        let verifier = self.store.verifier(account, Hash::Sha256).await?;
+        let verifier = self.any_verifier(account).await?;
         let (exists, iterations) = (verifier.is_some(), self.router.engine().settings().scram_iterations);
         // A decoy takes as long.
         let key = || Secret::new([0; 32]);
@@ -95,8 +104,8 @@ impl Admin {
             server_key: key(),
             alternatives: Vec::new(),
         };
-        let verifier = verifier.unwrap_or_else(decoy);
-        let is_right = tokio::task::spawn_blocking(move || verify_password(verifier, password)).await;
+        let (hash, verifier) = verifier.unwrap_or_else(|| (Hash::Sha256, decoy()));
+        let is_right = tokio::task::spawn_blocking(move || verify_password(hash, verifier, password)).await;
         Ok(match is_right.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))? {
             _ if !exists => Outcome::Unknown,
             true => Outcome::Accepted(None),
@@ -106,7 +115,7 @@ impl Admin {
 
     /// Changes with the account's password. `None` if the account is missing or locked.
     pub(super) async fn password_fingerprint(&self, account: &BareJid) -> Result<Option<String>> {
-        if let Some(verifier) = self.store.verifier(account, Hash::Sha256).await? {
+        if let Some((_, verifier)) = self.any_verifier(account).await? {
             return Ok(Some(digest(&verifier.salt)));
         }
         Ok((self.store.account_exists(account).await? && !self.store.is_locked(account).await?)

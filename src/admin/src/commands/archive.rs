@@ -146,12 +146,12 @@ async fn search(
         (None, None, None) => Err(invalid("name an account, a room or some text")),
         _ if !call.store.has_search_index() => Err(no_index()),
         (None, None, Some(text)) => {
-            let rooms = call.service("muc", domain.as_str()).unwrap_or_else(|_| domain.0.clone());
+            let rooms = call.room_services(domain.as_str())?;
             let (id, owner) = upper_bound(&paging, before.unwrap_or(LogId(u64::MAX)))?;
-            let domains = [domain.as_str(), rooms.as_str()];
+            let domains = Vec::from_iter(rooms.iter().chain([&domain.0]).map(|it| it.as_str()));
             let found = call
                 .store
-                .search_domains(domains, &text, after.unwrap_or_default(), (id, &owner), paging.fetch() as u32)
+                .search_domains(&domains, &text, after.unwrap_or_default(), (id, &owner), paging.fetch() as u32)
                 .await?;
             Ok(page(&paging, found.iter().map(|it| message(&it.owner, it.id, &it.stanza)).collect()))
         }
@@ -167,7 +167,8 @@ struct History {
 }
 
 async fn history(call: Call, History { room, paging }: History) -> Result<Page<Message>> {
-    if call.service("muc", room.domain())?.as_str() != room.domain() || !call.store.account_exists(&room).await? {
+    call.check_room(&room)?;
+    if !call.store.account_exists(&room).await? {
         return Err(missing(format!("room {room}")));
     }
     read(&call, &room, EVERYTHING, None, &paging).await
@@ -178,7 +179,7 @@ async fn reindex(call: Call, super::OneDomain { domain }: super::OneDomain) -> R
     if !call.store.has_search_index() {
         return Err(ErrorKind::Conflict.because("storage.search_index is off"));
     }
-    let (admin, rooms) = (call.admin.clone(), call.service("muc", domain.as_str()).ok());
+    let (admin, rooms) = (call.admin.clone(), call.room_services(domain.as_str())?);
     call.router.spawn(async move {
         for domain in [domain.0].into_iter().chain(rooms) {
             match index_domain(&admin, domain.as_str()).await {

@@ -79,7 +79,7 @@ async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     if !call.entries().await?.iter().any(|entry| entry.key == HOST && entry.scope == name.as_str()) {
         return Err(ErrorKind::Conflict.because(format!("{name} is in the configuration file; remove it there")));
     }
-    for domain in [name.0.clone()].into_iter().chain(call.service("muc", name.as_str())) {
+    for domain in [name.0.clone()].into_iter().chain(call.room_services(name.as_str())?) {
         if let Some(record) = call.store.accounts(domain.as_str(), None, 1).await?.first() {
             return Err(
                 ErrorKind::Conflict.because(format!("{name} still has accounts or rooms, such as {}", record.account))

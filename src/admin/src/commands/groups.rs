@@ -42,6 +42,13 @@ pub(super) fn register(registry: &mut Registry) {
         "Edit properties. They are notes for administrators and scripts, and have no effect.",
         set_properties,
     );
+    registry.add(
+        "group.configure",
+        "PUT /domains/{domain}/groups/{name}/sharing",
+        UserManager,
+        "Set sharing. Decides how the group appears in its members' rosters.",
+        configure,
+    );
     registry.add("user.groups", "GET /users/{account}/groups", Viewer, "Groups", of_user);
 }
 
@@ -49,7 +56,7 @@ pub(super) fn register(registry: &mut Registry) {
 struct Group {
     /// The domain of its members.
     domain: Domain,
-    /// The group's name, as rosters show it.
+    /// The group's name.
     name: String,
 }
 
@@ -74,9 +81,22 @@ struct Name {
     name: String,
 }
 
-async fn list(call: Call, Search { domain, search, paging }: Search) -> Result<Page<Name>> {
+#[derive(Serialize, JsonSchema)]
+struct Listed {
+    name: String,
+    /// Its name in rosters, if that differs.
+    label: Option<String>,
+    /// Whether it is left out of rosters.
+    hidden: bool,
+}
+
+async fn list(call: Call, Search { domain, search, paging }: Search) -> Result<Page<Listed>> {
     let list = call.ask(&address(&call, domain.as_str(), None)?, false, Element::new(NAMESPACE, "list")).await?;
-    let groups = list.children().map(|group| Name { name: attribute(group, "name") });
+    let groups = list.children().map(|group| Listed {
+        name: attribute(group, "name"),
+        label: group.attribute("label").map(str::to_owned),
+        hidden: group.attribute("hidden").is_some(),
+    });
     Ok(paging.select(groups.filter(|it| matches(search.as_deref(), &it.name)), |it| it.name.clone()))
 }
 
@@ -94,6 +114,23 @@ async fn of_user(call: Call, OneAccount { account }: OneAccount) -> Result<Page<
 async fn create(call: Call, group: Group) -> Result<Done> {
     group.ask(&call, Element::new(NAMESPACE, "create").with("name", &group.name)).await?;
     done(format!("Created the group {:?}.", group.name))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Sharing {
+    #[serde(flatten)]
+    group: Group,
+    /// Its name in rosters. Default: the group's name.
+    label: Option<String>,
+    /// Leaves it out of rosters, so that its members do not see each other.
+    #[serde(default)]
+    hidden: bool,
+}
+
+async fn configure(call: Call, Sharing { group, label, hidden }: Sharing) -> Result<Done> {
+    let request = Element::new(NAMESPACE, "configure").with_optional("label", label);
+    group.ask(&call, request.with_optional("hidden", hidden.then_some("true"))).await?;
+    done(format!("Saved the sharing of {:?}.", group.name))
 }
 
 async fn delete(call: Call, group: Group) -> Result<Done> {

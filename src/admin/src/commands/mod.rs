@@ -12,10 +12,12 @@ mod forms;
 mod groups;
 mod identity;
 mod moderation;
+mod personal_data;
 mod profiles;
 mod pubsub;
 mod rooms;
 pub(crate) mod sessions;
+mod user_import;
 mod users;
 
 use schemars::JsonSchema;
@@ -29,6 +31,8 @@ pub(crate) fn all() -> Registry {
     let mut registry = Registry::default();
     for register in [
         users::register,
+        user_import::register,
+        personal_data::register,
         profiles::register,
         devices::register,
         groups::register,

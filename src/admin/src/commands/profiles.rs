@@ -80,7 +80,7 @@ const VCARD_FIELDS: [(&str, Option<&str>); 6] = [
     ("TITLE", None),
 ];
 
-async fn vcard(call: &Call, account: &Account) -> Result<Element> {
+pub(super) async fn vcard(call: &Call, account: &Account) -> Result<Element> {
     users::check(call, account).await?;
     let empty = Element::new(ns::VCARD, "vCard");
     Ok(optional(call.ask_as_owner(account, false, empty.clone()).await)?.unwrap_or(empty))

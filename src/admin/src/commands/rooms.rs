@@ -61,10 +61,13 @@ struct Row {
 async fn list(call: Call, List { domain, search, paging }: List) -> Result<Page<Row>> {
     let sql = "SELECT a.account, a.created_at, d.value FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = 'room' \
                WHERE a.domain = $1 AND a.account >= $2 AND a.account < $3 ORDER BY a.account LIMIT $4";
-    let (service, (from, to)) = (call.service("muc", domain.as_str())?, paging.range(search.as_deref()));
-    let params = [service.as_str().into(), from.as_str().into(), to.as_str().into(), paging.fetch().into()];
-    let mut rooms = Vec::new();
-    for row in call.store.query(sql, &params).await? {
+    call.service("muc", domain.as_str())?;
+    let ((from, to), mut rows, mut rooms) = (paging.range(search.as_deref()), Vec::new(), Vec::new());
+    for service in call.room_services(domain.as_str())? {
+        let params = [service.as_str().into(), from.as_str().into(), to.as_str().into(), paging.fetch().into()];
+        rows.extend(call.store.query(sql, &params).await?);
+    }
+    for row in rows {
         let form = Element::parse(&row.bytes("value")?)
             .ok()
             .and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
@@ -74,15 +77,12 @@ async fn list(call: Call, List { domain, search, paging }: List) -> Result<Page<
         let (room, created) = (row.text("account")?, Time(row.number("created_at")?));
         rooms.push(Row { room, title: value("roomname").into(), public, members_only, persistent, created });
     }
-    Ok(paging.page(rooms, |row| row.room.clone()))
+    Ok(paging.select(rooms, |row| row.room.clone()))
 }
 
 async fn ask(call: &Call, room: &Room, is_set: bool, request: Element) -> Result<Element> {
-    let missing = || missing(format!("room {room}"));
-    if call.service("muc", room.domain())?.as_str() != room.domain() {
-        return Err(missing());
-    }
-    optional(call.ask(room, is_set, request).await)?.ok_or_else(missing)
+    call.check_room(room)?;
+    optional(call.ask(room, is_set, request).await)?.ok_or_else(|| missing(format!("room {room}")))
 }
 
 async fn configuration(call: &Call, room: &Room) -> Result<Form> {

@@ -36,19 +36,21 @@ impl Control {
             (Kind::List, _) | (_, "multiline") => "textarea",
             (Kind::Flag, _) => "checkbox",
             (Kind::Number, _) => "number",
+            _ if field.is_file() => "file",
             (_, "password") => "password",
             (_, "date") => "date",
             _ => "text",
         };
         let values = values
             .iter()
-            .filter(|(name, _)| *name == field.name && kind != "password")
+            .filter(|(name, _)| *name == field.name && !matches!(kind, "password" | "file"))
             .map(|(_, value)| value.as_str());
         Self {
             id: format!("field-{form}-{}", field.name),
             name: field.name.clone(),
             label: field.label(),
-            help: field.description.replace('`', "") + if field.kind == Kind::List { " One per line." } else { "" },
+            help: field.description.replace('`', "").replace(", in base64", "")
+                + if field.kind == Kind::List { " One per line." } else { "" },
             kind,
             value: values.collect::<Vec<_>>().join("\n"),
             choices: field.choices.clone(),
@@ -88,6 +90,7 @@ struct FormView {
     frame: Frame,
     command: &'static Command,
     is_destructive: bool,
+    has_file: bool,
     controls: Vec<Control>,
     /// The rows of a bulk action, and the name of their column.
     each: Vec<String>,
@@ -131,6 +134,7 @@ fn form(visit: &Visit, command: &'static Command, each: Vec<String>, error: Opti
         frame: visit.frame(command.title, ""),
         command,
         is_destructive: command.effect == Effect::Destructive,
+        has_file: command.inputs.iter().any(Field::is_file),
         controls: command.inputs.iter().filter(|it| Some(&it.name) != bulk_input).map(control).collect(),
         each,
         field: field.into(),
@@ -169,6 +173,7 @@ pub(super) async fn submit(Path(name): Path<String>, visit: Visit) -> Response {
         return redirect_with_notice(back, &format!("{}: {} done.", command.title, each.len()));
     }
     match visit.admin.call(&visit.caller, &name, command.input_from_text(values())).await {
+        Ok(output) if let Some(download) = command.download => download(visit.admin.clone(), output),
         Ok(output) if output["message"].is_string() => redirect_with_notice(back, &text_of(&output["message"])),
         Ok(output) => {
             let plain = pages::panel(command.name);

@@ -67,7 +67,29 @@ async fn own_form(admin: &Admin, head: &Parts, content: axum::body::Body) -> Res
     {
         return Err(ErrorKind::Forbidden.because("the request came from another site"));
     }
-    Ok(pairs(&body(content).await?))
+    let content = body(content).await?;
+    match multer::parse_boundary(header_text(&head.headers, header::CONTENT_TYPE)) {
+        Ok(boundary) => {
+            multipart(content, boundary).await.map_err(|error| invalid(format!("the form is malformed: {error}")))
+        }
+        Err(_) => Ok(pairs(&content)),
+    }
+}
+
+/// The fields of a form with a file, whose content becomes base64.
+async fn multipart(content: bytes::Bytes, boundary: String) -> multer::Result<Vec<(String, String)>> {
+    let mut parts =
+        multer::Multipart::new(futures_util::stream::iter([Ok::<_, std::convert::Infallible>(content)]), boundary);
+    let mut fields = Vec::new();
+    while let Some(part) = parts.next_field().await? {
+        let (name, is_file) = (part.name().unwrap_or_default().to_owned(), part.file_name().is_some());
+        let bytes = part.bytes().await?;
+        fields.push((
+            name,
+            if is_file { vesta_xmpp::sasl::encode_base64(&bytes) } else { String::from_utf8_lossy(&bytes).into() },
+        ));
+    }
+    Ok(fields)
 }
 
 impl FromRequest<Arc<Admin>> for Visit {

@@ -189,8 +189,9 @@ async fn show(visit: Visit, page: &'static Page) -> Response {
     });
     let context = visit.context();
     let action = |name: &&str| {
-        let ends_subject =
-            parent.as_ref().filter(|_| [".remove", ".close", ".delete"].iter().any(|verb| name.ends_with(verb)));
+        let ends_subject = parent
+            .as_ref()
+            .filter(|_| [".remove", ".erase", ".close", ".delete"].iter().any(|verb| name.ends_with(verb)));
         form::link(&visit, name, &context, ends_subject.map_or(&visit.here, |parent| &parent.href))
     };
     let hosts = Some(visit.admin.hosts())

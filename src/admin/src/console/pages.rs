@@ -135,13 +135,13 @@ pub(super) static PAGES: &[Page] = &[
     },
     Page {
         path: "/users", title: "Users", section: "People", icon: "M8 8a4 4 0 1 0 8 0 4 4 0 1 0-8 0M4 21c1-7 15-7 16 0",
-        scope: Scope::OneDomain, actions: &["user.add"],
+        scope: Scope::OneDomain, actions: &["user.add", "user.import"],
         panels: &[Panel { filters: &["search", "locked"], bulk_actions: &["user.lock", "user.unlock", "user.remove"], ..panel("user.list") }],
         ..PAGE
     },
     Page {
         path: "/user", title: "account", parent: Some("/users"),
-        actions: &["message.send", "user.passwd", "user.lock", "user.unlock", "user.remove"],
+        actions: &["message.send", "user.passwd", "user.lock", "user.unlock", "user.export", "user.remove", "user.erase"],
         panels: &[
             Panel { hidden: &["account"], actions: &["role.grant"], ..half("user.show") },
             Panel { actions: &["user.set-profile"], ..half("user.profile") },
@@ -163,7 +163,7 @@ pub(super) static PAGES: &[Page] = &[
         ..PAGE
     },
     Page {
-        path: "/group", title: "name", parent: Some("/groups"), actions: &["group.add", "group.delete"],
+        path: "/group", title: "name", parent: Some("/groups"), actions: &["group.add", "group.configure", "group.delete"],
         panels: &[
             Panel { bulk_actions: &["group.remove"], ..searchable("group.show") },
             Panel { actions: &["group.set-properties"], ..panel("group.properties") },

@@ -2,6 +2,8 @@
 
 use serde_json::{Value, json};
 
+use vesta_xmpp::BareJid;
+
 use super::format::{Reply, items, texts};
 use super::sessions::timestamp;
 use super::{Call, groups, localpart, unknown_route};
@@ -29,18 +31,19 @@ const LISTS: [(&str, &str, &str); 4] = [
 ];
 
 pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {
-    let service = call.admin.service("muc", &call.domain)?;
-    let subdomain = service.as_str().split('.').next().unwrap_or_default();
-    if let Some(name) = call.parameter("servicename").filter(|name| !["conference", subdomain].contains(name)) {
-        return Err(missing(format!("room service {name:?}")));
-    }
+    let (main, services) = (call.admin.service("muc", &call.domain)?, call.admin.room_services(&call.domain)?);
+    let subdomain = |service: &BareJid| service.as_str().split('.').next().unwrap_or_default().to_owned();
+    // Openfire's default name stands for the main service, unless a service has that name.
+    let name = call.parameter("servicename").unwrap_or("conference");
+    let named = services.iter().find(|service| subdomain(service) == name).or((name == "conference").then_some(&main));
+    let service = named.ok_or_else(|| missing(format!("room service {name:?}")))?;
     let address = |name: &str| format!("{}@{service}", name.to_lowercase());
     let room = &address(path.get(1).unwrap_or(&""));
     match (method, path) {
         ("GET", ["chatservices"]) => {
             return Ok(Reply::Document(
                 "chatServices",
-                json!({ "chatService": [{ "serviceName": subdomain, "hidden": false }] }),
+                json!({ "chatService": Vec::from_iter(services.iter().map(|it| json!({ "serviceName": subdomain(it), "hidden": false }))) }),
             ));
         }
         ("GET", ["chatrooms"]) => return list(call).await,

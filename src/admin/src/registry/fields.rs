@@ -6,6 +6,8 @@ use super::Input;
 use crate::error::{Result, invalid};
 
 const TEXT_BYTES_MAX: usize = 64 * 1024;
+/// The largest file in an input.
+pub const FILE_BYTES_MAX: usize = 512 * 1024;
 
 /// The JSON type of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,6 +79,11 @@ impl Field {
         object["properties"].as_object().into_iter().flatten().map(field).collect()
     }
 
+    /// Whether it is a file's content, in base64.
+    pub fn is_file(&self) -> bool {
+        self.format == "byte"
+    }
+
     /// Its name for people.
     pub fn label(&self) -> String {
         let text = self.name.replace('_', " ");
@@ -110,7 +117,11 @@ pub(super) fn check(fields: &[Field], input: &Input) -> Result<()> {
     }
     for (name, value) in input {
         let field = fields.iter().find(|field| field.name == *name);
-        let expected = match (field.ok_or_else(|| invalid(format!("there is no field {name:?}")))?.kind, value) {
+        let field = field.ok_or_else(|| invalid(format!("there is no field {name:?}")))?;
+        if field.is_file() && value.as_str().is_some_and(|text| text.len() > FILE_BYTES_MAX.div_ceil(3) * 4) {
+            return Err(invalid(format!("{name} must be at most 512 KiB")));
+        }
+        let expected = match (field.kind, value) {
             (Kind::Text, Value::String(_)) | (Kind::Number, Value::Number(_)) | (Kind::Flag, Value::Bool(_)) => None,
             (Kind::List, Value::Array(items)) if items.iter().all(Value::is_string) => None,
             (Kind::Text, _) => Some("text"),
@@ -121,7 +132,7 @@ pub(super) fn check(fields: &[Field], input: &Input) -> Result<()> {
         let is_forbidden =
             |it: char| (it < ' ' && !matches!(it, '\t' | '\n' | '\r')) || matches!(it, '\u{fffe}' | '\u{ffff}');
         let text = text_of(value);
-        let is_storable = text.len() <= TEXT_BYTES_MAX && !text.contains(is_forbidden);
+        let is_storable = (field.is_file() || text.len() <= TEXT_BYTES_MAX) && !text.contains(is_forbidden);
         if let Some(expected) = expected.or((!is_storable).then_some("at most 64 KiB, without control characters")) {
             return Err(invalid(format!("{name} must be {expected}")));
         }

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use vesta_xmpp::Jid;
 
-pub use self::fields::{Field, Kind, text_of};
+pub use self::fields::{FILE_BYTES_MAX, Field, Kind, text_of};
 use crate::access::{Caller, Role};
 use crate::error::{ErrorKind, Result, invalid, missing};
 use crate::{Admin, audit};
@@ -77,6 +77,8 @@ pub struct Command {
     pub outputs: Vec<Field>,
     /// Whether the output is a list.
     pub is_list: bool,
+    /// Makes a ZIP archive from the output. REST and the console send that instead, and `vesta ctl` leaves the command out.
+    pub download: Option<fn(Arc<Admin>, Value) -> axum::response::Response>,
     pub(crate) output_schema: Value,
     handler: Handler,
 }
@@ -161,6 +163,7 @@ impl Registry {
             inputs,
             outputs,
             is_list,
+            download: None,
             output_schema,
             handler,
         })

@@ -23,8 +23,13 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
     let mut routes = Router::new().route("/openapi.json", get(async || Json(openapi::document())));
     for command in commands() {
         let method = Method::from_bytes(command.method.as_bytes()).ok().and_then(|it| MethodFilter::try_from(it).ok());
-        let handler =
-            move |State(admin), path, request| async move { call(&admin, command, path, request).await.map(Json) };
+        let handler = move |State(admin): State<Arc<Admin>>, path, request| async move {
+            let output = call(&admin, command, path, request).await?;
+            Result::Ok(match command.download {
+                Some(download) => download(admin, output),
+                None => Json(output).into_response(),
+            })
+        };
         routes = routes.route(command.path, on(method.expect("commands use standard methods"), handler));
     }
     let wrong_method = async || problem(StatusCode::METHOD_NOT_ALLOWED, "this path does not take that method");

@@ -56,6 +56,9 @@ fn operation(command: &Command) -> Value {
             "default": { "$ref": "#/components/responses/Problem" },
         },
     });
+    if command.download.is_some() {
+        operation["responses"]["200"]["content"] = json!({ "application/zip": {} });
+    }
     if !body.is_empty() {
         let properties: Map<_, _> = body.iter().map(|field| (field.name.clone(), field.schema.clone())).collect();
         let required: Vec<_> = body.iter().filter(|field| is_required(field)).map(|field| &field.name).collect();

@@ -1,5 +1,7 @@
 //! The second step of a login, in the account's event.
 
+use std::collections::BTreeMap;
+
 use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::login::{Credential, Grant, Upgrade, Verdict};
 use vesta_xmpp::sasl::scram::Keys;
@@ -40,6 +42,11 @@ async fn try_admit(engine: &Engine, context: &mut Context<'_>, verified: Verifie
         {
             return Ok(Verdict::Denied(SaslCondition::NotAuthorized));
         }
+        (Credential::Question(Question::Password { account, password }), None)
+            if internal::has_partial_verifiers(engine, account) =>
+        {
+            complete_verifiers(context, password).await?;
+        }
         (_, None) => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
     }
     let provider = identity.as_ref().map_or("internal", |identity| identity.provider.as_str());
@@ -72,19 +79,41 @@ async fn missing_verifiers(context: &Context<'_>, offered: &[Hash]) -> Result<Ve
     Ok(missing)
 }
 
+async fn stored_verifiers(context: &Context<'_>) -> Result<BTreeMap<Hash, Verifier>, AccountError> {
+    let mut verifiers = BTreeMap::new();
+    for hash in accounts::HASHES {
+        verifiers.extend(context.store().verifier(&context.account.jid, hash).await?.map(|verifier| (hash, verifier)));
+    }
+    Ok(verifiers)
+}
+
 /// Never replaces a verifier, so a password that was set meanwhile stays.
 async fn add_verifier(context: &mut Context<'_>, task: &Upgrade, salted_password: &Secret) -> Result<(), AccountError> {
-    let (ports, account, mut verifiers) = (context.ports, &context.account.jid, std::collections::BTreeMap::new());
-    for hash in accounts::HASHES {
-        verifiers.extend(ports.store().verifier(account, hash).await?.map(|verifier| (hash, verifier)));
-    }
+    let mut verifiers = stored_verifiers(context).await?;
     if verifiers.is_empty() || verifiers.contains_key(&task.hash) {
         return Ok(());
     }
     let Keys { stored_key, server_key } = Keys::from_salted_password(task.hash, salted_password);
     let (salt, iterations) = (task.salt.clone(), task.iterations);
     verifiers.insert(task.hash, Verifier { salt, iterations, stored_key, server_key, alternatives: Vec::new() });
-    let changed = ports.heed(ports.store().set_credentials(ports.fence(), account, &Credentials { verifiers }).await);
+    save_upgrade(context, Credentials { verifiers }).await
+}
+
+/// Derives all verifiers from a password that has just been accepted, if the account lacks any.
+async fn complete_verifiers(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
+    let count = stored_verifiers(context).await?.len();
+    if count == 0 || count == accounts::HASHES.len() {
+        return Ok(());
+    }
+    let (password, iterations) = (password.clone(), context.settings.scram_iterations);
+    let salts = accounts::HASHES.map(|_| accounts::salt(context.ports));
+    let derived = accounts::run_blocking(context.ports, move || Credentials::of_accepted(&password, salts, iterations));
+    save_upgrade(context, derived.await?).await
+}
+
+async fn save_upgrade(context: &Context<'_>, credentials: Credentials) -> Result<(), AccountError> {
+    let (ports, account) = (context.ports, &context.account.jid);
+    let changed = ports.heed(ports.store().set_credentials(ports.fence(), account, &credentials).await);
     context.logins.forget(account);
     changed?;
     context.count("login", "verifier_upgraded", 1);

@@ -13,7 +13,7 @@ use crate::logins::Found;
 use crate::store::{StoreError, Verifier};
 use crate::{Engine, Ports, passwords};
 
-/// The verifier that a PLAIN password is compared with.
+/// The preferred verifier for a PLAIN password.
 const PLAIN_HASH: Hash = Hash::Sha256;
 
 pub(crate) async fn answer(engine: &Engine, question: Question, ports: &dyn Ports) -> Answer {
@@ -37,11 +37,11 @@ pub(super) async fn check_password(
     password: &Secret,
     ports: &dyn Ports,
 ) -> Outcome {
-    let Ok(Found { verifier, genuine }) = find(engine, account, PLAIN_HASH, ports).await.inspect_err(report) else {
+    let Ok((hash, Found { verifier, genuine })) = find_any(engine, account, ports).await.inspect_err(report) else {
         return Outcome::Unavailable;
     };
     let password = password.clone();
-    match run_blocking(ports, move || verify_password(verifier, password)).await {
+    match run_blocking(ports, move || verify_password(hash, verifier, password)).await {
         Ok(_) if !genuine => Outcome::Unknown,
         Ok(true) => Outcome::Accepted(None),
         Ok(false) => Outcome::Rejected,
@@ -54,6 +54,13 @@ async fn try_answer(engine: &Engine, question: Question, ports: &dyn Ports) -> R
         Question::Salt { account, hash } => {
             let moment = engine.logins.moment();
             let found = find(engine, &account, hash, ports).await?;
+            // The client may then try its next mechanism.
+            if has_partial_verifiers(engine, &account)
+                && find_any(engine, &account, ports).await?.1.genuine
+                && !found.genuine
+            {
+                return Ok(Answer::Denied(SaslCondition::InvalidMechanism));
+            }
             let Verifier { salt, iterations, .. } = found.verifier.clone();
             engine.logins.keep(moment, ports.fence(), &account, hash, found);
             Answer::Salt { salt, iterations }
@@ -75,9 +82,9 @@ async fn try_answer(engine: &Engine, question: Question, ports: &dyn Ports) -> R
 }
 
 /// Checks a PLAIN password, and its SASLprep form where that differs (RFC 4616 §2). The work depends on the password alone.
-pub fn verify_password(verifier: Verifier, password: Secret) -> bool {
+pub fn verify_password(hash: Hash, verifier: Verifier, password: Secret) -> bool {
     let prepared = passwords::saslprep(&password).filter(|prepared| !prepared.matches(password.expose()));
-    let derive = |form: Secret| Keys::derive(PLAIN_HASH, &form, &verifier.salt, verifier.iterations);
+    let derive = |form: Secret| Keys::derive(hash, &form, &verifier.salt, verifier.iterations);
     let derived: Vec<Keys> = std::iter::once(password).chain(prepared).map(derive).collect();
     verifier.into_keys().iter().any(|keys| derived.iter().any(|it| keys.stored_key.matches(it.stored_key.expose())))
 }
@@ -87,6 +94,24 @@ fn verdict(server_signature: Option<Vec<u8>>) -> Answer {
         Some(server_signature) => Answer::Accepted { server_signature },
         None => Answer::Denied(SaslCondition::NotAuthorized),
     }
+}
+
+pub(super) fn has_partial_verifiers(engine: &Engine, account: &BareJid) -> bool {
+    engine.login_policy(account.domain()).is_some_and(|policy| policy.partial_verifiers)
+}
+
+/// The verifier that a PLAIN password is compared with. Every account of a host takes the same number of reads.
+async fn find_any(engine: &Engine, account: &BareJid, ports: &dyn Ports) -> Result<(Hash, Found), StoreError> {
+    let mut best = (PLAIN_HASH, find(engine, account, PLAIN_HASH, ports).await?);
+    if has_partial_verifiers(engine, account) {
+        for hash in [Hash::Sha512, Hash::Sha1] {
+            let found = find(engine, account, hash, ports).await?;
+            if found.genuine && !best.1.genuine {
+                best = (hash, found);
+            }
+        }
+    }
+    Ok(best)
 }
 
 async fn find(engine: &Engine, account: &BareJid, hash: Hash, ports: &dyn Ports) -> Result<Found, StoreError> {

@@ -107,6 +107,8 @@ pub struct Policy {
     pub token_lifetime: Duration,
     /// How long after a login with an external provider its FAST tokens expire, whether or not they are used.
     pub external_token_lifetime: Duration,
+    /// Whether accounts may lack verifiers for some hash functions, as imported ones do.
+    pub partial_verifiers: bool,
 }
 
 impl Default for Policy {
@@ -117,6 +119,7 @@ impl Default for Policy {
             passwords: PasswordRules::default(),
             token_lifetime: 30 * day,
             external_token_lifetime: day,
+            partial_verifiers: false,
         }
     }
 }

@@ -61,12 +61,14 @@ pub(crate) async fn verify(engine: &Engine, attempt: Attempt, ports: &dyn Ports)
             return Verification::Pending(Box::new(Verified { attempt, identity: None, signature, moment }));
         }
     };
+    let may_add_verifiers =
+        policy.partial_verifiers && matches!(attempt.credential, Credential::Question(Question::Password { .. }));
     match outcome {
         Outcome::Accepted(Some(identity)) if identity.account != *account => match account.local() {
             None => Verification::Decided(Verdict::Redirect(identity.account)),
             Some(_) => denied(SaslCondition::InvalidAuthzid),
         },
-        Outcome::Accepted(None) if attempt.agent.is_none() && attempt.upgrades.is_empty() => {
+        Outcome::Accepted(None) if attempt.agent.is_none() && attempt.upgrades.is_empty() && !may_add_verifiers => {
             Verification::Decided(Verdict::Granted(Grant::new(attempt.account, signature)))
         }
         Outcome::Accepted(identity) => {

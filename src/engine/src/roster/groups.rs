@@ -3,7 +3,7 @@
 //! A membership is stored once, by the [`GroupSource`], and a group's members are shared in memory. The engine merges them into the
 //! roster when it is read or pushed, and sends presence to them by fan-out, which skips those who are offline.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -23,6 +23,10 @@ pub struct Group {
     pub version: String,
     /// Bare JIDs.
     pub members: BTreeSet<Jid>,
+    /// What rosters call some of the members, unless the user has chosen a name.
+    pub names: BTreeMap<Jid, String>,
+    /// Whether it is left out of rosters.
+    pub is_hidden: bool,
 }
 
 /// Finds an account's groups. After a change, the module calls [`Context::groups_changed`] in each member with a session.
@@ -71,6 +75,7 @@ impl Groups {
             return personal;
         }
         let mut item = personal.unwrap_or_else(|| Item::new(contact.clone()));
+        item.name = item.name.or_else(|| self.0.iter().find_map(|group| group.names.get(contact).cloned()));
         for name in self.names_of(contact) {
             if !item.groups.contains(name) {
                 item.groups.push(name.clone());

@@ -1,6 +1,6 @@
 //! XEP-0045: Multi-User Chat (version 1.35.6).
 //!
-//! Rooms live under a domain of their own beside each virtual host's, one service for each ([`vesta_engine::service`]). A room is an entity
+//! Rooms live under a domain of their own beside each virtual host's, one or more services for each ([`vesta_engine::service`]). A room is an entity
 //! of its shard: who is in it, with nick, role and presence, is replicated, so that nobody leaves when its leader dies; configuration,
 //! affiliations, subject and archive are in the store.
 //!
@@ -40,6 +40,8 @@ use vesta_xmpp::BareJid;
 
 use crate::xep0313_archive::{self, pages::Pages};
 pub(crate) use directory::{Channel, channels};
+pub use removal::erase_request;
+pub use room::stored::{Person, StoredRoom, occupant_id_in};
 pub use settings::{Config, Creation, Limits};
 
 /// What is fulfilled.
@@ -188,16 +190,19 @@ impl Module for Rooms {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         xep0313_archive::keep_for(self.retention_days, hooks);
-        let domain = format!("{}.{}", self.config.subdomain, hooks.host().domain);
-        match BareJid::parse(&domain) {
-            Ok(address) if address.local().is_none() => {
-                hooks.server.item(DiscoItem { jid: address.clone().into(), node: None, name: Some("Rooms".into()) });
-                hooks.service(address.domain().to_owned(), self);
+        for (place, subdomain) in self.config.subdomains().iter().enumerate() {
+            let domain = format!("{subdomain}.{}", hooks.host().domain);
+            match BareJid::parse(&domain) {
+                Ok(address) if address.local().is_none() => {
+                    let name = if place == 0 { "Rooms".into() } else { format!("Rooms ({subdomain})") };
+                    hooks.server.item(DiscoItem { jid: address.clone().into(), node: None, name: Some(name) });
+                    hooks.service(address.domain().to_owned(), self.clone());
+                }
+                _ => tracing::error!(
+                    domain,
+                    "a room service is disabled because its subdomain does not form a valid domain; correct modules.muc"
+                ),
             }
-            _ => tracing::error!(
-                domain,
-                "rooms are disabled because modules.muc.subdomain does not form a valid domain; correct it"
-            ),
         }
     }
 }

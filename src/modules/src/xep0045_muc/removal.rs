@@ -40,9 +40,14 @@ pub(super) async fn revoke(context: &Context<'_>, domain: &str) -> Result<(), Ac
     Ok(())
 }
 
-/// The account that a request tells the room to forget, if it is such a request.
-pub(super) fn requested(request: &Envelope) -> Option<BareJid> {
-    request.payload.as_ref().filter(|payload| payload.is(NAMESPACE, "forget"))?;
+/// The administrator's request that makes a room drop an account's messages from its history in memory, and the account's subject.
+pub fn erase_request(account: &BareJid) -> Element {
+    Element::new(NAMESPACE, "erase").with("jid", account.as_str())
+}
+
+/// The account that a request names, if it is the request `verb`.
+pub(super) fn requested(request: &Envelope, verb: &str) -> Option<BareJid> {
+    request.payload.as_ref().filter(|payload| payload.is(NAMESPACE, verb))?;
     BareJid::parse(request.payload_element().ok()??.attribute("jid")?).ok()
 }
 

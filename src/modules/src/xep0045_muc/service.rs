@@ -44,7 +44,11 @@ impl Service for Rooms {
         }
         let from = Jid::from(context.account.jid.to_domain());
         let (mut room, made_now) = self.reach(context, &from, request).await?;
-        if let Some(account) = removal::requested(request) {
+        if let Some(account) = removal::requested(request, "erase") {
+            let effects = room.erase_messages(&account);
+            return follow(context, room, request, effects).await.map(|()| None);
+        }
+        if let Some(account) = removal::requested(request, "forget") {
             let is_current = removal::is_current(context, &account).await?;
             let effects = if is_current { room.forget_account(&account) } else { Effects::default() };
             return follow(context, room, request, effects).await.map(|()| None);

@@ -14,6 +14,9 @@ pub struct Config {
     /// The room service runs at this subdomain of each virtual host, as in `coven@rooms.example.com`. Clients find it by service
     /// discovery, so it needs no DNS record.
     pub subdomain: String,
+    /// Subdomains of further room services with the same settings, such as `["conference"]`. `vesta import` adds those of the rooms
+    /// that it imports.
+    pub additional_services: Vec<String>,
     /// Who may create rooms: `anyone`, `local` (users of the virtual host) or `nobody`.
     pub creation: Creation,
     /// Accounts with owner rights in every room, such as `["nurse@example.com"]`. They see hidden rooms, and can create and destroy
@@ -70,11 +73,25 @@ pub enum Creation {
     Nobody,
 }
 
+impl Config {
+    /// The subdomains of all room services, each once, beginning with the main one.
+    pub fn subdomains(&self) -> Vec<String> {
+        let mut all = vec![self.subdomain.clone()];
+        for subdomain in &self.additional_services {
+            if !all.iter().any(|known| known.eq_ignore_ascii_case(subdomain)) {
+                all.push(subdomain.clone());
+            }
+        }
+        all
+    }
+}
+
 impl Default for Config {
     fn default() -> Self {
         Self {
             enabled: true,
             subdomain: "rooms".into(),
+            additional_services: Vec::new(),
             creation: Creation::Local,
             administrators: Vec::new(),
             limits: Limits::default(),

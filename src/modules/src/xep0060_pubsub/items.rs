@@ -24,15 +24,23 @@ const IDS_MAX: usize = 100;
 
 /// A published item.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Item {
-    pub(crate) id: String,
-    pub(crate) payload: Option<Element>,
-    pub(super) publisher: String,
-    pub(super) published: Timestamp,
+pub struct Item {
+    /// Its id within the node.
+    pub id: String,
+    /// Its payload.
+    pub payload: Option<Element>,
+    /// The publisher's bare JID.
+    pub publisher: String,
+    /// When it was published.
+    pub published: Timestamp,
 }
 
 impl Item {
-    fn parse((entry, value): (ItemEntry, bytes::Bytes)) -> Result<Self, StoreError> {
+    pub(super) fn to_bytes(&self) -> bytes::Bytes {
+        Element::new("", "item").with("publisher", &self.publisher).with_children(self.payload.clone()).to_bytes("")
+    }
+
+    pub(super) fn parse((entry, value): (ItemEntry, bytes::Bytes)) -> Result<Self, StoreError> {
         let element = stored(&value)?;
         let (payload, publisher) =
             (element.children().next().cloned(), element.attribute("publisher").unwrap_or_default().to_owned());
@@ -176,10 +184,7 @@ impl Transaction<'_> {
 
     async fn store(&mut self, context: &Context<'_>, name: &str, item: &Item) -> Result<(), Refusal> {
         let limits = self.profile.limits;
-        let value = Element::new("", "item")
-            .with("publisher", &item.publisher)
-            .with_children(item.payload.clone())
-            .to_bytes("");
+        let value = item.to_bytes();
         if self.state.bytes.is_none() {
             self.state.bytes = Some(context.store().item_bytes(&context.account.jid).await?);
         }

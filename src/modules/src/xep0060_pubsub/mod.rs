@@ -12,6 +12,7 @@
 //! | `lifecycle`, `items`, `subscriptions`, `management` | the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6 to §8.9) |
 //! | `notifications`, `discovery` | who is told what; disco for nodes |
 //! | `service` | the service's domain |
+//! | `stored` | whole nodes, for imports and exports |
 //!
 //! There are no collection nodes, and a JID has at most one subscription per node.
 
@@ -26,6 +27,7 @@ mod notifications;
 mod options;
 mod service;
 mod settings;
+pub(crate) mod stored;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
@@ -41,7 +43,7 @@ use crate::entity;
 
 pub(crate) use discovery::FEATURES;
 pub(crate) use errors::stranger;
-pub(crate) use items::Item;
+pub use items::Item;
 pub(crate) use management::authorization;
 pub(crate) use notifications::Notification;
 pub(crate) use options::Preset;

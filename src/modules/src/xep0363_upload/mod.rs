@@ -11,7 +11,7 @@
 //! | the owner | `<get id='' name=''/>` | `<file size='' type='' until=''/>` |
 //! | the owner | `<list/>` | a `<file id=''/>` for each file whose bytes must be kept |
 
-mod records;
+pub(crate) mod records;
 mod service;
 #[cfg(test)]
 mod tests;
@@ -36,7 +36,7 @@ pub const SPEC: Spec = Spec {
     note: "",
 };
 
-const SUBDOMAIN: &str = "upload";
+pub(crate) const SUBDOMAIN: &str = "upload";
 /// The namespace of stored records and of the connection managers' requests.
 const INTERNAL: &str = "urn:vesta:upload";
 

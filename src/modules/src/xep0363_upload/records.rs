@@ -9,15 +9,15 @@ use vesta_xmpp::{Element, StanzaError};
 use super::{Config, INTERNAL};
 use crate::entity::stored;
 
-const PREFIX: &str = "file:";
+pub(crate) const PREFIX: &str = "file:";
 /// How long an upload that has begun may take.
 const TRANSFER_SECONDS: u64 = 6 * 3600;
 
 #[derive(Clone, Debug)]
-pub(super) struct Record {
-    pub(super) id: String,
-    pub(super) name: String,
-    pub(super) size: u64,
+pub(crate) struct Record {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    pub(crate) size: u64,
     pub(super) media_type: Option<String>,
     /// When the unused slot expires.
     pub(super) slot_until: u64,
@@ -25,7 +25,7 @@ pub(super) struct Record {
     pub(super) until: u64,
     /// The upload that has claimed the slot.
     pub(super) attempt: Option<String>,
-    pub(super) is_stored: bool,
+    pub(crate) is_stored: bool,
 }
 
 pub(super) fn now(context: &Context<'_>) -> u64 {
@@ -33,7 +33,7 @@ pub(super) fn now(context: &Context<'_>) -> u64 {
 }
 
 impl Record {
-    fn parse(value: &[u8]) -> Result<Self, StoreError> {
+    pub(crate) fn parse(value: &[u8]) -> Result<Self, StoreError> {
         let element = stored(value)?;
         let text = |name| element.attribute(name).map(str::to_owned);
         let number = |name| element.attribute(name)?.parse().ok();

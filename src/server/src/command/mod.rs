@@ -1,5 +1,6 @@
 //! The command line.
 
+mod backup;
 mod ban;
 mod bridge;
 mod certificates;
@@ -8,7 +9,11 @@ mod check;
 mod cluster;
 mod config;
 mod ctl;
+mod database;
+mod export;
 mod group;
+mod import;
+mod into_cluster;
 mod invite;
 mod output;
 mod pubsub;
@@ -66,6 +71,13 @@ enum Action {
     ChatPage(chat_page::ChatPageAction),
     /// Create or update the database schema, and exit. Servers also do this at start-up if their database role may.
     Migrate(RunArguments),
+    /// Import users and their data from another server, from a file, or from a single process into a cluster.
+    #[command(subcommand)]
+    Import(import::ImportAction),
+    /// Export the server's data as XEP-0227, or everything about one account.
+    Export(export::ExportArguments),
+    /// Copy a single process's database, files and certificates, also while it runs.
+    Backup(backup::BackupArguments),
     /// Print a script that completes vesta's commands in a shell.
     Completions {
         /// The shell.
@@ -104,6 +116,12 @@ pub enum Failure {
         /// Why not.
         reason: std::io::Error,
     },
+    /// An import or export has stopped.
+    #[error(transparent)]
+    Migration(#[from] vesta_migration::Error),
+    /// A snapshot or copy of the database has failed.
+    #[error(transparent)]
+    Copy(#[from] vesta_storage::CopyError),
     /// Telemetry.
     #[error(transparent)]
     Telemetry(#[from] crate::telemetry::TelemetryError),
@@ -173,6 +191,9 @@ impl Command {
             Action::Certificates(action) => action.run(),
             Action::ChatPage(action) => action.run(),
             Action::Migrate(arguments) => migrate(&arguments),
+            Action::Import(action) => action.run(),
+            Action::Export(arguments) => arguments.run(),
+            Action::Backup(arguments) => arguments.run(),
             Action::Completions { shell } => {
                 let mut script = Vec::new();
                 clap_complete::generate(shell, &mut Self::interface(), "vesta", &mut script);

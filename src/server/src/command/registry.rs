@@ -57,6 +57,7 @@ fn argument(field: &Field) -> Arg {
         _ if field.format == "password" => argument
             .action(ArgAction::SetTrue)
             .help(format!("{} It is read from the terminal or from standard input", field.description)),
+        _ if field.is_file() => argument.help(field.description.replace(", in base64.", "")),
         Kind::Flag => argument.num_args(0..=1).require_equals(true).default_missing_value("true"),
         Kind::List => argument.action(ArgAction::Append),
         _ if !field.choices.is_empty() => argument.value_parser(field.choices.clone()),
@@ -68,33 +69,36 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
     let group = |(name, about): (&'static str, &'static str)| {
         clap::Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
     };
-    commands().iter().fold(ctl.subcommands(SUBJECTS.map(group)), |ctl, command| {
-        let (subject, verb) = command.name.split_once('.').expect("a command's name has two words");
-        let ctl = if ctl.find_subcommand(subject).is_some() {
-            ctl
-        } else {
-            ctl.subcommand(group((subject, "Commands of an extension")))
-        };
-        ctl.mut_subcommand(subject, |subject| {
-            // A password is read from the terminal or from standard input.
-            let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
-            let Some(older) = subject.find_subcommand(verb) else {
-                let about = format!("{}. {}", command.title, command.details);
-                let marker = Arg::new(MARKER).long(MARKER).hide(true).action(ArgAction::SetTrue);
-                let about = about.trim_end_matches(['.', ' ']).to_owned();
-                return subject
-                    .subcommand(clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument)));
+    commands().iter().filter(|command| command.download.is_none()).fold(
+        ctl.subcommands(SUBJECTS.map(group)),
+        |ctl, command| {
+            let (subject, verb) = command.name.split_once('.').expect("a command's name has two words");
+            let ctl = if ctl.find_subcommand(subject).is_some() {
+                ctl
+            } else {
+                ctl.subcommand(group((subject, "Commands of an extension")))
             };
-            let known: Vec<_> = older
-                .get_arguments()
-                .filter_map(|it| field_of(command, it.get_id().as_str()))
-                .map(|it| &it.name)
-                .collect();
-            let added: Vec<_> =
-                fields.filter(|field| !field.is_required && !known.contains(&&field.name)).map(argument).collect();
-            subject.mut_subcommand(verb, |older| older.args(added))
-        })
-    })
+            ctl.mut_subcommand(subject, |subject| {
+                // A password is read from the terminal or from standard input.
+                let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
+                let Some(older) = subject.find_subcommand(verb) else {
+                    let about = format!("{}. {}", command.title, command.details);
+                    let marker = Arg::new(MARKER).long(MARKER).hide(true).action(ArgAction::SetTrue);
+                    let about = about.trim_end_matches(['.', ' ']).to_owned();
+                    return subject
+                        .subcommand(clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument)));
+                };
+                let known: Vec<_> = older
+                    .get_arguments()
+                    .filter_map(|it| field_of(command, it.get_id().as_str()))
+                    .map(|it| &it.name)
+                    .collect();
+                let added: Vec<_> =
+                    fields.filter(|field| !field.is_required && !known.contains(&&field.name)).map(argument).collect();
+                subject.mut_subcommand(verb, |older| older.args(added))
+            })
+        },
+    )
 }
 
 /// A command line that the registry serves.
@@ -143,6 +147,12 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
     for field in command.inputs.iter().filter(|field| field.format == "password") {
         if field.is_required || input.contains_key(&field.name) {
             input.insert(field.name.clone(), String::from_utf8_lossy(ask_password()?.expose()).into());
+        }
+    }
+    for field in command.inputs.iter().filter(|field| field.is_file()) {
+        if let Some(value) = input.get_mut(&field.name) {
+            let content = super::database::read_file(text_of(value).as_ref(), vesta_admin::registry::FILE_BYTES_MAX)?;
+            *value = vesta_xmpp::sasl::encode_base64(&content).into();
         }
     }
     let wants_all = !input.contains_key("limit");

@@ -23,6 +23,7 @@ pub async fn start(
     live: &LiveSettings,
     engines: &EngineBuilder,
     parts: &RouterParts,
+    data: &std::path::Path,
 ) -> Result<(Arc<Admin>, Option<String>), ComposeError> {
     let file = live.get();
     let listener = listen(&file, engines.roles).await?;
@@ -36,6 +37,7 @@ pub async fn start(
         trusted_proxies: file.clients.trusted_proxies.iter().map(|range| range.0).collect(),
         openfire_secret: secrets::openfire(&file)?,
     };
+    let files = super::files(&file, data);
     let applied = Mutex::new((Vec::new(), file.clone()));
     let configuration = RouterConfiguration {
         file,
@@ -52,6 +54,7 @@ pub async fn start(
         configuration: Arc::new(configuration),
         warnings: crate::telemetry::warnings::recent,
         hub: engines.hub.clone(),
+        files,
     });
     engines.service_administration.connect(&admin);
     engines.bridge_reports.connect(&admin);

@@ -53,10 +53,19 @@ pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeM
             passwords: PasswordRules { length_min: config.password_length_min, denied },
             token_lifetime: if config.sasl2 { config.token_lifetime.0 } else { Duration::ZERO },
             external_token_lifetime: config.external_token_lifetime.0,
+            partial_verifiers: config.partial_verifiers,
         };
         policies.insert(host.domain.clone(), policy);
     }
     Ok(policies)
+}
+
+/// A host's rules for new passwords.
+///
+/// # Errors
+/// The deny list is unusable.
+pub fn password_rules(config: &Authentication) -> Result<PasswordRules, ConfigError> {
+    Ok(PasswordRules { length_min: config.password_length_min, denied: deny_list(config)? })
 }
 
 fn deny_list(config: &Authentication) -> Result<Arc<HashSet<String>>, ConfigError> {
@@ -123,6 +132,7 @@ pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, engin
         (login.certificate, login.anonymous) = (config.has(Provider::Certificate), config.has(Provider::Anonymous));
         (login.sasl2, login.fast) = (config.sasl2, !config.token_lifetime.0.is_zero() && !login.anonymous);
         login.bind_features = features.iter().map(|(namespace, _)| namespace.to_string()).collect();
+        login.partial_verifiers = config.partial_verifiers;
         login.require_channel_binding = config.require_channel_binding;
         (login.require_tls13, login.require_post_quantum) =
             (config.tls_version_min == TlsVersion::V13, config.require_post_quantum);

@@ -29,8 +29,8 @@ pub use manager::host_certificates;
 pub use metrics::{MetricSources, queues};
 pub use node::{Node, SOCKET};
 pub use peers::trust;
-pub use router::{forget_cluster, migrate};
-pub use web::chat;
+pub use router::{DATABASE, forget_cluster, make_directory, migrate, open_store, uses_sqlite};
+pub use web::{chat, files};
 
 /// Why a role can't be started. All of them are for the operator to put right.
 #[derive(Debug, thiserror::Error)]

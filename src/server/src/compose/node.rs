@@ -212,7 +212,7 @@ impl Node {
         self.spawn(self.live.clone().follow("database credentials", current, secrets::storage, move |new| {
             store.set_postgres_url(&new.url, new.password.as_deref())
         }));
-        let (admin, url) = administration::start(&self.live, &self.engines, parts).await?;
+        let (admin, url) = administration::start(&self.live, &self.engines, parts, &self.data).await?;
         self.console = url.map(|url| (admin.clone(), url));
         Ok(Arc::new(vesta_admin::grpc::Service(admin)))
     }

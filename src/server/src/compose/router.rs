@@ -17,6 +17,8 @@ use crate::config::{Settings, secrets};
 
 /// Where the data directory keeps what a router knows of the cluster.
 pub const RAFT: &str = "raft";
+/// The SQLite database in the data directory.
+pub const DATABASE: &str = "vesta.db";
 /// How often it is asked what the database promises.
 const DURABILITY_EVERY: Duration = Duration::from_secs(60);
 
@@ -45,6 +47,14 @@ fn postgres(settings: &Settings) -> Result<Option<(String, PostgresOptions)>, Co
     Ok((url != "sqlite").then_some((url, options)))
 }
 
+/// Whether the database is a file in the data directory.
+///
+/// # Errors
+/// A file with the URL or password cannot be read.
+pub fn uses_sqlite(settings: &Settings) -> Result<bool, ComposeError> {
+    Ok(postgres(settings)?.is_none())
+}
+
 /// Applies the missing migrations to the configured database.
 ///
 /// # Errors
@@ -68,7 +78,7 @@ pub async fn open_store(settings: &Settings, data: &Path, alone: bool) -> Result
                       (postgres://user:password@host:5432/database)";
         return Err(ComposeError::Setting { key: "storage.url", reason: reason.into() });
     }
-    Ok(Arc::new(SqlStore::open_sqlite(&data.join("vesta.db")).await?))
+    Ok(Arc::new(SqlStore::open_sqlite(&data.join(DATABASE)).await?))
 }
 
 /// Builds a router; it is in no cluster yet.

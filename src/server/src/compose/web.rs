@@ -28,16 +28,7 @@ pub fn config(settings: &Settings, data: &Path, roles: Roles) -> Result<WebConfi
     let (http, https, is_default) = listeners(settings, roles);
     let has_listener = !http.is_empty() || !https.is_empty();
     let Settings { web, files, .. } = settings;
-    let storage = match (&files.s3_bucket, &files.directory) {
-        _ if !has_listener || !has_storage(settings, roles) => None,
-        (Some(bucket), _) => Some(Storage::S3(S3Config {
-            bucket: bucket.clone(),
-            endpoint: files.s3_endpoint.clone(),
-            region: files.s3_region.clone(),
-            credentials: secrets::s3(settings)?,
-        })),
-        (None, directory) => Some(Storage::Directory(directory.clone().unwrap_or_else(|| data.join("files")))),
-    };
+    let storage = (has_listener && has_storage(settings, roles)).then(|| storage(settings, data)).transpose()?;
     Ok(WebConfig {
         optional: if is_default { [&http[..], &https].concat() } else { Vec::new() },
         http,
@@ -48,6 +39,33 @@ pub fn config(settings: &Settings, data: &Path, roles: Roles) -> Result<WebConfi
         chat: chat(settings, data),
         files: storage.map(|storage| FilesConfig { storage, sweep_interval: files.sweep_interval.0 }),
     })
+}
+
+fn storage(settings: &Settings, data: &Path) -> Result<Storage, ConfigError> {
+    let files = &settings.files;
+    Ok(match &files.s3_bucket {
+        Some(bucket) => Storage::S3(S3Config {
+            bucket: bucket.clone(),
+            endpoint: files.s3_endpoint.clone(),
+            region: files.s3_region.clone(),
+            credentials: secrets::s3(settings)?,
+        }),
+        None => Storage::Directory(files.directory.clone().unwrap_or_else(|| data.join("files"))),
+    })
+}
+
+/// The file storage for exports, erasure and copies. A router may know only the bucket's name, or not have the directory.
+pub fn files(settings: &Settings, data: &Path) -> vesta_migration::personal::Files {
+    match storage(settings, data).map_err(|error| error.to_string())? {
+        Storage::S3(S3Config { endpoint: None, region: None, credentials: None, .. }) => {
+            Err("this node has no access to the bucket: set files.s3_region or files.s3_endpoint, and its credentials"
+                .into())
+        }
+        Storage::Directory(path) if settings.files.directory.is_some() && !path.is_dir() => {
+            Err(format!("this node has no directory {}", path.display()))
+        }
+        storage => storage.open(),
+    }
 }
 
 /// The chat page, if it is enabled.

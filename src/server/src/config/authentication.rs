@@ -19,6 +19,9 @@ pub struct Authentication {
     pub providers: Vec<Provider>,
     /// SCRAM iterations for new passwords, at least 10000. Clients compute them at each login. The same for all hosts.
     pub scram_iterations: u32,
+    /// Lets accounts log in that have verifiers for only some SCRAM mechanisms. Anyone can then find out that such an account
+    /// exists. `vesta import` sets it when it imports one.
+    pub partial_verifiers: bool,
     /// The fewest characters of a new password.
     pub password_length_min: usize,
     /// New passwords that are refused, in any letter case.
@@ -79,6 +82,7 @@ impl Default for Authentication {
         Self {
             providers: vec![Provider::Internal],
             scram_iterations: 10_000,
+            partial_verifiers: false,
             password_length_min: 1,
             password_deny_list: Vec::new(),
             password_deny_list_file: None,

@@ -219,12 +219,9 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
 
 /// The domains of a host's services that other servers talk to.
 pub fn service_domains(modules: &vesta_modules::Config, host: &str) -> Vec<String> {
-    let services = [(modules.muc.enabled, &modules.muc.subdomain), (modules.pubsub.enabled, &modules.pubsub.subdomain)];
-    services
-        .into_iter()
-        .filter(|(is_enabled, _)| *is_enabled)
-        .map(|(_, subdomain)| format!("{subdomain}.{host}"))
-        .collect()
+    let rooms = modules.muc.subdomains().into_iter().filter(|_| modules.muc.enabled);
+    let pubsub = modules.pubsub.enabled.then(|| modules.pubsub.subdomain.clone());
+    rooms.chain(pubsub).map(|subdomain| format!("{subdomain}.{host}")).collect()
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ pub(crate) enum Kind {
     Integer,
     Boolean,
     Text,
+    OptionalText,
     OptionalBytes,
 }
 
@@ -56,7 +57,7 @@ impl Kind {
         match self {
             Kind::Integer => "bigint[]",
             Kind::Boolean => "boolean[]",
-            Kind::Text => "text[]",
+            Kind::Text | Kind::OptionalText => "text[]",
             Kind::OptionalBytes => "bytea[]",
         }
     }
@@ -143,6 +144,10 @@ impl Bulk {
                 Kind::Text => query.try_bind(collect(values, |value| match value {
                     Value::Jid(value) => Some(value.as_str()),
                     Value::Text(value) => Some(value),
+                    _ => None,
+                })?),
+                Kind::OptionalText => query.try_bind(collect(values, |value| match value {
+                    Value::OptionalText(value) => Some(value),
                     _ => None,
                 })?),
                 Kind::OptionalBytes => query.try_bind(collect(values, |value| match value {

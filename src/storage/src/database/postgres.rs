@@ -68,7 +68,8 @@ impl Server {
         Ok(connection)
     }
 
-    async fn connect_plain(&self) -> Result<PgConnection, Fault> {
+    /// A connection without the timeouts and planner settings.
+    pub(crate) async fn connect_plain(&self) -> Result<PgConnection, Fault> {
         let options: Arc<PgConnectOptions> = self.pool.connect_options();
         within(self.connect_timeout, "connecting", options.connect()).await
     }

@@ -3,7 +3,7 @@
 
 pub(crate) mod append;
 pub(crate) mod page;
-mod peer;
+pub(crate) mod peer;
 #[cfg(test)]
 mod plans;
 pub(crate) mod prune;

@@ -52,6 +52,8 @@ function follow(toggle) {
   connect();
 }
 
+document.addEventListener("submit", ({ target }) => target.querySelector("progress")?.removeAttribute("hidden"));
+
 // A page that is itself a form keeps its links, so that ids stay unique.
 if (dialog && !document.querySelector("form.command")) {
   document.addEventListener("click", (event) => {

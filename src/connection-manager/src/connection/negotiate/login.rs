@@ -9,7 +9,7 @@ use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::management::{Command, Refusal};
 use vesta_xmpp::negotiation::receiving::{Channel, Event, Input, Resumed};
 use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
-use vesta_xmpp::sasl::{Question, SaslCondition};
+use vesta_xmpp::sasl::{Hash, Question, SaslCondition};
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
@@ -49,6 +49,22 @@ impl Negotiation {
         [self.machine.mechanism(), version, group, self.machine.device().unwrap_or_default()].join(" ").into()
     }
 
+    /// The hash functions for which an imported account has no verifier. None, if the routers cannot tell now.
+    pub(super) async fn missing_verifiers(&self, account: BareJid) -> Vec<Hash> {
+        let mut missing = Vec::new();
+        for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
+            let question = Credential::Question(Question::Salt { account: account.clone(), hash });
+            let verdict =
+                self.shared.uplink.verify(Box::new(Attempt::new(account.clone(), question)), true, self.login.trace);
+            match self.shared.turns.work(Step::Authenticate, verdict).await {
+                Ok(Verdict::Denied(SaslCondition::InvalidMechanism)) => missing.push(hash),
+                Ok(Verdict::Salt { .. }) => {}
+                _ => return Vec::new(),
+            }
+        }
+        missing
+    }
+
     pub(super) async fn verify(&mut self, attempt: Box<Attempt>) -> Result<Verdict, Over> {
         self.flush().await?;
         let account = attempt.account.clone();
@@ -64,7 +80,9 @@ impl Negotiation {
         }
         let verdict = match self.enter(Step::Authenticate).await {
             Ok(()) => {
-                let verdict = self.shared.uplink.verify(attempt, self.machine.policy().scram, self.login.trace);
+                // The older request cannot add verifiers after a PLAIN login.
+                let only_verifies = self.machine.policy().scram && !self.machine.policy().partial_verifiers;
+                let verdict = self.shared.uplink.verify(attempt, only_verifies, self.login.trace);
                 self.shared.turns.work(Step::Authenticate, verdict).await
             }
             Err(crowded) => Err(crowded),
@@ -72,7 +90,8 @@ impl Negotiation {
         let verdict = verdict.unwrap_or(Verdict::Denied(SaslCondition::TemporaryAuthFailure));
         self.login.denied = if let Verdict::Denied(condition) = verdict { Some(condition) } else { None };
         let result = match &verdict {
-            Verdict::Salt { .. } => return Ok(verdict),
+            // Neither has tested a password.
+            Verdict::Salt { .. } | Verdict::Denied(SaslCondition::InvalidMechanism) => return Ok(verdict),
             Verdict::Granted(grant) => {
                 self.authenticated = true;
                 self.admitted.succeeded(&grant.account).await;

@@ -159,6 +159,13 @@ impl Negotiation {
         loop {
             let item = self.next_item().await?;
             let begun = Instant::now();
+            if let Item::Open(header) = &item {
+                let unusable = match self.machine.claimed_account(header) {
+                    Some(account) => Box::pin(self.missing_verifiers(account)).await,
+                    None => Vec::new(),
+                };
+                self.machine.limit_scram(unusable);
+            }
             if let Progress::Established = self.step(Event::Item(item)).await? {
                 return Ok(());
             }

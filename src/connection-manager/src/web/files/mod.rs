@@ -43,17 +43,28 @@ pub(crate) struct Files {
     sweep_interval: Duration,
 }
 
-impl FilesConfig {
-    pub(crate) fn open(&self) -> Result<Files, String> {
-        let (store, part_bytes): (Arc<dyn ObjectStore>, _) = match &self.storage {
+impl Storage {
+    /// Opens it, and creates its directory.
+    ///
+    /// # Errors
+    /// Why it is unusable.
+    pub fn open(&self) -> Result<Arc<dyn ObjectStore>, String> {
+        Ok(match self {
             Storage::Directory(path) => {
                 std::fs::create_dir_all(path).map_err(|error| format!("{}: {error}", path.display()))?;
                 let store = LocalFileSystem::new_with_prefix(path).map_err(|error| error.to_string())?;
-                (Arc::new(store.with_automatic_cleanup(true).with_fsync(true)), 256 << 10)
+                Arc::new(store.with_automatic_cleanup(true).with_fsync(true))
             }
-            // S3's smallest part.
-            Storage::S3(s3) => (Arc::new(s3_builder(s3).build().map_err(|error| error.to_string())?), 5 << 20),
-        };
+            Storage::S3(s3) => Arc::new(s3_builder(s3).build().map_err(|error| error.to_string())?),
+        })
+    }
+}
+
+impl FilesConfig {
+    pub(crate) fn open(&self) -> Result<Files, String> {
+        // 5 MiB is S3's smallest part.
+        let (store, part_bytes) =
+            (self.storage.open()?, if matches!(self.storage, Storage::S3(_)) { 5 << 20 } else { 256 << 10 });
         Ok(Files { store, part_bytes, buffers: Semaphore::new(BUFFER_BYTES_MAX), sweep_interval: self.sweep_interval })
     }
 }

@@ -32,6 +32,11 @@ impl History {
         self.0.push_back((at, message));
     }
 
+    /// Drops the messages for which `is_erased` holds.
+    pub(super) fn erase(&mut self, is_erased: impl Fn(&Envelope) -> bool) {
+        self.0.retain(|(_, message)| !is_erased(message));
+    }
+
     /// Another stanza takes the place of one that is in the archive.
     pub(super) fn replace(&mut self, message: Envelope) {
         if let Some((_, said)) = self.0.iter_mut().find(|(_, said)| said.logged == message.logged) {

@@ -31,6 +31,7 @@ mod presence;
 pub(super) mod privileges;
 mod records;
 mod registration;
+pub(super) mod stored;
 mod talk;
 mod telling;
 mod versions;
@@ -43,7 +44,7 @@ use vesta_engine::Timestamp;
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::service::{Outgoing, RecordChange};
 use vesta_engine::store::Change;
-use vesta_xmpp::hash::{HashMap, digest128};
+use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::payload::muc::{Affiliation, Role};
 use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, Jid};
 
@@ -317,7 +318,7 @@ impl Room {
     }
 
     fn occupant_id(&self, account: &BareJid) -> String {
-        format!("{:032x}", digest128(&[self.secret.as_bytes(), account.as_str().as_bytes()]))
+        stored::occupant_id_of(&self.secret, account)
     }
 
     /// Whether nobody is here, and the room is not to stay.

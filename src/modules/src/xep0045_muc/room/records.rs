@@ -32,7 +32,7 @@ use super::{Affiliate, Effects, Occupant, OccupantSession, Room, Surroundings};
 
 /// The name under which a room is kept.
 pub(in super::super) const ROOM: &str = "room";
-const SUBJECT: &str = "subject";
+pub(super) const SUBJECT: &str = "subject";
 const PERSON: &str = "person:";
 /// The name under which a room that is to be listed says how.
 pub(in super::super) const DIRECTORY: &str = "directory";
@@ -74,7 +74,7 @@ pub(in super::super) struct Listing {
 }
 
 impl Listing {
-    fn to_bytes(&self) -> Bytes {
+    pub(super) fn to_bytes(&self) -> Bytes {
         let listing = Element::new("", "room").with("name", &self.name);
         listing.with_optional("generation", self.until_after.map(|it| it.to_string())).to_bytes("")
     }
@@ -137,13 +137,10 @@ impl Room {
     /// Keeps the configuration, and how the room is listed.
     pub(super) fn keep_config(&self, effects: &mut Effects) {
         let until_after = (!self.config.is_persistent).then_some(self.generation);
-        let room = Element::new("", "room")
-            .with("secret", &self.secret)
-            .with("name", &self.config.name)
+        let room = room_record(&self.secret, &self.config)
             .with_optional("generation", until_after.map(|it| it.to_string()))
             .with_optional("locked", self.is_locked.then_some("true"))
             .with_optional("maker", self.maker.as_ref().map(|maker| maker.as_str()))
-            .with_child(self.config.to_form(FormKind::Submit).to_element())
             .with_children(self.hats.iter().map(|(uri, hat)| {
                 let element = Element::new(ns::HATS, "hat").with("uri", uri).with("title", &hat.title);
                 element.with_optional("hue", hat.hue.as_deref())
@@ -228,6 +225,12 @@ impl Room {
     }
 }
 
+/// The part of the value [`ROOM`] that every room has.
+pub(super) fn room_record(secret: &str, config: &RoomConfig) -> Element {
+    let room = Element::new("", "room").with("secret", secret).with("name", &config.name);
+    room.with_child(config.to_form(FormKind::Submit).to_element())
+}
+
 fn read_hat(kept: &Element) -> Option<(String, Hat)> {
     let hat = Hat { title: kept.attribute("title")?.to_owned(), hue: kept.attribute("hue").map(str::to_owned) };
     Some((kept.attribute("uri")?.to_owned(), hat))
@@ -261,7 +264,7 @@ impl Occupant {
 }
 
 impl Affiliate {
-    fn to_bytes(&self) -> Bytes {
+    pub(super) fn to_bytes(&self) -> Bytes {
         let (nick, reason) = (self.nick.clone(), self.reason.clone());
         let item = Item { affiliation: Some(self.affiliation), nick, reason, ..Item::default() };
         let hats = self.hats.iter().map(|uri| Element::new(ns::HATS, "hat").with("uri", uri));

@@ -48,7 +48,12 @@ impl Receiving {
         if self.tls.is_none() && (self.offer.require_tls || self.policy().restricts_tls()) {
             return Vec::new();
         }
-        self.policy().methods(self.tls.as_ref(), self.certified().next().is_some())
+        let mut methods = self.policy().methods(self.tls.as_ref(), self.certified().next().is_some());
+        methods.retain(|method| match method {
+            Method::Password(crate::sasl::Mechanism::Scram { hash, .. }) => !self.unusable_hashes.contains(hash),
+            _ => true,
+        });
+        methods
     }
 
     pub(super) fn offers_sasl2(&self) -> bool {

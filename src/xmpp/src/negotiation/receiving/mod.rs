@@ -180,6 +180,8 @@ pub struct Receiving {
     tls: Option<ChannelBindings>,
     channel: Channel,
     allows_sasl2: bool,
+    /// The hash functions whose SCRAM mechanisms are left out of the offer.
+    unusable_hashes: Vec<crate::sasl::Hash>,
     mechanism: &'static str,
     device: Option<String>,
     random_suffix: String,
@@ -225,6 +227,7 @@ impl Receiving {
             tls,
             channel,
             allows_sasl2: true,
+            unusable_hashes: Vec::new(),
             mechanism,
             device,
             random_suffix,
@@ -255,6 +258,20 @@ impl Receiving {
     /// That host's rules for logins.
     pub fn policy(&self) -> &LoginPolicy {
         self.host_offer().map_or(&policy::DEFAULT_POLICY, |offer| &offer.login)
+    }
+
+    /// The account that a stream header names in `from`, if the mechanisms offered on that stream depend on the account's verifiers.
+    pub fn claimed_account(&self, header: &crate::scan::StreamHeader) -> Option<BareJid> {
+        let offers_sasl = matches!(self.state, State::Header { account: None });
+        let from = header.from.as_ref().filter(|_| offers_sasl && (self.tls.is_some() || !self.offer.require_tls))?;
+        let account = crate::Jid::parse(from).ok().filter(|jid| jid.local().is_some())?.to_bare();
+        let policy = &self.host_offers.as_ref()?.get(account.domain())?.login;
+        (policy.scram && policy.partial_verifiers).then_some(account)
+    }
+
+    /// Leaves the SCRAM mechanisms of these hash functions out of the offer. Call it before the stream header is handled.
+    pub fn limit_scram(&mut self, unusable: Vec<crate::sasl::Hash>) {
+        self.unusable_hashes = unusable;
     }
 
     /// Keeps SASL2 from being offered on this connection.

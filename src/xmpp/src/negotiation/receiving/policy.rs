@@ -30,6 +30,8 @@ pub struct LoginPolicy {
     pub require_tls13: bool,
     /// Refuses connections without a post-quantum key exchange.
     pub require_post_quantum: bool,
+    /// Some accounts lack verifiers for some hash functions. See [`Receiving::limit_scram`](super::Receiving::limit_scram).
+    pub partial_verifiers: bool,
 }
 
 pub(super) static DEFAULT_POLICY: LoginPolicy = LoginPolicy::DEFAULT;
@@ -95,6 +97,7 @@ impl LoginPolicy {
         require_channel_binding: false,
         require_tls13: false,
         require_post_quantum: false,
+        partial_verifiers: false,
     };
 
     /// Whether only some TLS connections are good enough.

@@ -1,0 +1,93 @@
+//! Users from a CSV file. Each row is a call of other commands, so it is authorized and audited like them.
+
+use futures_util::{StreamExt, stream};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::json;
+use vesta_engine::Store;
+use vesta_migration::users::{self, User};
+use vesta_migration::{Line, Report};
+
+use super::profiles;
+use crate::ErrorKind;
+use crate::access::Role::UserManager;
+use crate::error::{Result, invalid};
+use crate::registry::{Call, Registry};
+use crate::types::{Account, Domain, File, Page};
+
+/// More would not be done within a request's time.
+const USERS_MAX: usize = 2_000;
+const AT_ONCE: usize = 8;
+
+pub(super) fn register(registry: &mut Registry) {
+    let text = "Import users. Reads up to 2,000 users from a CSV file with the columns username and password, and optionally name and email.";
+    registry.add("user.import", "POST /domains/{domain}/user-import", UserManager, text, import);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Import {
+    /// The domain of the users.
+    domain: Domain,
+    /// The CSV file, in base64.
+    file: File,
+    /// Only reports what would happen.
+    #[serde(default)]
+    dry_run: bool,
+    /// Gives existing accounts the file's password, name and email address.
+    #[serde(default)]
+    overwrite: bool,
+}
+
+async fn import(call: Call, input: Import) -> Result<Page<Line>> {
+    call.check_host(input.domain.as_str())?;
+    let (engine, mut report) = (call.router.engine(), Report::default());
+    let is_allowed = |domain: &str| {
+        call.caller.grant.domain.as_ref().is_none_or(|own| own == domain) && call.check_host(domain).is_ok()
+    };
+    let rules = |domain: &str| {
+        Some(
+            engine
+                .login_policy(domain)
+                .filter(|policy| is_allowed(domain) && policy.has("internal"))?
+                .passwords
+                .clone(),
+        )
+    };
+    let users = users::read(&input.file, input.domain.as_str(), &rules, &mut report)
+        .map_err(|error| invalid(error.to_string()))?;
+    if users.len() > USERS_MAX {
+        return Err(invalid(format!(
+            "the file has {} users, and the limit is 2,000; use `vesta import csv`",
+            users.len()
+        )));
+    }
+    let (call, input) = (&call, &input);
+    let mut outcomes =
+        stream::iter(users).map(|user| async move { (apply(call, input, &user).await, user) }).buffered(AT_ONCE);
+    while let Some((outcome, user)) = outcomes.next().await {
+        match outcome {
+            Ok(true) => report.imported("accounts", 1),
+            Ok(false) => report.changed("accounts", user.subject, "got the new password and profile"),
+            Err(error) => report.skipped("accounts", user.subject, error.detail),
+        }
+    }
+    Ok(report.lines().collect())
+}
+
+/// Returns whether the account is new.
+async fn apply(call: &Call, input: &Import, user: &User) -> Result<bool> {
+    let is_new = !call.store.account_exists(&user.account).await?;
+    if !is_new && !input.overwrite {
+        return Err(ErrorKind::Conflict.because("already there; overwrite replaces its password"));
+    }
+    if !input.dry_run {
+        let command = if is_new { "user.add" } else { "user.passwd" };
+        call.admin
+            .run(&call.caller, command, json!({ "account": user.account.as_str(), "password": user.password }))
+            .await?;
+        if let Some(card) = user.vcard(Some(profiles::vcard(call, &Account(user.account.clone())).await?)) {
+            call.ask_as_owner(&user.account, true, card).await?;
+        }
+    }
+    Ok(is_new)
+}

@@ -1,0 +1,420 @@
+//! What all imports share: which accounts may be written, batches, passwords, and the settings that imported data needs.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::thread::JoinHandle;
+
+use data_encoding::HEXLOWER;
+use tokio::runtime::Handle;
+use vesta_engine::log::{LogEntry, LogId};
+use vesta_engine::roster::RosterItem;
+use vesta_engine::store::{Change, Credentials};
+use vesta_engine::{Store, StoreError, Timestamp};
+use vesta_modules::stored::{self, WholeNode};
+use vesta_storage::SqlStore;
+use vesta_storage::import::{Row, UNFINISHED};
+use vesta_xmpp::sasl::{Hash, scram};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaType};
+
+use crate::writer::{Batch, Writing};
+use crate::xml::{self, Reason};
+use crate::{Report, Result};
+
+const BATCH_ROWS: usize = 10_000;
+const BATCH_BYTES: usize = 8 << 20;
+/// Passwords that are hashed together, on all cores.
+const BATCH_PASSWORDS: usize = 256;
+const DAY_MS: u64 = 24 * 3600 * 1000;
+
+/// A virtual host's services, as they are configured.
+#[derive(Clone, Debug)]
+pub struct Host {
+    /// The subdomains of its room services, beginning with the main one.
+    pub rooms: Vec<String>,
+    /// The subdomain of its pubsub service.
+    pub pubsub: String,
+}
+
+/// Shows how far an import or export is.
+pub trait Progress {
+    /// Sets the total, in any unit.
+    fn begin(&self, total: u64);
+    /// Adds to the part that is done.
+    fn advance(&self, amount: u64);
+}
+
+/// How to import.
+pub struct Options {
+    /// Names the input. An interrupted import continues if this is the same.
+    pub source: String,
+    /// Reads and reports, but writes nothing.
+    pub dry_run: bool,
+    /// Replaces existing accounts.
+    pub overwrite: bool,
+    /// The virtual hosts by domain.
+    pub hosts: BTreeMap<String, Host>,
+    /// The services of a host that is added.
+    pub new_host: Host,
+    /// SCRAM iterations for plaintext passwords.
+    pub iterations: u32,
+    /// The current time.
+    pub now: Timestamp,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Exists,
+    BeingRemoved,
+    /// Left by an interrupted run of this import, which gave it this time of creation.
+    Unfinished(Timestamp),
+    /// Left by an interrupted import of another source.
+    UnfinishedByOther,
+    /// This import writes it.
+    Open,
+    /// This import has reported that it leaves the account alone.
+    Refused,
+}
+
+/// The lists of an account's messages. Each numbers its messages by itself.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum List {
+    Archive,
+    Offline,
+    RoomLog,
+}
+
+/// The thread that writes, and the way to it.
+type Output = (SyncSender<Batch>, JoinHandle<std::result::Result<Writing, StoreError>>);
+
+/// An import in progress.
+pub struct Importer {
+    pub(crate) options: Options,
+    pub(crate) report: Report,
+    pub(crate) progress: Box<dyn Progress>,
+    pub(crate) runtime: Handle,
+    /// `None` in a dry run for a database that does not exist yet.
+    pub(crate) store: Option<Arc<SqlStore>>,
+    accounts: HashMap<BareJid, State>,
+    batch: Batch,
+    batch_bytes: usize,
+    passwords: Vec<(BareJid, Secret)>,
+    output: Option<Output>,
+    /// The run-time settings that the imported data needs, by domain and key.
+    settings: BTreeMap<(String, &'static str), String>,
+    room_key: Secret,
+}
+
+pub(crate) fn random<const N: usize>() -> [u8; N] {
+    let mut bytes = [0; N];
+    aws_lc_rs::rand::fill(&mut bytes).expect("the system has a random number generator");
+    bytes
+}
+
+impl Importer {
+    /// Reads which accounts exist, and connects for writing.
+    pub fn new(
+        runtime: Handle,
+        store: Option<Arc<SqlStore>>,
+        options: Options,
+        progress: Box<dyn Progress>,
+    ) -> Result<Self> {
+        let (mut accounts, mut output, mut room_key) = (HashMap::new(), None, Secret::new(random::<32>()));
+        if let Some(store) = &store {
+            accounts = runtime.block_on(existing(store, &options.source))?;
+        }
+        if let Some(store) = store.as_ref().filter(|_| !options.dry_run) {
+            room_key = runtime.block_on(store.deployment_secret("import", random()))?;
+            let writer = runtime.block_on(store.import_writer(options.source.clone(), options.now))?;
+            let writing =
+                Writing { runtime: runtime.clone(), writer, report: Report::default(), rejected: Default::default() };
+            let (sender, batches) = sync_channel(1);
+            output = Some((sender, std::thread::spawn(move || writing.run(batches))));
+        }
+        let (report, batch, batch_bytes, passwords, settings) = Default::default();
+        Ok(Self {
+            options,
+            report,
+            progress,
+            runtime,
+            store,
+            accounts,
+            batch,
+            batch_bytes,
+            passwords,
+            output,
+            settings,
+            room_key,
+        })
+    }
+
+    /// Creates an account or entity, and returns whether this import may fill it. `kind` is what the report calls it.
+    pub(crate) fn create(&mut self, kind: &'static str, jid: &BareJid, name: &str, created: Timestamp) -> Result<bool> {
+        let state = self.accounts.get(jid).copied();
+        let refusal = match state {
+            Some(State::Open | State::Refused) => Some("the input has it more than once"),
+            Some(State::BeingRemoved) => Some("its removal is not complete; run the import again in a few minutes"),
+            _ if self.options.overwrite => None,
+            Some(State::Exists) => Some("already there; --overwrite replaces it"),
+            Some(State::UnfinishedByOther) => {
+                Some("another import of it was interrupted; run that again, or use --overwrite")
+            }
+            Some(State::Unfinished(_)) | None => None,
+        };
+        if let Some(reason) = refusal {
+            self.report.skipped(kind, name, reason);
+            self.accounts.insert(jid.clone(), if state == Some(State::Open) { State::Open } else { State::Refused });
+            return Ok(false);
+        }
+        let replaces = matches!(state, Some(State::Exists | State::UnfinishedByOther));
+        if replaces {
+            self.report.changed(kind, name, "replaced the existing one");
+        }
+        self.report.imported(kind, 1);
+        self.accounts.insert(jid.clone(), State::Open);
+        if !matches!(state, Some(State::Unfinished(_))) {
+            self.add(jid, Row::Account { created, replaces })?;
+        }
+        Ok(true)
+    }
+
+    /// The time of creation that an interrupted run has given the account.
+    pub(crate) fn created_before(&self, jid: &BareJid) -> Option<Timestamp> {
+        if let Some(State::Unfinished(created)) = self.accounts.get(jid) { Some(*created) } else { None }
+    }
+
+    /// Whether this import fills the account.
+    pub(crate) fn is_open(&self, jid: &BareJid) -> bool {
+        self.accounts.get(jid) == Some(&State::Open)
+    }
+
+    pub(crate) fn was_refused(&self, jid: &BareJid) -> bool {
+        self.accounts.get(jid) == Some(&State::Refused)
+    }
+
+    /// Whether the account existed, and was complete, before this import.
+    pub(crate) fn exists(&self, jid: &BareJid) -> bool {
+        self.accounts.get(jid) == Some(&State::Exists)
+    }
+
+    /// Whether the account is in the database or in this import.
+    pub(crate) fn knows(&self, jid: &BareJid) -> bool {
+        self.accounts.contains_key(jid)
+    }
+
+    /// A virtual host's services. Adds the host if it is not configured.
+    pub(crate) fn host(&mut self, domain: &str) -> Host {
+        if !self.options.hosts.contains_key(domain) {
+            self.options.hosts.insert(domain.into(), self.options.new_host.clone());
+            self.settings.insert((domain.into(), "host"), String::new());
+        }
+        self.options.hosts[domain].clone()
+    }
+
+    /// Makes sure that the host has a room service at this subdomain.
+    pub(crate) fn room_service(&mut self, domain: &str, subdomain: &str) {
+        let mut host = self.host(domain);
+        if !host.rooms.iter().any(|known| known == subdomain) {
+            host.rooms.push(subdomain.into());
+            self.settings.insert((domain.into(), "modules.muc.additional_services"), host.rooms[1..].join(","));
+            self.options.hosts.insert(domain.into(), host);
+        }
+    }
+
+    /// A room's secret, which is the same when the import is run again.
+    pub(crate) fn room_secret(&self, room: &BareJid) -> String {
+        HEXLOWER.encode(&scram::server_signature(Hash::Sha256, &self.room_key, room.as_str().as_bytes()))
+    }
+
+    pub(crate) fn add(&mut self, jid: &BareJid, row: Row) -> Result<()> {
+        self.batch_bytes += match &row {
+            Row::Change(Change::Log(entry)) => entry.stanza.len(),
+            Row::Change(Change::DataPut { value, .. } | Change::ItemPut { value, .. }) => value.len(),
+            _ => 0,
+        };
+        self.batch.push((jid.clone(), row));
+        if self.batch.len() >= BATCH_ROWS || self.batch_bytes >= BATCH_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    pub(crate) fn change(&mut self, jid: &BareJid, changes: impl IntoIterator<Item = Change>) -> Result<()> {
+        changes.into_iter().try_for_each(|change| self.add(jid, Row::Change(change)))
+    }
+
+    pub(crate) fn password(&mut self, account: &BareJid, password: Secret) -> Result<()> {
+        self.passwords.push((account.clone(), password));
+        if self.passwords.len() >= BATCH_PASSWORDS { self.flush() } else { Ok(()) }
+    }
+
+    pub(crate) fn verifiers(&mut self, account: &BareJid, credentials: Credentials) -> Result<()> {
+        if credentials.verifiers.len() < 3 {
+            self.report.imported("accounts without all SCRAM verifiers", 1);
+            self.settings.insert((account.domain().into(), "authentication.partial_verifiers"), "true".into());
+        }
+        self.add(account, Row::Credentials(credentials))
+    }
+
+    pub(crate) fn contact(&mut self, account: &BareJid, item: RosterItem) -> Result<()> {
+        self.report.imported("contacts", item.listed.into());
+        self.report.imported("subscription requests", item.pending_in.is_some().into());
+        self.add(account, Row::Change(Change::RosterPut { version: 0, item }))
+    }
+
+    /// Imports the default privacy list as the block list.
+    pub(crate) fn privacy_list(&mut self, account: &BareJid, list: &Element, is_default: bool) -> Result<()> {
+        let subject = format!("{account} {:?}", list.attribute("name").unwrap_or_default());
+        if !is_default {
+            self.report.skipped("privacy lists", subject, "only the default list becomes the block list");
+            return Ok(());
+        }
+        let (blocked, has_other_rules): (BTreeSet<_>, _) = xml::denied(list);
+        if has_other_rules {
+            self.report.changed(
+                "privacy lists",
+                subject,
+                "denied addresses are blocked entirely, and other rules are dropped",
+            );
+        }
+        self.report.imported("blocked addresses", blocked.len());
+        self.change(account, (!blocked.is_empty()).then(|| stored::block_list(&blocked)))
+    }
+
+    pub(crate) fn personal_nodes(
+        &mut self,
+        account: &BareJid,
+        nodes: Vec<WholeNode>,
+        private: Option<&Element>,
+    ) -> Result<()> {
+        self.report.imported("PEP nodes", nodes.len());
+        self.report.imported("PEP items", nodes.iter().map(|node| node.items.len()).sum());
+        let (changes, invalid) = stored::personal_nodes(account, nodes, private);
+        for node in invalid {
+            self.report.changed("PEP nodes", format_args!("{account} {node}"), "an unsupported option has its default");
+        }
+        self.change(account, changes)
+    }
+
+    /// The id of a message. It depends only on the input, so a message that is imported again is not duplicated.
+    pub(crate) fn message_id(&self, list: List, at: Timestamp, number: u64) -> std::result::Result<LogId, Reason> {
+        // Later messages would get later ids, and so the same wrong time.
+        if at.0 > self.options.now.0 + DAY_MS {
+            return Err("its time is in the future".into());
+        }
+        Ok(LogId(LogId::first_of(at).0 | (list as u64) << 17 | (number & 0x1_ffff)).opaque())
+    }
+
+    /// Writes the rest, and marks the accounts as complete.
+    pub fn finish(mut self) -> Result<Report> {
+        self.flush()?;
+        if let Some(Writing { writer, report, .. }) = self.stop()? {
+            self.report.merge(report);
+            self.runtime.block_on(writer.finish())?;
+        }
+        Ok(self.report)
+    }
+
+    /// Writes what has been read before an error. The accounts stay unfinished.
+    pub fn abort(mut self) -> Result<Report> {
+        self.flush()?;
+        if let Some(writing) = self.stop()? {
+            self.report.merge(writing.report);
+        }
+        Ok(self.report)
+    }
+
+    fn stop(&mut self) -> Result<Option<Writing>> {
+        let Some((sender, thread)) = self.output.take() else { return Ok(None) };
+        drop(sender);
+        Ok(Some(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?))
+    }
+
+    fn flush(&mut self) -> Result<()> {
+        let (mut batch, passwords) = (std::mem::take(&mut self.batch), std::mem::take(&mut self.passwords));
+        self.batch_bytes = 0;
+        self.save_settings()?;
+        let Some((sender, _)) = &self.output else { return Ok(()) };
+        batch.extend(derive(&passwords, self.options.iterations));
+        // The writer ends early only with an error.
+        if sender.send(batch).is_err() { self.stop().map(drop) } else { Ok(()) }
+    }
+
+    fn save_settings(&mut self) -> Result<()> {
+        let sql = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \
+                   ON CONFLICT (scope, key) DO UPDATE SET value = excluded.value, changed_at = excluded.changed_at";
+        for ((domain, key), value) in std::mem::take(&mut self.settings) {
+            if let Some(store) = self.store.as_ref().filter(|_| !self.options.dry_run) {
+                let params = [domain.as_str().into(), key.into(), value.as_str().into(), self.options.now.0.into()];
+                self.runtime.block_on(store.query(sql, &params))?;
+            }
+            self.report.setting(&domain, key, &value);
+        }
+        Ok(())
+    }
+}
+
+/// A message as an entry of `owner`'s log, without the old server's archive id and delay.
+pub(crate) fn entry(
+    owner: &BareJid,
+    id: LogId,
+    mut message: Envelope,
+    peer: Option<Jid>,
+    list: List,
+) -> std::result::Result<LogEntry, Reason> {
+    if !matches!(message.kind, StanzaType::Message(_)) {
+        return Err("not a message".into());
+    }
+    let is_old_server = |by: &Jid| by.bare_str() == owner.as_str() || by.as_str() == owner.domain();
+    message.take_out_impersonations(is_old_server).map_err(|error| format!("invalid XML: {error}"))?;
+    // A stanza without an address is from or to the account itself.
+    let is_sent = message.from.as_ref().is_none_or(|from| from.bare_str() == owner.as_str());
+    let other = if is_sent && list != List::Offline { &message.to } else { &message.from };
+    let peer = peer.or_else(|| other.clone()).unwrap_or_else(|| owner.clone().into());
+    let (stanza, waiting) = (xml::serialize(&message).into(), list == List::Offline);
+    Ok(LogEntry { id, peer, ingress: None, origin: None, archived: !waiting, waiting, stanza })
+}
+
+fn derive(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch {
+    let row = |(account, password): &(BareJid, Secret)| {
+        (
+            account.clone(),
+            Row::Credentials(Credentials::of_accepted(password, [(); 3].map(|()| random::<16>().into()), iterations)),
+        )
+    };
+    let share = passwords.len().div_ceil(std::thread::available_parallelism().map_or(1, Into::into)).max(1);
+    std::thread::scope(|scope| {
+        let threads = Vec::from_iter(
+            passwords.chunks(share).map(|part| scope.spawn(move || Vec::from_iter(part.iter().map(row)))),
+        );
+        threads
+            .into_iter()
+            .flat_map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect()
+    })
+}
+
+async fn existing(store: &SqlStore, source: &str) -> std::result::Result<HashMap<BareJid, State>, StoreError> {
+    let sql = "SELECT a.account, a.created_at, COALESCE((SELECT value FROM account_data d WHERE d.account = a.account AND d.key = $2), $3) AS source \
+               FROM accounts a WHERE a.account > $1 ORDER BY a.account LIMIT 10000";
+    let (mut accounts, mut after) = (HashMap::new(), String::new());
+    loop {
+        let rows = store.query(sql, &[after.as_str().into(), UNFINISHED.into(), b""[..].into()]).await?;
+        if rows.is_empty() {
+            break;
+        }
+        for row in rows {
+            after = row.text("account")?;
+            let state = match row.bytes("source")? {
+                other if other.is_empty() => State::Exists,
+                own if own == source.as_bytes() => State::Unfinished(Timestamp(row.number("created_at")?)),
+                _ => State::UnfinishedByOther,
+            };
+            accounts.insert(
+                BareJid::from_prepared(&after).map_err(|error| StoreError::Broken(format!("{after}: {error}")))?,
+                state,
+            );
+        }
+    }
+    accounts.extend(
+        store.pending_removals(None, u32::MAX).await?.into_iter().map(|account| (account, State::BeingRemoved)),
+    );
+    Ok(accounts)
+}

@@ -1,0 +1,47 @@
+//! Moves data into and out of Vesta's database.
+//!
+//! | module | subject |
+//! |---|---|
+//! | [`openfire`] | the import from Openfire's database |
+//! | [`xep0227`] | the portable format of XEP-0227, in both directions |
+//! | [`users`] | users from a CSV file |
+//! | [`personal`] | one account's data and files as a ZIP archive |
+//! | `importer`, `writer` | what all imports share: existing accounts, batches, resumption |
+//! | `report`, `xml` | the final report; checks of imported XML |
+//!
+//! The functions block. They run on a thread outside the runtime whose [`tokio::runtime::Handle`] they are given.
+
+mod importer;
+pub mod openfire;
+pub mod personal;
+mod report;
+pub mod users;
+mod writer;
+pub mod xep0227;
+mod xml;
+
+use std::path::Path;
+
+pub use importer::{Host, Importer, Options, Progress};
+pub use report::{Line, Outcome, Report};
+
+/// Why an import or export has stopped.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The input is unusable as a whole.
+    #[error("{0}")]
+    Input(String),
+    /// Vesta's database has failed.
+    #[error(transparent)]
+    Store(#[from] vesta_engine::StoreError),
+    /// The output cannot be written.
+    #[error("cannot write the output: {0}")]
+    Output(#[from] std::io::Error),
+}
+
+/// The result of an import or export.
+pub type Result<T> = std::result::Result<T, Error>;
+
+fn unreadable(path: &Path, reason: impl std::fmt::Display) -> Error {
+    Error::Input(format!("{}: {reason}", path.display()))
+}

@@ -1,0 +1,140 @@
+//! Rooms' logs, and the archive of the Monitoring plug-in.
+
+use std::collections::HashMap;
+
+use vesta_engine::Timestamp;
+use vesta_engine::log::LogId;
+use vesta_engine::store::Change;
+use vesta_xmpp::hash::digest128;
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, StanzaType, ns};
+
+use super::rooms::{Room, Rooms, groupchat};
+use super::tables::Row;
+use super::{Context, Import, RowResult};
+use crate::importer::{List, entry};
+use crate::{Result, xml};
+
+/// By how much the two tables' times for one room message may differ.
+const SKEW_MS: u64 = 1_000;
+
+pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Rooms) -> Result<()> {
+    import.rows("ofmucconversationlog", "room messages", &["roomid", "messageid"], |context, row| {
+        let room = row.number("roomid").and_then(|id| rooms.get_mut(&id)).ok_or("their room is not imported")?;
+        let (at, sender) = (row.time("logtime")?, xml::jid(row.text("sender")).ok().map(|jid| jid.to_bare()));
+        let message = row.get("stanza").map_or_else(
+            || groupchat([("subject", row.label("subject")), ("body", row.label("body"))]),
+            xml::parse_stanza,
+        )?;
+        let id = context.importer.message_id(List::RoomLog, at, number(row))?;
+        room_message(context, room, id, message, row.get("nickname"), sender.as_ref())?;
+        room.logged = Some(room.logged.map_or((at, at), |(first, last)| (first.min(at), last.max(at))));
+        if row.get("subject").is_some() && row.get("body").is_none() {
+            room.subject_author = room.subject_author.take().max(sender.map(|sender| (at, sender)));
+        }
+        Ok(())
+    })?;
+    rooms.values_mut().try_for_each(|room| subject(&mut import.context, room))?;
+    let services = Vec::from_iter(services.iter().map(|subdomain| format!("{subdomain}.{}", import.context.domain)));
+    let rooms: HashMap<&str, &Room> = rooms.values().map(|room| (room.stored.jid.as_str(), room)).collect();
+    import.rows("ofmessagearchive", "archived messages", &["messageid", "fromjid"], |context, row| {
+        let (from, to, at) =
+            (xml::jid(row.text("fromjid"))?.to_bare(), xml::jid(row.text("tojid"))?.to_bare(), row.time("sentdate")?);
+        let id = context.importer.message_id(List::Archive, at, number(row))?;
+        let message = row.get("stanza").map_or_else(|| groupchat([("body", row.label("body"))]), xml::parse_stanza)?;
+        let kind = if row.get("stanza").is_some() { message.kind } else { StanzaType::Message(MessageType::Chat) };
+        let occupant = || full(&to, row.get("tojidresource"));
+        if let Some(recipient) = row.get("ispmforjid") {
+            let (recipient, message) = (xml::jid(recipient)?.to_bare(), Envelope { kind, ..message });
+            // Only the stanza can tell the recipient's nickname.
+            let addressed =
+                message.to.clone().filter(|it| it.bare_str() == to.as_str()).unwrap_or_else(|| to.clone().into());
+            let sent = message.clone().with_from(full(&from, row.get("fromjidresource"))).with_to(addressed);
+            return personal(
+                context,
+                id,
+                [(&from, sent), (&recipient, message.with_from(occupant()).with_to(recipient.clone()))],
+            );
+        }
+        if services.iter().any(|service| service == to.domain()) {
+            let room = rooms.get(to.as_str()).ok_or("their room is not imported")?;
+            if room
+                .logged
+                .is_some_and(|(first, last)| (first.0.saturating_sub(SKEW_MS)..=last.0 + SKEW_MS).contains(&at.0))
+            {
+                return Err("the room's own log covers that time".into());
+            }
+            return room_message(context, room, id, message, row.get("tojidresource"), Some(&from));
+        }
+        let sender = message.from.clone().unwrap_or_else(|| full(&from, row.get("fromjidresource")));
+        let message =
+            Envelope { kind, to: message.to.clone().or_else(|| Some(occupant())), ..message }.with_from(sender);
+        personal(context, id, [(&from, message.clone()), (&to, message)])
+    })
+}
+
+/// Tells a message from others of the same millisecond.
+fn number(row: &Row<'_>) -> u64 {
+    let hash = || {
+        digest128(&["stanza", "body", "fromjid", "tojid", "sender"].map(|column| row.text(column).as_bytes())) as u64
+    };
+    row.number("messageid").filter(|id| *id > 0).map_or_else(hash, i64::unsigned_abs)
+}
+
+fn full(bare: &BareJid, resource: Option<&str>) -> Jid {
+    resource.and_then(|resource| bare.with_resource(resource).ok()).map_or_else(|| bare.clone().into(), Into::into)
+}
+
+/// One row serves the sender and the recipient.
+fn personal(context: &mut Context<'_>, id: LogId, copies: [(&BareJid, Envelope); 2]) -> RowResult {
+    let mut is_imported = false;
+    for (owner, message) in copies {
+        if context.check_open(owner).is_ok() {
+            context.importer.change(owner, [Change::Log(entry(owner, id, message, None, List::Archive)?)])?;
+            is_imported = true;
+        }
+    }
+    context.importer.report.imported("archived messages", is_imported.into());
+    if is_imported { Ok(()) } else { Err("their account is not imported".into()) }
+}
+
+fn room_message(
+    context: &mut Context<'_>,
+    room: &Room,
+    id: LogId,
+    mut message: Envelope,
+    nick: Option<&str>,
+    sender: Option<&BareJid>,
+) -> RowResult {
+    let jid = &room.stored.jid;
+    // It has the sender's real address, which the room must be free to hide.
+    const ADDRESSES: &str = "http://jabber.org/protocol/address";
+    if message.content.windows(ADDRESSES.len()).any(|window| window == ADDRESSES.as_bytes()) {
+        let mut element = message.to_element().map_err(|error| error.to_string())?;
+        element.take_child(ADDRESSES, "addresses");
+        message = xml::stanza(&element)?;
+    }
+    let from = message.from.clone().filter(|from| from.bare_str() == jid.as_str()).unwrap_or_else(|| full(jid, nick));
+    let message = room.stored.message(message, from.clone(), sender).ok_or("invalid XML")?;
+    let entry = entry(jid, id, message, Some(from), List::RoomLog)?;
+    context.importer.report.imported("room messages", 1);
+    Ok(context.importer.change(jid, [Change::Log(entry)])?)
+}
+
+fn subject(context: &mut Context<'_>, room: &mut Room) -> Result<()> {
+    let Some((message, modified)) = room.subject.take() else { return Ok(()) };
+    let (stored, author) = (&room.stored, room.subject_author.as_ref());
+    let stamp = |element: Element| {
+        DateTime::parse(element.child(ns::DELAY, "delay")?.attribute("stamp")?)?.0.try_into().ok().map(Timestamp)
+    };
+    let at = message.to_element().ok().and_then(stamp).or(author.map(|(at, _)| *at)).unwrap_or(modified);
+    let from = message
+        .from
+        .clone()
+        .filter(|from| from.bare_str() == stored.jid.as_str())
+        .unwrap_or_else(|| stored.jid.clone().into());
+    let author = author.map(|(_, author)| author).filter(|_| from.is_full());
+    context
+        .importer
+        .change(&stored.jid, stored.message(message, from, author).and_then(|message| stored.subject(message, at)))
+}

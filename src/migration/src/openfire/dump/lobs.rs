@@ -1,0 +1,61 @@
+//! HSQLDB's large objects: UTF-16 text in blocks of the `.lobs` file.
+
+use std::collections::HashMap;
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+
+use super::Dump;
+use crate::{Result, unreadable};
+
+const BYTES_MAX: u64 = 32 << 20;
+
+#[derive(Default)]
+struct Lob {
+    bytes: u64,
+    /// The offset in the object, the offset in the file, and the length of each part.
+    parts: Vec<[u64; 3]>,
+}
+
+pub(super) struct Lobs {
+    file: File,
+    lobs: HashMap<String, Lob>,
+}
+
+impl Lobs {
+    pub(super) fn open(dump: &Dump) -> Result<Self> {
+        let (path, mut lobs) = (dump.path.with_extension("lobs"), HashMap::<_, Lob>::new());
+        let file = File::open(&path)
+            .map_err(|error| unreadable(&path, format_args!("{error}; it holds the bookmarks and PEP items")))?;
+        for table in ["lob_ids", "lobs"] {
+            dump.read(table, None, &mut |row| {
+                let row = row.map_err(|place| unreadable(&dump.path, place))?;
+                let (lob, number) = (lobs.entry(row.text("lob_id").to_owned()).or_default(), |column| {
+                    row.number(column).unwrap_or(0).unsigned_abs()
+                });
+                match table {
+                    "lob_ids" => lob.bytes = number("lob_length").saturating_mul(2),
+                    _ => lob.parts.push(
+                        ["block_offset", "block_addr", "block_count"]
+                            .map(|it| number(it).saturating_mul(dump.lob_scale << 10)),
+                    ),
+                }
+                Ok(())
+            })?;
+        }
+        Ok(Self { file, lobs })
+    }
+
+    pub(super) fn text(&self, id: &str) -> std::result::Result<String, String> {
+        let lob = self
+            .lobs
+            .get(id)
+            .filter(|lob| lob.bytes <= BYTES_MAX)
+            .ok_or_else(|| format!("large object {id} is missing or larger than 32 MiB"))?;
+        let mut bytes = vec![0; lob.bytes as usize];
+        for &[offset, address, length] in lob.parts.iter().filter(|[offset, ..]| *offset < lob.bytes) {
+            let part = &mut bytes[offset as usize..offset.saturating_add(length).min(lob.bytes) as usize];
+            self.file.read_exact_at(part, address).map_err(|error| format!("large object {id}: {error}"))?;
+        }
+        Ok(encoding_rs::UTF_16BE.decode_without_bom_handling(&bytes).0.into())
+    }
+}

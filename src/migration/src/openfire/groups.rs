@@ -1,0 +1,88 @@
+//! Groups. Openfire computes the roster items of shared groups, and so does Vesta.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use vesta_modules::groups::{group_address, stored_group};
+use vesta_xmpp::BareJid;
+
+use super::accounts::property_list;
+use super::{Context, Import};
+use crate::{Result, xml};
+
+#[derive(Default)]
+pub(super) struct Group {
+    /// Remote ones too.
+    pub(super) members: BTreeSet<BareJid>,
+    properties: BTreeMap<String, String>,
+}
+
+pub(super) type Groups = BTreeMap<String, Group>;
+
+pub(super) fn import(import: &mut Import<'_>) -> Result<Groups> {
+    let mut groups = Groups::new();
+    import.rows("ofgroup", "groups", &["groupname"], |_, row| {
+        let group = groups.entry(row.text("groupname").into()).or_default();
+        group.properties.extend(row.label("description").map(|text| ("description".into(), text)));
+        Ok(())
+    })?;
+    import.rows("ofgroupprop", "group properties", &["groupname", "name"], |_, row| {
+        let group = groups.get_mut(row.text("groupname")).ok_or("the group is not in the database")?;
+        group.properties.extend(row.label("name").zip(row.label("propvalue")));
+        Ok(())
+    })?;
+    import.rows("ofgroupuser", "group members", &["groupname", "username"], |context, row| {
+        let (group, name) =
+            (groups.get_mut(row.text("groupname")).ok_or("the group is not in the database")?, row.text("username"));
+        let member = if name.contains('@') { xml::jid(name)?.to_bare() } else { context.address(name)? };
+        if row.flag("administrator") {
+            let list = group.properties.entry("administrators".into()).or_default();
+            list.extend([if list.is_empty() { "" } else { "," }, member.as_str()]);
+        }
+        group.members.insert(member);
+        Ok(())
+    })?;
+    groups.iter().try_for_each(|(name, group)| save(&mut import.context, name, group))?;
+    Ok(groups)
+}
+
+fn save(context: &mut Context<'_>, name: &str, group: &Group) -> Result<()> {
+    let sharing = |key: &str| {
+        group.properties.get(&format!("sharedRoster.{key}")).map(|value| value.trim()).filter(|value| !value.is_empty())
+    };
+    let (local, others): (Vec<_>, Vec<_>) = group.members.iter().partition(|member| {
+        member.domain() == context.domain && (context.check_open(member).is_ok() || context.importer.knows(member))
+    });
+    let members = Vec::from_iter(
+        local.into_iter().map(|member| (member.clone(), context.names.get(member).cloned().unwrap_or_default())),
+    );
+    let (is_hidden, importer) = (matches!(sharing("showInRoster"), None | Some("nobody")), &mut *context.importer);
+    let stored = stored_group(name.trim(), sharing("displayName").filter(|label| *label != name), is_hidden, &members);
+    let (changes, entity) = match stored.and_then(|changes| {
+        Ok((changes, group_address(&context.domain, Some(name.trim())).ok_or("the domain is too long")?))
+    }) {
+        Ok(stored) => stored,
+        Err(reason) => {
+            importer.report.skipped("groups", name, reason);
+            return Ok(());
+        }
+    };
+    if !importer.create("groups", &entity, name, importer.options.now)? {
+        return Ok(());
+    }
+    others.iter().for_each(|member| {
+        importer.report.skipped("group members", format_args!("{name} {member}"), "not an account here")
+    });
+    if !is_hidden
+        && (sharing("showInRoster") == Some("everybody") || sharing("groupList").is_some_and(|list| list != name))
+    {
+        importer.report.changed("groups", name, "only its own members see it in their rosters");
+    }
+    importer.report.imported("group members", members.len());
+    let notes = group
+        .properties
+        .iter()
+        .filter(|(key, _)| !key.starts_with("sharedRoster."))
+        .map(|(key, value)| format!("{key}={value}"));
+    importer.add(&entity, property_list(&Vec::from_iter(notes)))?;
+    importer.change(&entity, changes)
+}

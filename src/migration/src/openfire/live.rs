@@ -1,0 +1,141 @@
+//! Reads a PostgreSQL or MySQL database in one read-only snapshot. The text protocol makes all values text, whatever their types.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::time::Duration;
+
+use futures_util::{Stream, TryStreamExt};
+use sqlx::{AssertSqlSafe, Column, Connection as _, Executor, MySqlConnection, PgConnection};
+use tokio::runtime::Handle;
+
+use super::tables::{Each, Row, Tables};
+use crate::{Error, Result};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
+
+enum Connection {
+    Postgres(PgConnection),
+    MySql(MySqlConnection),
+}
+
+pub(super) struct Live {
+    runtime: Handle,
+    connection: Option<Connection>,
+    /// The quoted name of each table, by its name in lower case.
+    tables: HashMap<String, String>,
+}
+
+fn failed(error: impl std::fmt::Display) -> Error {
+    Error::Input(format!("cannot read Openfire's database: {error}"))
+}
+
+impl Live {
+    pub(super) fn connect(runtime: Handle, url: &str) -> Result<Self> {
+        let url = url.trim_start_matches("jdbc:");
+        let connect = async {
+            Ok(match url.split("://").next() {
+                Some("postgres" | "postgresql") => {
+                    let mut connection = PgConnection::connect(url).await.map_err(failed)?;
+                    connection.execute("SET idle_in_transaction_session_timeout = 0; SET statement_timeout = 0; BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await.map_err(failed)?;
+                    let sql = "SELECT relname AS name, oid::regclass::text AS quoted FROM pg_class WHERE relkind IN ('r', 'p', 'v') AND pg_table_is_visible(oid)";
+                    (Connection::Postgres(connection), sql)
+                }
+                Some("mysql" | "mariadb") => {
+                    let mut connection = MySqlConnection::connect(url).await.map_err(failed)?;
+                    for sql in [
+                        "SET SESSION net_write_timeout = 3600",
+                        "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ",
+                        "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
+                    ] {
+                        connection.execute(sql).await.map_err(failed)?;
+                    }
+                    let sql = "SELECT table_name AS name, CONCAT('`', table_name, '`') AS quoted FROM information_schema.tables WHERE table_schema = DATABASE()";
+                    (Connection::MySql(connection), sql)
+                }
+                _ => return Err(failed("the URL must begin with postgres:// or mysql://")),
+            })
+        };
+        let connected = runtime.block_on(async { tokio::time::timeout(CONNECT_TIMEOUT, connect).await });
+        let (connection, list) = connected.map_err(|_| failed("no answer within 20 seconds"))??;
+        let (mut live, mut tables) =
+            (Self { runtime, connection: Some(connection), tables: HashMap::new() }, HashMap::new());
+        live.query(list.into(), &mut |row| {
+            let row = row.map_err(failed)?;
+            tables.insert(row.text("name").to_lowercase(), row.text("quoted").to_owned());
+            Ok(())
+        })?;
+        live.tables = tables;
+        Ok(live)
+    }
+
+    fn query(&mut self, sql: String, each: &mut Each<'_>) -> Result<()> {
+        let sql = sqlx::raw_sql(AssertSqlSafe(sql));
+        match &mut self.connection {
+            Some(Connection::Postgres(connection)) => read(&self.runtime, sql.fetch(connection), each),
+            Some(Connection::MySql(connection)) => read(&self.runtime, sql.fetch(connection), each),
+            None => Ok(()),
+        }
+    }
+}
+
+impl Drop for Live {
+    fn drop(&mut self) {
+        let _context = self.runtime.enter();
+        self.connection = None;
+    }
+}
+
+fn read<R>(runtime: &Handle, mut rows: impl Stream<Item = sqlx::Result<R>> + Unpin, each: &mut Each<'_>) -> Result<()>
+where
+    R: sqlx::Row,
+    usize: sqlx::ColumnIndex<R>,
+    for<'r> &'r str: sqlx::Decode<'r, R::Database>,
+{
+    let (mut columns, mut number) = (Vec::new(), 0);
+    while let Some(row) = runtime.block_on(rows.try_next()).map_err(failed)? {
+        if columns.is_empty() {
+            columns.extend(row.columns().iter().map(|column| column.name().to_lowercase()));
+        }
+        number += 1;
+        let values =
+            (0..columns.len()).map(|index| Ok(row.try_get_unchecked::<Option<&str>, _>(index)?.map(Cow::from)));
+        match values.collect::<sqlx::Result<Vec<_>>>() {
+            Ok(values) => each(Ok(&Row { columns: &columns, values: &values }))?,
+            Err(error) => each(Err(format!("row {number}: {error}")))?,
+        }
+    }
+    Ok(())
+}
+
+impl Tables for Live {
+    fn has(&self, table: &str) -> bool {
+        self.tables.contains_key(table)
+    }
+
+    fn count(&mut self, table: &str) -> Result<u64> {
+        let (Some(quoted), mut count) = (self.tables.get(table), 0) else { return Ok(0) };
+        self.query(format!("SELECT COUNT(*) AS count FROM {quoted}"), &mut |row| {
+            count = row.map_err(failed)?.number("count").unwrap_or(0).unsigned_abs();
+            Ok(())
+        })?;
+        Ok(count)
+    }
+
+    fn scan(&mut self, table: &str, order: &[&str], each: &mut Each<'_>) -> Result<()> {
+        let Some(quoted) = self.tables.get(table) else { return Ok(()) };
+        // MySQL's usual collations take different names for equal.
+        let key = |column: &&str| {
+            if matches!(self.connection, Some(Connection::MySql(_))) {
+                format!("CAST({column} AS BINARY)")
+            } else {
+                column.to_string()
+            }
+        };
+        let order = if order.is_empty() {
+            String::new()
+        } else {
+            format!(" ORDER BY {}", Vec::from_iter(order.iter().map(key)).join(", "))
+        };
+        self.query(format!("SELECT * FROM {quoted}{order}"), each)
+    }
+}

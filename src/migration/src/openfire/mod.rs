@@ -1,0 +1,222 @@
+//! The import from Openfire.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `tables`, `live`, `dump` | rows by table and column name, from a database server or a file |
+//! | `secrets` | encrypted passwords and properties |
+//! | `accounts`, `groups`, `pubsub`, `rooms`, `archive` | the data |
+//! | `settings` | the matching configuration |
+
+mod accounts;
+mod archive;
+mod dump;
+mod groups;
+mod live;
+mod pubsub;
+mod rooms;
+mod secrets;
+mod settings;
+mod tables;
+
+use std::collections::{HashMap, HashSet};
+use std::path::{Path, PathBuf};
+
+use vesta_xmpp::{BareJid, Jid};
+
+use self::secrets::Security;
+pub use self::settings::Configuration;
+use self::tables::{Row, Tables};
+use crate::xml::Reason;
+use crate::{Error, Importer, Result};
+
+/// The tables that count for the progress.
+const LARGE_TABLES: [&str; 10] = [
+    "ofuser",
+    "ofroster",
+    "ofrostergroups",
+    "ofvcard",
+    "ofoffline",
+    "ofpresence",
+    "ofpubsubnode",
+    "ofpubsubitem",
+    "ofmucconversationlog",
+    "ofmessagearchive",
+];
+
+/// Where Openfire's data is.
+pub struct Source {
+    /// A PostgreSQL or MySQL URL; Openfire's directory, or its embedded database's; or a `.script` file or SQL dump.
+    pub location: String,
+    /// `conf/security.xml`. Default: the one near an embedded database.
+    pub security: Option<PathBuf>,
+    /// The domain, if the database does not name it.
+    pub domain: Option<String>,
+}
+
+/// Why a row was not imported.
+enum Failure {
+    /// The row is skipped.
+    Row(Reason),
+    /// The import stops.
+    Import(Error),
+}
+
+impl From<Reason> for Failure {
+    fn from(reason: Reason) -> Self {
+        Self::Row(reason)
+    }
+}
+
+impl From<&str> for Failure {
+    fn from(reason: &str) -> Self {
+        Self::Row(reason.into())
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Import(error)
+    }
+}
+
+type RowResult<T = ()> = std::result::Result<T, Failure>;
+
+/// What the handlers of rows work with.
+struct Context<'a> {
+    importer: &'a mut Importer,
+    domain: String,
+    /// `ofProperty`, decrypted.
+    properties: HashMap<String, String>,
+    /// The accounts' full names.
+    names: HashMap<BareJid, String>,
+    /// The accounts whose vCards have a photo.
+    photos: HashSet<BareJid>,
+}
+
+struct Import<'a> {
+    tables: Box<dyn Tables>,
+    context: Context<'a>,
+}
+
+/// Imports an installation, and returns the configuration that matches it.
+pub fn import(importer: &mut Importer, source: &Source) -> Result<Configuration> {
+    let (mut tables, nearby): (Box<dyn Tables>, _) = match source.location.contains("://") {
+        true => (Box::new(live::Live::connect(importer.runtime.clone(), &source.location)?), None),
+        false => {
+            dump::Dump::open(Path::new(&source.location)).map(|(dump, security)| (Box::new(dump) as _, security))?
+        }
+    };
+    if !tables.has("ofuser") {
+        return Err(Error::Input("this is not Openfire's database: it has no table ofUser".into()));
+    }
+    let security = Security::read(source.security.as_deref().or(nearby.as_deref()))?;
+    importer.progress.begin(LARGE_TABLES.iter().map(|table| tables.count(table)).sum::<Result<_>>()?);
+    let mut import = Import {
+        tables,
+        context: Context {
+            importer,
+            domain: String::new(),
+            properties: HashMap::new(),
+            names: HashMap::new(),
+            photos: HashSet::new(),
+        },
+    };
+    import.rows("ofproperty", "properties", &["name"], |context, row| {
+        let value = if row.flag("encrypted") {
+            security.property(row.text("propvalue"), row.get("iv"))?
+        } else {
+            row.text("propvalue").into()
+        };
+        context.properties.insert(row.text("name").into(), value);
+        Ok(())
+    })?;
+    let domain = source.domain.as_deref().or(import.context.property("xmpp.domain"));
+    let domain = domain.ok_or_else(|| {
+        Error::Input("the database has no property xmpp.domain; name the domain with --domain".into())
+    })?;
+    import.context.domain =
+        vesta_xmpp::jid::prepare_domain(domain).map_err(|error| Error::Input(format!("{domain}: {error}")))?.into();
+    import.context.importer.host(&import.context.domain);
+    accounts::import(&mut import, &security)?;
+    let groups = groups::import(&mut import)?;
+    pubsub::import(&mut import)?;
+    let mut rooms = rooms::import(&mut import, &groups)?;
+    archive::import(&mut import, &mut rooms)?;
+    settings::configuration(&mut import, &rooms.services)
+}
+
+impl Import<'_> {
+    /// Handles each row of a table, if there is one. A bad row is reported as one of `kind`, by the values of its `key` columns.
+    fn rows(
+        &mut self,
+        table: &str,
+        kind: &'static str,
+        key: &[&str],
+        each: impl FnMut(&mut Context<'_>, &Row<'_>) -> RowResult,
+    ) -> Result<()> {
+        self.ordered_rows(table, &[], kind, key, each)
+    }
+
+    /// As [`Import::rows`], with the rows that are equal in the `order` columns next to each other.
+    fn ordered_rows(
+        &mut self,
+        table: &str,
+        order: &[&str],
+        kind: &'static str,
+        key: &[&str],
+        mut each: impl FnMut(&mut Context<'_>, &Row<'_>) -> RowResult,
+    ) -> Result<()> {
+        let (context, weight) = (&mut self.context, LARGE_TABLES.contains(&table).into());
+        self.tables.scan(table, order, &mut |row| {
+            context.importer.progress.advance(weight);
+            let (subject, reason) = match row.map(|row| (each(context, row), row)) {
+                Ok((Ok(()), _)) => return Ok(()),
+                Ok((Err(Failure::Import(error)), _)) => return Err(error),
+                Ok((Err(Failure::Row(reason)), row)) => {
+                    (Vec::from_iter(key.iter().map(|column| row.text(column))).join(" "), reason)
+                }
+                Err(place) => (place, "the row cannot be read".into()),
+            };
+            context.importer.report.skipped(kind, subject, reason);
+            Ok(())
+        })
+    }
+}
+
+impl Context<'_> {
+    fn property(&self, name: &str) -> Option<&str> {
+        self.properties.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
+    }
+
+    fn address(&self, name: &str) -> RowResult<BareJid> {
+        Ok(Jid::from_parts(Some(name), &self.domain, None)
+            .map_err(|error| format!("invalid address: {error}"))?
+            .to_bare())
+    }
+
+    /// Whether Openfire keeps its users in a directory or another database, and not in `ofUser`.
+    fn has_external_users(&self) -> bool {
+        self.property("provider.user.className").is_some_and(|class| !class.ends_with("DefaultUserProvider"))
+    }
+
+    /// The account that a row belongs to, if this import fills it.
+    fn owner(&mut self, row: &Row<'_>) -> RowResult<BareJid> {
+        let account = self.address(row.text("username"))?;
+        self.check_open(&account).map(|()| account)
+    }
+
+    fn check_open(&mut self, account: &BareJid) -> RowResult {
+        if self.importer.is_open(account) {
+            return Ok(());
+        }
+        let may_be_new = self.has_external_users()
+            && account.domain() == self.domain
+            && account.local().is_some()
+            && !self.importer.was_refused(account);
+        let now = self.importer.options.now;
+        match may_be_new && self.importer.create("accounts", account, account.as_str(), now)? {
+            true => Ok(()),
+            false => Err("their account is not imported".into()),
+        }
+    }
+}

@@ -1,0 +1,258 @@
+//! PEP, the pubsub service, and private XML, which Openfire keeps in PEP.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::rc::Rc;
+
+use vesta_engine::Timestamp;
+use vesta_modules::stored::{self, Item, WholeNode};
+use vesta_modules::xep0060_pubsub::node_address;
+use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
+use vesta_xmpp::{BareJid, Element, Jid, ns};
+
+use super::tables::Row;
+use super::{Context, Failure, Import};
+use crate::{Result, xml};
+
+const GENERAL: &str = "pubsub";
+const FLAGS: [(&str, &str); 6] = [
+    ("deliverpayloads", "deliver_payloads"),
+    ("persistitems", "persist_items"),
+    ("notifyconfigchanges", "notify_config"),
+    ("notifydelete", "notify_delete"),
+    ("notifyretract", "notify_retract"),
+    ("subscriptionenabled", "subscribe"),
+];
+const TEXTS: [(&str, &str); 6] = [
+    ("name", "title"),
+    ("description", "description"),
+    ("payloadtype", "type"),
+    ("accessmodel", "access_model"),
+    ("publishermodel", "publish_model"),
+    ("replypolicy", "itemreply"),
+];
+
+type Options = Vec<(&'static str, String)>;
+
+/// A node without its items. Equal options are shared, because all nodes are in memory at once.
+struct Node {
+    name: Box<str>,
+    created: Timestamp,
+    options: Rc<Options>,
+    relations: Option<Box<Relations>>,
+}
+
+#[derive(Default)]
+struct Relations {
+    creator: Option<BareJid>,
+    affiliations: Vec<(BareJid, String)>,
+    subscriptions: Vec<(Jid, bool)>,
+    roster_groups: Vec<String>,
+}
+
+/// What one account or entity will hold: an account's nodes, or one node of the general service.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Holder {
+    service: String,
+    node: String,
+}
+
+impl Holder {
+    fn of(row: &Row<'_>) -> Self {
+        let service = row.text("serviceid");
+        Self {
+            service: service.into(),
+            node: if service == GENERAL { row.text("nodeid").into() } else { String::new() },
+        }
+    }
+}
+
+pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
+    let mut nodes = read_nodes(import)?;
+    let mut private: HashMap<BareJid, Vec<Element>> = HashMap::new();
+    import.rows("ofprivate", "private XML elements", &["username", "namespace"], |context, row| {
+        let element = xml::payload(row.text("privatedata"))?;
+        private.entry(context.owner(row)?).or_default().push(element);
+        Ok(())
+    })?;
+    let (mut holder, mut items) = (Holder::default(), Vec::new());
+    import.ordered_rows(
+        "ofpubsubitem",
+        &["serviceid", "nodeid"],
+        "pubsub items",
+        &["serviceid", "nodeid", "id"],
+        |context, row| {
+            if Holder::of(row) != holder {
+                let done = std::mem::replace(&mut holder, Holder::of(row));
+                save(
+                    context,
+                    &done,
+                    nodes.remove(&done).unwrap_or_default(),
+                    std::mem::take(&mut items),
+                    &mut private,
+                )?;
+            }
+            if !nodes.get(&holder).is_some_and(|nodes| nodes.iter().any(|node| *node.name == *row.text("nodeid"))) {
+                return Err("their node is not imported".into());
+            }
+            let (id, payload) =
+                (row.label("id").ok_or("the id is empty")?, row.get("payload").map(xml::payload).transpose()?);
+            let item = Item {
+                id,
+                payload,
+                publisher: xml::jid(row.text("jid"))?.bare_str().into(),
+                published: row.time("creationdate")?,
+            };
+            items.push((row.text("nodeid").to_owned(), item));
+            Ok(())
+        },
+    )?;
+    let context = &mut import.context;
+    save(context, &holder, nodes.remove(&holder).unwrap_or_default(), items, &mut private)?;
+    nodes.into_iter().try_for_each(|(holder, nodes)| save(context, &holder, nodes, Vec::new(), &mut private))?;
+    private.into_iter().try_for_each(|(account, elements)| save_private(context, &account, elements).map(drop))
+}
+
+fn options(row: &Row<'_>) -> Options {
+    let flags = FLAGS.iter().map(|(column, option)| (*option, u8::from(row.flag(column)).to_string()));
+    let texts = TEXTS.iter().filter_map(|(column, option)| Some((*option, row.label(column)?)));
+    let limit = row.number("maxitems").filter(|count| *count > 0).map_or("max".into(), |count| count.to_string());
+    let last_item = match row.flag("senditemsubscribe") {
+        true if row.text("serviceid") == GENERAL || row.text("nodeid") == "urn:xmpp:avatar:data" => "on_sub",
+        true => "on_sub_and_presence",
+        false => "never",
+    };
+    flags.chain(texts).chain([("max_items", limit), ("send_last_published_item", last_item.into())]).collect()
+}
+
+fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<Holder, Vec<Node>>> {
+    let (mut nodes, mut shared): (BTreeMap<Holder, Vec<Node>>, HashSet<Rc<Options>>) = Default::default();
+    import.rows("ofpubsubnode", "pubsub nodes", &["serviceid", "nodeid"], |context, row| {
+        let (service, name) = (row.text("serviceid"), row.text("nodeid"));
+        if !row.flag("leaf") {
+            // Each service has a root collection that Openfire has made.
+            return if name.is_empty() || name == service {
+                Ok(())
+            } else {
+                Err("Vesta has no collection nodes; their leaves are imported".into())
+            };
+        }
+        if name.is_empty() || xml::clean(name) != name {
+            return Err("the name is invalid".into());
+        }
+        let relations = match service {
+            GENERAL => Some(Box::new(Relations {
+                creator: Some(xml::jid(row.text("creator"))?.to_bare()),
+                ..Relations::default()
+            })),
+            _ => context.check_open(&xml::jid(service)?.to_bare()).map(|()| None)?,
+        };
+        let options = options(row);
+        let options = shared.get(&options).cloned().unwrap_or_else(|| Rc::new(options));
+        shared.insert(options.clone());
+        nodes.entry(Holder::of(row)).or_default().push(Node {
+            name: name.into(),
+            created: row.time("creationdate")?,
+            options,
+            relations,
+        });
+        Ok(())
+    })?;
+    for table in ["ofpubsubaffiliation", "ofpubsubsubscription", "ofpubsubnodegroups"] {
+        import.rows(table, "pubsub members", &["serviceid", "nodeid", "jid"], |_, row| {
+            let node = nodes
+                .get_mut(&Holder::of(row))
+                .and_then(|nodes| nodes.iter_mut().find(|node| *node.name == *row.text("nodeid")));
+            let Some(node) = node.filter(|_| row.text("jid") != row.text("serviceid") && row.text("state") != "none")
+            else {
+                return Ok(());
+            };
+            let relations = node.relations.get_or_insert_default();
+            match table {
+                "ofpubsubaffiliation" => {
+                    relations.affiliations.push((xml::jid(row.text("jid"))?.to_bare(), row.text("affiliation").into()))
+                }
+                "ofpubsubsubscription" => {
+                    relations.subscriptions.push((xml::jid(row.text("jid"))?, row.text("state") == "pending"))
+                }
+                _ => relations.roster_groups.extend(row.label("rostergroup")),
+            }
+            Ok::<_, Failure>(())
+        })?;
+    }
+    Ok(nodes)
+}
+
+fn whole(node: Node, owner: &BareJid, items: Vec<Item>) -> WholeNode {
+    let Relations { creator, mut affiliations, subscriptions, roster_groups } = *node.relations.unwrap_or_default();
+    let fields = node.options.iter().map(|(name, value)| Field::new(&format!("pubsub#{name}"), [value]));
+    let options = fields
+        .chain([Field::new("pubsub#roster_groups_allowed", roster_groups)])
+        .fold(Form::new(FormKind::Submit), Form::with);
+    // Openfire's whitelist is everybody with a row, whose affiliation may be `none`.
+    if options.value("pubsub#access_model") == Some("whitelist") {
+        affiliations.iter_mut().filter(|(_, name)| name == "none").for_each(|(_, name)| *name = "member".into());
+    }
+    WholeNode {
+        options,
+        affiliations,
+        subscriptions,
+        items,
+        ..WholeNode::new(&node.name, creator.unwrap_or_else(|| owner.clone()), node.created)
+    }
+}
+
+fn save(
+    context: &mut Context<'_>,
+    holder: &Holder,
+    nodes: Vec<Node>,
+    mut items: Vec<(String, Item)>,
+    private: &mut HashMap<BareJid, Vec<Element>>,
+) -> Result<()> {
+    let subdomain = context.importer.host(&context.domain).pubsub;
+    let owner =
+        if holder.service == GENERAL { format!("{subdomain}.{}", context.domain) } else { holder.service.clone() };
+    let Some(owner) = BareJid::parse(&owner).ok().filter(|_| !nodes.is_empty()) else { return Ok(()) };
+    items.sort_by(|(_, one), (_, other)| (one.published, &one.id).cmp(&(other.published, &other.id)));
+    let mut convert = |node: Node| {
+        let own = items.extract_if(.., |(name, _)| **name == *node.name).map(|(_, item)| item).collect();
+        whole(node, &owner, own)
+    };
+    let mut nodes = Vec::from_iter(nodes.into_iter().map(&mut convert));
+    if holder.service == GENERAL {
+        return nodes.into_iter().try_for_each(|node| save_service_node(context, &owner, node));
+    }
+    // Openfire shows a vCard's photo to everyone. Vesta shows it to those who may read the avatar.
+    for node in
+        nodes.iter_mut().filter(|node| node.name.starts_with("urn:xmpp:avatar:") && context.photos.contains(&owner))
+    {
+        node.options.fields.push(Field::new("pubsub#access_model", ["open"]));
+    }
+    let mut elements = private.remove(&owner).unwrap_or_default();
+    for node in nodes.iter().filter(|node| node.options.value("pubsub#access_model") == Some("whitelist")) {
+        let payloads = node.items.iter().filter(|item| item.id == "current").filter_map(|item| item.payload.as_ref());
+        elements.extend(payloads.filter(|payload| payload.namespace() == node.name).cloned());
+    }
+    let private = save_private(context, &owner, elements)?;
+    context.importer.personal_nodes(&owner, nodes, Some(&private))
+}
+
+fn save_private(context: &mut Context<'_>, account: &BareJid, elements: Vec<Element>) -> Result<Element> {
+    context.importer.report.imported("private XML elements", elements.len());
+    let query = Element::new(ns::PRIVATE, "query").with_children(elements);
+    context.importer.change(account, (!query.nodes().is_empty()).then(|| stored::element(stored::PRIVATE, &query)))?;
+    Ok(query)
+}
+
+fn save_service_node(context: &mut Context<'_>, service: &BareJid, node: WholeNode) -> Result<()> {
+    let (importer, name) = (&mut *context.importer, node.name.clone());
+    let Some(entity) = node_address(service, &name) else { return Ok(()) };
+    if !importer.create("pubsub nodes", &entity, &name, node.created)? {
+        return Ok(());
+    }
+    importer.report.imported("pubsub items", node.items.len());
+    let (changes, had_invalid_option) = stored::service_node(&entity, node);
+    if had_invalid_option {
+        importer.report.changed("pubsub nodes", name, "an unsupported option has its default");
+    }
+    importer.change(&entity, changes)
+}

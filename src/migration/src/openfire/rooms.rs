@@ -1,0 +1,183 @@
+//! Persistent rooms, with their configuration, affiliations and subject.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use data_encoding::BASE32HEX;
+use vesta_engine::Timestamp;
+use vesta_modules::xep0045_muc::{Person, StoredRoom};
+use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
+use vesta_xmpp::payload::muc::Affiliation;
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
+
+use super::groups::Groups;
+use super::tables::Row;
+use super::{Context, Import, RowResult};
+use crate::{Result, xml};
+
+const FLAGS: [(&str, &str); 6] = [
+    ("publicroom", "publicroom"),
+    ("moderated", "moderatedroom"),
+    ("membersonly", "membersonly"),
+    ("caninvite", "allowinvites"),
+    ("canchangesubject", "changesubject"),
+    ("logenabled", "enablelogging"),
+];
+const TEXTS: [(&str, &str); 3] =
+    [("naturalname", "roomname"), ("description", "roomdesc"), ("roompassword", "roomsecret")];
+const TEXT_BYTES_MAX: usize = 1_024;
+
+pub(super) struct Room {
+    pub(super) stored: StoredRoom,
+    /// The subject's message, and the room's last change as its time if the log has none.
+    pub(super) subject: Option<(Envelope, Timestamp)>,
+    /// Who has last set a subject according to the log, and when.
+    pub(super) subject_author: Option<(Timestamp, BareJid)>,
+    /// The times of the first and the last message in the log.
+    pub(super) logged: Option<(Timestamp, Timestamp)>,
+}
+
+#[derive(Default)]
+pub(super) struct Rooms {
+    /// The subdomains of the services.
+    pub(super) services: Vec<String>,
+    /// By Openfire's id.
+    pub(super) rooms: HashMap<i64, Room>,
+}
+
+pub(super) fn import(import: &mut Import<'_>, groups: &Groups) -> Result<Rooms> {
+    let (mut services, mut rooms) = (BTreeMap::new(), HashMap::new());
+    import.rows("ofmucservice", "room services", &["subdomain"], |context, row| {
+        let subdomain = vesta_xmpp::jid::prepare_domain(row.text("subdomain")).map_err(|error| error.to_string())?;
+        context.importer.room_service(&context.domain, &subdomain);
+        services.insert(row.number("serviceid"), subdomain.into_owned());
+        Ok(())
+    })?;
+    import.rows("ofmucroom", "rooms", &["name"], |context, row| {
+        let subdomain = services.get(&row.number("serviceid")).ok_or("its service does not exist")?;
+        let jid = Jid::from_parts(Some(row.text("name")), &format!("{subdomain}.{}", context.domain), None);
+        let id = row.number("roomid").ok_or("roomID is not a number")?;
+        rooms.extend(
+            room(context, jid.map_err(|error| format!("invalid address: {error}"))?.to_bare(), row)?
+                .map(|room| (id, room)),
+        );
+        Ok(())
+    })?;
+    affiliations(import, &rooms, groups)?;
+    Ok(Rooms { services: services.into_values().collect(), rooms })
+}
+
+fn configuration(row: &Row<'_>) -> Form {
+    let field = |name: &str, values: Vec<String>| Field::new(&format!("muc#roomconfig_{name}"), values);
+    let flags = FLAGS.iter().map(|(column, name)| field(name, vec![u8::from(row.flag(column)).to_string()]));
+    let cut = |text: String| text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();
+    let texts = TEXTS.iter().filter_map(|(column, name)| Some(field(name, vec![cut(row.label(column)?)])));
+    let broadcast = row.number("rolestobroadcast").unwrap_or(7);
+    let roles =
+        [(4, "moderator"), (2, "participant"), (1, "visitor")].into_iter().filter(|(bit, _)| broadcast & bit != 0);
+    let private_messages =
+        ["anyone", "participants", "moderators", "none"][row.number("allowpm").unwrap_or(0).clamp(0, 3) as usize];
+    let others = [
+        field("whois", vec![if row.flag("candiscoverjid") { "anyone" } else { "moderators" }.into()]),
+        field("allowpm", vec![private_messages.into()]),
+        field(
+            "maxusers",
+            vec![row.number("maxusers").filter(|count| *count > 0).map_or("none".into(), |count| count.to_string())],
+        ),
+        field("presencebroadcast", roles.map(|(_, role)| role.into()).collect()),
+    ];
+    flags.chain(texts).chain(others).fold(Form::new(FormKind::Submit), Form::with)
+}
+
+fn room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowResult<Option<Room>> {
+    let importer = &mut *context.importer;
+    let stored = StoredRoom::new(jid.clone(), &configuration(row), importer.room_secret(&jid))?;
+    let [created, modified] =
+        ["creationdate", "modificationdate"].map(|column| row.time(column).unwrap_or(importer.options.now));
+    if !importer.create("rooms", &jid, jid.as_str(), created)? {
+        return Ok(None);
+    }
+    importer.change(&jid, stored.changes())?;
+    let dropped = [
+        (row.number("lockeddate").is_some_and(|time| time > 0), "it is no longer locked"),
+        (
+            row.flag("usereservednick") || row.number("canchangenick") == Some(0),
+            "occupants may use and change any free nickname",
+        ),
+        (row.flag("fmucenabled"), "it is not federated with FMUC"),
+        (row.text("description").len() > TEXT_BYTES_MAX, "its description is cut to 1,024 bytes"),
+    ];
+    dropped
+        .into_iter()
+        .filter(|(applies, _)| *applies)
+        .for_each(|(_, reason)| importer.report.changed("rooms", &jid, reason));
+    let subject = row.get("subject").map(|text| match text.starts_with("<message ") {
+        true => xml::parse_stanza(text),
+        false => groupchat([("subject", Some(xml::clean(text)))]),
+    });
+    let subject = subject.transpose().unwrap_or_else(|reason| {
+        importer.report.skipped("room subjects", &jid, reason);
+        None
+    });
+    Ok(Some(Room { stored, subject: subject.map(|message| (message, modified)), subject_author: None, logged: None }))
+}
+
+/// A room message with these children.
+pub(super) fn groupchat<const N: usize>(
+    texts: [(&str, Option<String>); N],
+) -> std::result::Result<Envelope, xml::Reason> {
+    let children = texts.into_iter().filter_map(|(name, text)| Some(Element::new(ns::CLIENT, name).with_text(text?)));
+    xml::stanza(&Element::new(ns::CLIENT, "message").with("type", "groupchat").with_children(children))
+}
+
+/// Openfire writes a group as `BASE32HEX(NAME)@DOMAIN/MD5(NAME)`.
+fn group_name(text: &str) -> Option<String> {
+    let (name, rest) = text.split_once('@')?;
+    rest.split_once('/').filter(|(_, hash)| hash.len() == 32)?;
+    String::from_utf8(BASE32HEX.decode(name.to_uppercase().as_bytes()).ok()?).ok()
+}
+
+fn affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, groups: &Groups) -> Result<()> {
+    let mut people: BTreeMap<(BareJid, BareJid), Person> = BTreeMap::new();
+    // Whoever has several affiliations gets the first of these, as in Openfire.
+    let rank = |it: Affiliation| {
+        [Affiliation::Owner, Affiliation::Admin, Affiliation::Outcast, Affiliation::Member]
+            .iter()
+            .position(|other| *other == it)
+    };
+    for table in ["ofmucaffiliation", "ofmucmember"] {
+        import.rows(table, "room affiliations", &["roomid", "jid"], |context, row| {
+            let room =
+                &row.number("roomid").and_then(|id| rooms.get(&id)).ok_or("their room is not imported")?.stored.jid;
+            let affiliation = match row.number("affiliation") {
+                Some(10) => Affiliation::Owner,
+                Some(20) => Affiliation::Admin,
+                None | Some(30) => Affiliation::Member,
+                Some(40) => Affiliation::Outcast,
+                Some(_) => return Err("unknown affiliation".into()),
+            };
+            let (members, nick) = match group_name(row.text("jid")) {
+                Some(name) => {
+                    let group =
+                        groups.get(&name).ok_or_else(|| format!("the group {name:?} is not in the database"))?;
+                    let subject = format_args!("{name} in {room}");
+                    context.importer.report.changed(
+                        "room affiliations",
+                        subject,
+                        "the group's present members have it, whatever happens to the group",
+                    );
+                    (group.members.clone(), None)
+                }
+                None => (BTreeSet::from([xml::jid(row.text("jid"))?.to_bare()]), row.label("nickname")),
+            };
+            for jid in members {
+                let person =
+                    people.entry((room.clone(), jid.clone())).or_insert(Person { jid, affiliation, nick: None });
+                person.affiliation = std::cmp::min_by_key(person.affiliation, affiliation, |it| rank(*it));
+                person.nick = nick.clone().or(person.nick.take());
+            }
+            Ok(())
+        })?;
+    }
+    import.context.importer.report.imported("room affiliations", people.len());
+    people.into_iter().try_for_each(|((room, _), person)| import.context.importer.change(&room, [person.change()]))
+}

@@ -1,0 +1,208 @@
+//! The Vesta configuration that matches an installation's properties. A property that is not set has Openfire's default.
+
+use toml::{Table, Value};
+
+use super::{Context, Import};
+use crate::Result;
+
+/// A configuration file.
+#[derive(Debug, Default)]
+pub struct Configuration {
+    table: Table,
+    /// What the operator has to do or check.
+    notes: Vec<String>,
+}
+
+impl Configuration {
+    fn set(&mut self, key: &str, value: impl Into<Value>) {
+        let (path, name) = key.rsplit_once('.').unwrap_or(("", key));
+        let table = path
+            .split_terminator('.')
+            .try_fold(&mut self.table, |table, name| table.entry(name).or_insert(Table::new().into()).as_table_mut());
+        table.expect("no key is both a value and a table").insert(name.into(), value.into());
+    }
+
+    /// As TOML. Without `has_secrets`, passwords are replaced.
+    pub fn to_text(&self, has_secrets: bool) -> String {
+        let mut table = self.table.clone();
+        if !has_secrets {
+            hide_secrets(&mut table);
+        }
+        let notes = self.notes.iter().map(|note| format!("# {}\n", note.replace(char::is_control, " ")));
+        format!("{}\n{table}", String::from_iter(notes))
+    }
+}
+
+fn hide_secrets(table: &mut Table) {
+    for (key, value) in table.iter_mut() {
+        match value {
+            Value::Table(table) => hide_secrets(table),
+            Value::Array(list) => list.iter_mut().filter_map(Value::as_table_mut).for_each(hide_secrets),
+            _ if key == "secret" || key == "bind_password" => *value = "(hidden: --write-config saves it)".into(),
+            _ => {}
+        }
+    }
+}
+
+impl Context<'_> {
+    fn is_on(&self, name: &str, default: bool) -> bool {
+        self.property(name).map_or(default, |value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// The listen addresses of a port, which is off if the property `switch` says so or the port is not positive.
+    fn listener(&self, switch: &str, port: &str, default: u16) -> Vec<String> {
+        let port = self.property(port).map_or(Some(default), |port| port.parse().ok().filter(|port| *port > 0));
+        port.filter(|_| self.is_on(switch, true)).map(|port: u16| format!("0.0.0.0:{port}")).into_iter().collect()
+    }
+}
+
+pub(super) fn configuration(import: &mut Import<'_>, room_services: &[String]) -> Result<Configuration> {
+    let (mut config, context) = (Configuration::default(), &import.context);
+    config.notes.push("Certificates are not imported: set `certificate` and `key` of the host, or use [acme].".into());
+    config.set("hosts", vec![Table::from_iter([("domain".into(), context.domain.as_str().into())])]);
+    config.set("clients.starttls", context.listener("xmpp.socket.plain.active", "xmpp.socket.plain.port", 5222));
+    config.set("clients.direct_tls", context.listener("xmpp.socket.ssl.active", "xmpp.socket.ssl.port", 5223));
+    config.set("clients.require_tls", context.property("xmpp.client.tls.policy") == Some("required"));
+    config.set("web.https", context.listener("httpbind.enabled", "httpbind.port.secure", 7443));
+    if context.is_on("httpbind.enabled", true) {
+        config.notes.push(
+            "The plain HTTP port 7070 is left closed, because it would carry passwords. Behind a proxy, set web.http."
+                .into(),
+        );
+    }
+    if context.is_on("xmpp.proxy.enabled", true) {
+        config.set("proxy.enabled", true);
+        config.set("proxy.listen", context.listener("xmpp.proxy.enabled", "xmpp.proxy.port", 7777));
+    }
+    config.set(
+        "modules.registration.enabled",
+        context.is_on("register.inband", true) || context.is_on("register.password", true),
+    );
+    config.set(
+        "modules.registration.new_accounts",
+        context.is_on("register.inband", true) && !context.has_external_users(),
+    );
+    if let [main, others @ ..] = room_services {
+        config.set("modules.muc.subdomain", main.as_str());
+        if !others.is_empty() {
+            config.set("modules.muc.additional_services", others.to_vec());
+        }
+    }
+    if let Some(days) = context.property("conversation.maxAge").and_then(|days| days.parse::<u32>().ok()) {
+        config.set("modules.archive.retention_days", days);
+    }
+    if context.is_on("xmpp.auth.anonymous", false) {
+        config.notes.push(
+            "Openfire allows guests. In Vesta they need a host of their own, with the provider \"anonymous\".".into(),
+        );
+    }
+    match context.property("provider.auth.className").and_then(|class| class.rsplit('.').next()) {
+        None | Some("DefaultAuthProvider") => {}
+        Some("LdapAuthProvider") => ldap(&mut config, context),
+        Some(class) => config
+            .notes
+            .push(format!("Openfire checks passwords with {class}. Choose authentication.providers yourself.")),
+    }
+    federation(&mut config, import)?;
+    components(&mut config, import)?;
+    Ok(config)
+}
+
+fn ldap(config: &mut Configuration, context: &Context<'_>) {
+    let (uses_tls, port) = (context.is_on("ldap.sslEnabled", false), context.property("ldap.port").unwrap_or("389"));
+    let hosts = context.property("ldap.host").unwrap_or_default().split([',', ' ']).filter(|host| !host.is_empty());
+    config.set("authentication.providers", vec!["ldap"]);
+    let mut set = |key: &str, value: Value| config.set(&format!("authentication.ldap.{key}"), value);
+    set(
+        "urls",
+        Vec::from_iter(hosts.map(|host| format!("ldap{}://{host}:{port}", if uses_tls { "s" } else { "" }))).into(),
+    );
+    set("starttls", (!uses_tls && context.is_on("ldap.startTlsEnabled", false)).into());
+    let names = [
+        ("ldap.baseDN", "base_dn"),
+        ("ldap.adminDN", "bind_dn"),
+        ("ldap.adminPassword", "bind_password"),
+        ("ldap.usernameField", "username_attribute"),
+        ("ldap.usernameSuffix", "username_suffix"),
+    ];
+    // Openfire may put quotation marks around the values in a DN.
+    let unquoted = |key: &str, value: &str| if key.ends_with("_dn") { value.replace('"', "") } else { value.into() };
+    names
+        .into_iter()
+        .filter_map(|(property, key)| Some((key, context.property(property)?)))
+        .for_each(|(key, value)| set(key, unquoted(key, value).into()));
+    let filter = |property| {
+        context.property(property).map(|filter| {
+            if filter.starts_with('(') { filter.into() } else { format!("({filter})") }.replace("{0}", "*")
+        })
+    };
+    set("user_filter", filter("ldap.searchFilter").unwrap_or("(objectClass=*)".into()).into());
+    filter("ldap.groupSearchFilter").into_iter().for_each(|filter| set("group_filter", filter.into()));
+    for (property, key) in [("ldap.nameField", "vcard.name"), ("ldap.emailField", "vcard.email")] {
+        context.property(property).into_iter().for_each(|attribute| set(key, vec![attribute].into()));
+    }
+    if context.property("ldap.alternateBaseDN").is_some() {
+        config.notes.push("Vesta has one base DN. Choose one that covers ldap.alternateBaseDN too.".into());
+    }
+    config.notes.push(
+        "List the directory's groups for rosters and rooms in authentication.ldap.shared_groups and room_members."
+            .into(),
+    );
+}
+
+fn federation(config: &mut Configuration, import: &mut Import<'_>) -> Result<()> {
+    let context = &import.context;
+    let (starttls, direct_tls) = (
+        context.listener("xmpp.server.socket.active", "xmpp.server.socket.port", 5269),
+        context.listener("xmpp.server.socket.ssl.active", "xmpp.server.socket.ssl.port", 5270),
+    );
+    if starttls.is_empty() && direct_tls.is_empty() {
+        return Ok(());
+    }
+    config.set("federation.starttls", starttls);
+    config.set("federation.direct_tls", direct_tls);
+    config.set("federation.dialback", context.is_on("xmpp.server.dialback.enabled", true));
+    let (key, permission) = if context.property("xmpp.server.permission") == Some("whitelist") {
+        ("allow", "allowed")
+    } else {
+        ("deny", "blocked")
+    };
+    let mut domains = Vec::new();
+    import.rows("ofremoteserverconf", "remote servers", &["xmppdomain"], |_, row| {
+        domains.extend(row.label("xmppdomain").filter(|_| row.text("permission") == permission));
+        Ok(())
+    })?;
+    // An empty list would allow every domain.
+    if domains.is_empty() && key == "allow" {
+        domains.push(import.context.domain.clone());
+    }
+    config.set(&format!("federation.{key}"), domains);
+    Ok(())
+}
+
+fn components(config: &mut Configuration, import: &mut Import<'_>) -> Result<()> {
+    if !import.context.is_on("xmpp.component.socket.active", false) {
+        return Ok(());
+    }
+    config.set(
+        "components.listen",
+        import.context.listener("xmpp.component.socket.active", "xmpp.component.socket.port", 5275),
+    );
+    config
+        .notes
+        .push("Each external component needs an entry in components.external; there is no default secret.".into());
+    let mut components = Vec::new();
+    import.rows("ofextcomponentconf", "components", &["subdomain"], |context, row| {
+        if row.text("permission") == "allowed" {
+            let secret =
+                row.get("secret").or(context.property("xmpp.component.defaultSecret")).ok_or("it has no secret")?;
+            components.push(Table::from_iter([
+                ("domain".into(), format!("{}.{}", row.text("subdomain"), context.domain).into()),
+                ("secret".into(), secret.into()),
+            ]));
+        }
+        Ok(())
+    })?;
+    config.set("components.external", components);
+    Ok(())
+}

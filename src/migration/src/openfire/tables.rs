@@ -1,0 +1,59 @@
+//! Openfire's tables as rows of text. Names are in lower case. Columns are found by name, because their order depends on the upgrades
+//! that a database has had.
+
+use std::borrow::Cow;
+
+use vesta_engine::Timestamp;
+
+use crate::Result;
+use crate::xml::{self, Reason};
+
+/// Takes a row, or the place of one that cannot be read.
+pub(super) type Each<'a> = dyn FnMut(std::result::Result<&Row<'_>, String>) -> Result<()> + 'a;
+
+pub(super) trait Tables {
+    fn has(&self, table: &str) -> bool;
+    /// 0 for a table that does not exist.
+    fn count(&mut self, table: &str) -> Result<u64>;
+    /// Reads nothing from a table that does not exist.
+    fn scan(&mut self, table: &str, order: &[&str], each: &mut Each<'_>) -> Result<()>;
+}
+
+pub(super) struct Row<'a> {
+    pub(super) columns: &'a [String],
+    pub(super) values: &'a [Option<Cow<'a, str>>],
+}
+
+impl Row<'_> {
+    /// `None` for NULL, for empty text, and for a column that this version of Openfire lacks.
+    pub(super) fn get(&self, column: &str) -> Option<&str> {
+        self.values
+            .get(self.columns.iter().position(|name| name == column)?)?
+            .as_deref()
+            .filter(|text| !text.is_empty())
+    }
+
+    pub(super) fn text(&self, column: &str) -> &str {
+        self.get(column).unwrap_or_default()
+    }
+
+    /// Text that clients will see.
+    pub(super) fn label(&self, column: &str) -> Option<String> {
+        self.get(column).map(xml::clean)
+    }
+
+    pub(super) fn number(&self, column: &str) -> Option<i64> {
+        self.get(column)?.trim().parse().ok()
+    }
+
+    pub(super) fn flag(&self, column: &str) -> bool {
+        matches!(self.text(column).trim(), "1" | "t" | "true" | "TRUE")
+    }
+
+    pub(super) fn time(&self, column: &str) -> std::result::Result<Timestamp, Reason> {
+        self.number(column)
+            .and_then(|time| time.try_into().ok())
+            .map(Timestamp)
+            .ok_or_else(|| format!("{column} is not a time"))
+    }
+}

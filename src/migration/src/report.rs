@@ -1,0 +1,132 @@
+//! What an import has imported, changed and skipped.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Display};
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// Subjects that are named for each reason. Further ones are only counted.
+const NAMED_MAX: usize = 100;
+/// Reasons that are told apart. Further ones share a line.
+const REASONS_MAX: usize = 1_000;
+
+/// What has happened to a part of the input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Outcome {
+    /// It was imported.
+    Imported,
+    /// It was imported in a different form.
+    Changed,
+    /// It was left out.
+    Skipped,
+}
+
+/// All parts of one kind with the same outcome and reason.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct Line {
+    /// The outcome.
+    pub outcome: Outcome,
+    /// Such as `accounts`.
+    pub kind: &'static str,
+    /// How many there are.
+    pub count: u64,
+    /// Why they were changed or skipped.
+    pub reason: String,
+    /// The first 100 of those.
+    pub subjects: Vec<String>,
+}
+
+/// The report of an import.
+#[derive(Debug, Default)]
+pub struct Report(BTreeMap<(Outcome, &'static str, String), (u64, Vec<String>)>);
+
+impl Report {
+    /// Counts parts that were imported.
+    pub fn imported(&mut self, kind: &'static str, count: usize) {
+        if count > 0 {
+            self.0.entry((Outcome::Imported, kind, String::new())).or_default().0 += count as u64;
+        }
+    }
+
+    /// Records a part that was imported in a different form.
+    pub fn changed(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
+        self.note(Outcome::Changed, kind, &subject, reason.into());
+    }
+
+    /// Records a part that was left out.
+    pub fn skipped(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
+        self.note(Outcome::Skipped, kind, &subject, reason.into());
+    }
+
+    fn note(&mut self, outcome: Outcome, kind: &'static str, subject: &dyn Display, reason: String) {
+        let mut key = (outcome, kind, reason);
+        if self.0.len() >= REASONS_MAX && !self.0.contains_key(&key) {
+            key.2 = "other reasons".into();
+        }
+        let (count, subjects) = self.0.entry(key).or_default();
+        *count += 1;
+        if subjects.len() < NAMED_MAX {
+            let subject = subject.to_string().chars().take(200).collect();
+            if !subjects.contains(&subject) {
+                subjects.push(subject);
+            }
+        }
+    }
+
+    /// Records a run-time setting, once.
+    pub(crate) fn setting(&mut self, domain: &str, key: &str, value: &str) {
+        let text = if value.is_empty() {
+            format!("the domain {domain} is added")
+        } else {
+            format!("{key} = {value} at {domain}")
+        };
+        let (count, subjects) =
+            self.0.entry((Outcome::Changed, "run-time settings", "the imported data needs them".into())).or_default();
+        if !subjects.contains(&text) {
+            *count += 1;
+            subjects.push(text);
+        }
+    }
+
+    pub(crate) fn merge(&mut self, other: Report) {
+        self.0.extend(other.0);
+    }
+
+    /// Its lines, ordered by outcome and kind.
+    pub fn lines(&self) -> impl Iterator<Item = Line> {
+        self.0.iter().map(|((outcome, kind, reason), (count, subjects))| Line {
+            outcome: *outcome,
+            kind,
+            count: *count,
+            reason: reason.clone(),
+            subjects: subjects.clone(),
+        })
+    }
+}
+
+/// Escapes control characters, so that imported text cannot act on a terminal.
+fn printable(text: &str) -> String {
+    text.chars().map(|it| if it.is_control() { it.escape_default().collect() } else { String::from(it) }).collect()
+}
+
+impl Display for Report {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.lines().all(|line| line.outcome != Outcome::Imported) {
+            writeln!(out, "Imported: nothing")?;
+        }
+        let mut heading = None;
+        for Line { outcome, kind, count, reason, subjects } in self.lines() {
+            if heading.replace(outcome) != Some(outcome) {
+                writeln!(out, "{outcome:?}:")?;
+            }
+            writeln!(out, "{count:>9} {kind}{}{}", if reason.is_empty() { "" } else { ": " }, printable(&reason))?;
+            subjects.iter().try_for_each(|subject| writeln!(out, "{:12}{}", "", printable(subject)))?;
+            if subjects.len() == NAMED_MAX && count > NAMED_MAX as u64 {
+                writeln!(out, "{:12}and more", "")?;
+            }
+        }
+        Ok(())
+    }
+}

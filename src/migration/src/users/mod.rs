@@ -1,0 +1,130 @@
+//! Users from a CSV file.
+
+mod table;
+
+use std::collections::HashMap;
+
+use vesta_engine::Store;
+use vesta_engine::login::PasswordRules;
+use vesta_modules::stored;
+use vesta_xmpp::{BareJid, Element, Jid, Secret, ns};
+
+pub use self::table::FILE_BYTES_MAX;
+use self::table::{Column, Row};
+use crate::{Importer, Report, Result, xml};
+
+/// One row that can be imported.
+#[derive(Debug)]
+pub struct User {
+    /// The row in the report.
+    pub subject: String,
+    /// The account.
+    pub account: BareJid,
+    /// The password.
+    pub password: String,
+    /// The full name.
+    pub name: Option<String>,
+    /// The email address.
+    pub email: Option<String>,
+}
+
+impl User {
+    /// A vCard with this user's name and email address.
+    pub fn vcard(&self, old: Option<Element>) -> Option<Element> {
+        let card = old.unwrap_or_else(|| Element::new(ns::VCARD, "vCard"));
+        (self.name.is_some() || self.email.is_some())
+            .then(|| xml::with_profile(card, self.name.as_deref(), self.email.as_deref(), true))
+    }
+}
+
+/// Reads a file. `domain` is that of names without one, and `rules` knows each domain that may have users. Bad rows go to the report.
+///
+/// # Errors
+/// The file is ambiguous or has no header.
+pub fn read(
+    bytes: &[u8],
+    domain: &str,
+    rules: &dyn Fn(&str) -> Option<PasswordRules>,
+    report: &mut Report,
+) -> Result<Vec<User>> {
+    let (mut users, mut first_lines) = (Vec::new(), HashMap::new());
+    table::read(bytes, report, &mut |row| {
+        let user = user(row, domain)?;
+        let rules = rules(user.account.domain())
+            .ok_or_else(|| format!("{} is not a domain with passwords here", user.account.domain()))?;
+        rules
+            .check_usable(&Secret::from(user.password.as_str()))
+            .map_err(|reason| format!("the password is refused: {reason}"))?;
+        match *first_lines.entry(user.account.clone()).or_insert(row.line) {
+            line if line == row.line => users.push(user),
+            line => return Err(format!("the account is also in line {line}")),
+        }
+        Ok(())
+    })?;
+    Ok(users)
+}
+
+fn user(row: &Row, default_domain: &str) -> std::result::Result<User, String> {
+    let name = row.get(Column::Account).ok_or("the user name is empty")?;
+    let domain = row.get(Column::Domain).unwrap_or(default_domain);
+    let account = if name.contains('@') {
+        BareJid::parse(name)
+    } else {
+        Jid::from_parts(Some(name), domain, None).map(|jid| jid.to_bare())
+    };
+    let account = account.map_err(|error| format!("invalid address: {error}"))?;
+    let parts =
+        Vec::from_iter([Column::GivenName, Column::FamilyName].into_iter().filter_map(|column| row.get(column)));
+    let name =
+        row.get(Column::Name).map(xml::clean).or_else(|| (!parts.is_empty()).then(|| xml::clean(&parts.join(" "))));
+    let password = row.get(Column::Password).ok_or("the password is empty")?.to_owned();
+    Ok(User {
+        subject: format!("line {}: {account}", row.line),
+        account,
+        password,
+        name,
+        email: row.get(Column::Email).map(xml::clean),
+    })
+}
+
+/// Imports a file into the database. With `overwrite`, an existing account gets the new password and profile, and keeps the rest.
+pub fn import(
+    importer: &mut Importer,
+    bytes: &[u8],
+    domain: &str,
+    rules: &dyn Fn(&str) -> Option<PasswordRules>,
+) -> Result<()> {
+    let mut report = Report::default();
+    let users = read(bytes, domain, rules, &mut report)?;
+    importer.report.merge(report);
+    importer.progress.begin(users.len() as u64);
+    for user in users {
+        importer.progress.advance(1);
+        if importer.options.overwrite && importer.exists(&user.account) {
+            update(importer, &user)?;
+        } else if importer.create("accounts", &user.account, &user.subject, importer.options.now)? {
+            importer.change(&user.account, user.vcard(None).map(|card| stored::element(stored::VCARD, &card)))?;
+        } else {
+            continue;
+        }
+        importer.password(&user.account, Secret::from(user.password.as_str()))?;
+    }
+    Ok(())
+}
+
+fn update(importer: &mut Importer, user: &User) -> Result<()> {
+    importer.report.changed("accounts", &user.subject, "got the new password and profile");
+    let Some(store) = importer.store.as_ref().filter(|_| !importer.options.dry_run) else { return Ok(()) };
+    Ok(importer.runtime.block_on(async {
+        let old = store.data(&user.account, stored::VCARD).await?.and_then(|value| Element::parse(&value).ok());
+        if let Some(card) = user.vcard(old) {
+            let sql = "INSERT INTO account_data (account, key, value) VALUES ($1, $2, $3) ON CONFLICT (account, key) DO UPDATE SET value = excluded.value";
+            store.query(sql, &[user.account.as_str().into(), stored::VCARD.into(), card.to_bytes(ns::CLIENT)[..].into()]).await?;
+        }
+        // No FAST token outlives the old password.
+        store.query("DELETE FROM account_data WHERE account = $1 AND key = 'devices'", &[user.account.as_str().into()]).await.map(drop)
+    })?)
+}
+
+#[cfg(test)]
+mod tests;

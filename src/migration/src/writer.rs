@@ -1,0 +1,56 @@
+//! The thread that writes an import's batches, while the next batch is read.
+
+use std::collections::HashSet;
+use std::sync::mpsc::Receiver;
+
+use tokio::runtime::Handle;
+use vesta_engine::StoreError;
+use vesta_storage::import::{Row, WriteError, Writer};
+use vesta_xmpp::BareJid;
+
+use crate::Report;
+
+pub(crate) type Batch = Vec<(BareJid, Row)>;
+
+pub(crate) struct Writing {
+    pub(crate) runtime: Handle,
+    pub(crate) writer: Writer,
+    /// The rows that the database has refused.
+    pub(crate) report: Report,
+    /// The accounts that could not be created. Their rows must not go to another account of that name.
+    pub(crate) rejected: HashSet<BareJid>,
+}
+
+impl Writing {
+    pub(crate) fn run(mut self, batches: Receiver<Batch>) -> Result<Self, StoreError> {
+        for mut batch in batches {
+            self.write(&mut batch)?;
+        }
+        Ok(self)
+    }
+
+    /// Halves a refused batch until it has found the bad rows.
+    fn write(&mut self, batch: &mut Batch) -> Result<(), StoreError> {
+        if !self.rejected.is_empty() {
+            batch.retain(|(account, _)| !self.rejected.contains(account));
+        }
+        let reason = match self.runtime.block_on(self.writer.write(batch)) {
+            Ok(()) => return Ok(()),
+            Err(WriteError::Store(error)) => return Err(error),
+            Err(WriteError::Rejected(reason)) => reason,
+        };
+        match &batch[..] {
+            [] => return Err(StoreError::Broken(reason)),
+            [(account, row)] => {
+                self.report.skipped("rows that are counted as imported", account, reason);
+                self.rejected.extend(matches!(row, Row::Account { .. }).then(|| account.clone()));
+            }
+            _ => {
+                let mut second = batch.split_off(batch.len() / 2);
+                self.write(batch)?;
+                self.write(&mut second)?;
+            }
+        }
+        Ok(())
+    }
+}

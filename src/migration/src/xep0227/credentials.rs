@@ -1,0 +1,70 @@
+//! `<scram-credentials/>` (§4.2.1).
+
+use vesta_engine::store::Verifier;
+use vesta_xmpp::sasl::scram::Keys;
+use vesta_xmpp::sasl::{Hash, Mechanism, decode_base64, encode_base64};
+use vesta_xmpp::{Element, Secret};
+
+use super::OWN;
+use crate::xml::Reason;
+
+pub(super) const SCRAM: &str = "urn:xmpp:pie:0#scram";
+/// With more, each wrong PLAIN password would keep a core busy for seconds.
+pub(crate) const ITERATIONS_MAX: u32 = 1_000_000;
+
+/// `encodes_twice` writes the form that ejabberd 23.01 reads.
+pub(super) fn write(hash: Hash, verifier: &Verifier, encodes_twice: bool) -> Element {
+    let encode = |bytes: &[u8]| {
+        if encodes_twice { encode_base64(encode_base64(bytes).as_bytes()) } else { encode_base64(bytes) }
+    };
+    let field = |name, text: String| Element::new(SCRAM, name).with_text(text);
+    let alternative = |keys: &Keys| {
+        let element = Element::new(OWN, "alternative").with("stored-key", encode_base64(keys.stored_key.expose()));
+        element.with("server-key", encode_base64(keys.server_key.expose()))
+    };
+    Element::new(SCRAM, "scram-credentials")
+        .with("mechanism", Mechanism::Scram { hash, plus: false }.name())
+        .with_child(field("iter-count", verifier.iterations.to_string()))
+        .with_child(field("salt", encode(&verifier.salt)))
+        .with_child(field("server-key", encode(verifier.server_key.expose())))
+        .with_child(field("stored-key", encode(verifier.stored_key.expose())))
+        .with_children(verifier.alternatives.iter().map(alternative))
+}
+
+pub(super) fn read(element: &Element) -> Result<(Hash, Verifier), Reason> {
+    let mechanism = element.attribute("mechanism").unwrap_or_default();
+    let Some(Mechanism::Scram { hash, .. }) = Mechanism::from_name(mechanism) else {
+        return Err(format!("the mechanism {mechanism:?} is not supported"));
+    };
+    let [iterations, salt, stored, server] = ["iter-count", "salt", "stored-key", "server-key"]
+        .map(|name| element.child(SCRAM, name).map(Element::text).unwrap_or_default());
+    let mut verifier = verifier(hash, &iterations, [&salt, &stored, &server])?;
+    for keys in element.children().filter(|child| child.is(OWN, "alternative")) {
+        let [stored, server] = ["stored-key", "server-key"].map(|name| keys.attribute(name).unwrap_or_default());
+        let Verifier { stored_key, server_key, .. } = self::verifier(hash, &iterations, [&salt, stored, server])?;
+        verifier.alternatives.push(Keys { stored_key, server_key });
+    }
+    Ok((hash, verifier))
+}
+
+/// From the salt, StoredKey and ServerKey in base64. ejabberd 23.01 encodes all three twice, which the keys' length shows.
+pub(crate) fn verifier(hash: Hash, iterations: &str, encoded: [&str; 3]) -> Result<Verifier, Reason> {
+    let decode = |text: &str| decode_base64(&text.split_whitespace().collect::<String>()).unwrap_or_default();
+    let mut fields = encoded.map(decode);
+    if fields[1].len() != hash.output_len() {
+        fields = fields.map(|bytes| decode(&String::from_utf8_lossy(&bytes)));
+    }
+    let [salt, stored_key, server_key] = fields;
+    let iterations = iterations.trim().parse().ok().filter(|count| (1..=ITERATIONS_MAX).contains(count));
+    let iterations = iterations.ok_or("the SCRAM iteration count is not between 1 and 1,000,000")?;
+    if salt.is_empty() || stored_key.len() != hash.output_len() || server_key.len() != hash.output_len() {
+        return Err("the SCRAM salt or keys are missing, not base64, or of the wrong length".into());
+    }
+    Ok(Verifier {
+        salt,
+        iterations,
+        stored_key: Secret::new(stored_key),
+        server_key: Secret::new(server_key),
+        alternatives: Vec::new(),
+    })
+}

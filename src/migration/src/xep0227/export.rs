@@ -1,0 +1,329 @@
+//! Writes accounts, and Vesta's services, as XEP-0227.
+
+use std::io::Write;
+
+use tokio::runtime::Handle;
+use vesta_engine::log::{LogQuery, LoggedMessage, View};
+use vesta_engine::roster::{RosterItem, Subscription};
+use vesta_engine::service::UNTIL_EMPTY;
+use vesta_engine::store::{AccountRecord, Verifier};
+use vesta_engine::{Store, StoreError};
+use vesta_modules::stored;
+use vesta_storage::SqlStore;
+use vesta_storage::import::UNFINISHED;
+use vesta_storage::sql::Record;
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::sasl::scram::Keys;
+use vesta_xmpp::sasl::{Hash, encode_base64};
+use vesta_xmpp::{BareJid, Element, Envelope, Secret, ns};
+
+use super::{ARCHIVE, OWN, PIE, PRIVACY, credentials, nodes};
+use crate::{Error, Host, Result, xml};
+
+const PAGE: u32 = 500;
+/// The key of an account's clients. Its FAST tokens work only in this deployment.
+const DEVICES: &str = "devices";
+
+/// Who reads the export.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dialect {
+    /// A server that follows the specification.
+    Standard,
+    /// ejabberd 23.01, which expects SCRAM keys that are encoded twice.
+    Ejabberd23,
+    /// The account's user, who gets no credentials.
+    Personal,
+}
+
+/// Reads the database for an export. A server may run meanwhile, so each account is as it was at some time during the export.
+pub struct Exporter<'a> {
+    /// The runtime of the store.
+    pub runtime: &'a Handle,
+    /// The database.
+    pub store: &'a SqlStore,
+    /// Who reads the export.
+    pub dialect: Dialect,
+}
+
+/// Writes an element's start tag, then what `content` writes, then its end tag.
+fn within(
+    out: &mut dyn Write,
+    element: Element,
+    outer: &str,
+    content: impl FnOnce(&mut dyn Write) -> Result<()>,
+) -> Result<()> {
+    let tag = element.to_bytes(outer);
+    out.write_all(tag.strip_suffix(b"/>").unwrap_or(&tag))?;
+    out.write_all(b">\n")?;
+    content(out)?;
+    Ok(writeln!(out, "</{}>", element.name())?)
+}
+
+fn line(out: &mut dyn Write, element: &Element, outer: &str) -> Result<()> {
+    out.write_all(&element.to_bytes(outer))?;
+    Ok(out.write_all(b"\n")?)
+}
+
+fn parse(owner: &BareJid, bytes: &[u8]) -> Result<Element> {
+    Element::parse(bytes)
+        .map_err(|error| StoreError::Broken(format!("stored XML of {owner} is corrupt: {error}")).into())
+}
+
+fn with_value(element: Element, value: &[u8]) -> Element {
+    match std::str::from_utf8(value) {
+        Ok(text) if xml::clean(text) == text => element.with_text(text),
+        _ => element.with("encoding", "base64").with_text(encode_base64(value)),
+    }
+}
+
+impl Exporter<'_> {
+    /// Writes a document, whose hosts `content` writes.
+    pub fn document(out: &mut dyn Write, content: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
+        out.write_all(b"<?xml version='1.0' encoding='UTF-8'?>\n")?;
+        within(out, Element::new(PIE, "server-data"), "", content)
+    }
+
+    /// Writes a document with one account.
+    pub fn account(&self, out: &mut dyn Write, account: &BareJid) -> Result<()> {
+        let host = Element::new(PIE, "host").with("jid", account.domain());
+        Self::document(out, |out| within(out, host, PIE, |out| self.user(out, account)))
+    }
+
+    /// Calls `each` with every account or entity of a domain.
+    pub fn for_each(&self, domain: &str, mut each: impl FnMut(&AccountRecord) -> Result<()>) -> Result<()> {
+        let mut after = None;
+        loop {
+            let mut page = self.runtime.block_on(self.store.accounts(domain, after.as_ref(), PAGE))?;
+            page.iter().filter(|record| record.account.local().is_some()).try_for_each(&mut each)?;
+            after = page.pop().map(|last| last.account);
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Writes a host's accounts, and calls `done` after each.
+    pub fn host(&self, out: &mut dyn Write, domain: &str, done: &dyn Fn()) -> Result<()> {
+        let host = Element::new(PIE, "host").with("jid", domain);
+        within(out, host, PIE, |out| self.for_each(domain, |record| self.user(out, &record.account).map(|()| done())))
+    }
+
+    /// Writes a host's persistent rooms, groups and pubsub nodes.
+    pub fn services(&self, out: &mut dyn Write, domain: &str, host: &Host) -> Result<()> {
+        let mut services = Vec::from_iter(host.rooms.iter().map(|subdomain| ("room", subdomain.as_str())));
+        services.sort_unstable();
+        services.extend([("group", vesta_modules::groups::SUBDOMAIN), ("node", &host.pubsub)]);
+        within(out, Element::new(OWN, "services").with("jid", domain), PIE, |out| {
+            services.into_iter().try_for_each(|(kind, subdomain)| {
+                let head = Element::new(OWN, "entity").with("kind", kind).with("service", subdomain);
+                self.for_each(&format!("{subdomain}.{domain}"), |record| self.entity(out, head.clone(), record))
+            })
+        })
+    }
+
+    fn query(&self, sql: &'static str, owner: &BareJid) -> Result<Vec<Record>> {
+        Ok(self.runtime.block_on(self.store.query(sql, &[owner.as_str().into()]))?)
+    }
+
+    fn properties(&self, owner: &BareJid) -> Result<Option<Element>> {
+        let row = self.query("SELECT properties FROM account_properties WHERE account = $1", owner)?.pop();
+        row.map(|row| Ok(Element::new(OWN, "properties").with_text(row.text("properties")?))).transpose()
+    }
+
+    fn entity(
+        &self,
+        out: &mut dyn Write,
+        head: Element,
+        AccountRecord { account, created_at }: &AccountRecord,
+    ) -> Result<()> {
+        let data = self.runtime.block_on(self.store.all_data(account))?;
+        if data.iter().any(|(key, _)| key == UNTIL_EMPTY) {
+            return Ok(());
+        }
+        within(out, head.with_optional("name", account.local()).with("created", created_at.0.to_string()), OWN, |out| {
+            for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED) {
+                line(out, &with_value(Element::new(OWN, "value").with("key", key), value), OWN)?;
+            }
+            self.properties(account)?.map_or(Ok(()), |properties| line(out, &properties, OWN))?;
+            for row in self.query("SELECT collection, key, place, value FROM collection_items WHERE account = $1 ORDER BY collection, place", account)? {
+                let item = Element::new(OWN, "item").with("collection", row.text("collection")?).with("key", row.text("key")?);
+                line(out, &with_value(item.with("position", row.number("place")?.to_string()), &row.bytes("value")?), OWN)?;
+            }
+            self.messages(out, account, View::Archived, OWN)
+        })
+    }
+
+    fn user(&self, out: &mut dyn Write, account: &BareJid) -> Result<()> {
+        let mut elements = self.state(account)?;
+        let mut roster = self.runtime.block_on(self.store.roster(account))?.items;
+        roster.sort_by(|one, other| one.contact.cmp(&other.contact));
+        if !roster.is_empty() {
+            elements.push(
+                Element::new(ns::ROSTER, "query")
+                    .with_children(roster.iter().filter(|item| item.listed).map(roster_item)),
+            );
+        }
+        for request in roster.iter().filter_map(|item| item.pending_in.as_ref()) {
+            elements.push(parse(account, request)?);
+        }
+        for (key, value) in self.runtime.block_on(self.store.all_data(account))? {
+            match key.as_str() {
+                stored::VCARD | stored::PRIVATE => elements.push(parse(account, &value)?),
+                stored::BLOCK_LIST => elements.push(privacy_list(&String::from_utf8_lossy(&value))),
+                DEVICES if self.dialect == Dialect::Personal => elements.push(without_tokens(&parse(account, &value)?)),
+                DEVICES | UNFINISHED => {}
+                key if key.split(':').next() == Some("pubsub") => {}
+                key => elements.push(with_value(Element::new(OWN, "value").with("key", key), &value)),
+            }
+        }
+        let personal = self.runtime.block_on(stored::read_nodes(self.store, account))?;
+        elements.extend((!personal.is_empty()).then(|| nodes::write(personal)).into_iter().flatten());
+        within(out, Element::new(PIE, "user").with_optional("name", account.local()), PIE, |out| {
+            elements.iter().try_for_each(|element| line(out, element, PIE))?;
+            [View::Waiting, View::Archived].into_iter().try_for_each(|view| self.messages(out, account, view, PIE))
+        })
+    }
+
+    /// The credentials and `<account/>`. A locked account's credentials are inside that, so that other servers do not unlock it.
+    fn state(&self, account: &BareJid) -> Result<Vec<Element>> {
+        let sql = "SELECT a.created_at, l.account AS locked, r.role, r.domain, COALESCE(s.seen_at, 0) AS seen_at FROM accounts a \
+                   LEFT JOIN account_locks l ON l.account = a.account LEFT JOIN admin_roles r ON r.account = a.account AND r.source = '' \
+                   LEFT JOIN account_activity s ON s.account = a.account WHERE a.account = $1";
+        let row =
+            self.query(sql, account)?.pop().ok_or_else(|| Error::Input(format!("there is no account {account}")))?;
+        let is_locked = row.optional("locked")?.is_some();
+        let state = Element::new(OWN, "account")
+            .with("created", row.number("created_at")?.to_string())
+            .with_optional("seen", Some(row.number("seen_at")?).filter(|time| *time > 0).map(|time| time.to_string()))
+            .with_optional("locked", is_locked.then_some("true"))
+            .with_optional("role", row.optional("role")?)
+            .with_optional("role-domain", row.optional("domain")?.filter(|domain| !domain.is_empty()))
+            .with_children(self.properties(account)?);
+        let credentials = if self.dialect == Dialect::Personal { Vec::new() } else { self.credentials(account)? };
+        Ok(if is_locked {
+            vec![state.with_children(credentials)]
+        } else {
+            credentials.into_iter().chain([state]).collect()
+        })
+    }
+
+    /// SHA-1 comes first, because ejabberd reads only the first.
+    fn credentials(&self, account: &BareJid) -> Result<Vec<Element>> {
+        let sql = "SELECT salt, iterations, stored_key, server_key, COALESCE(alternative_keys, substr(salt, 1, 0)) AS alternatives \
+                   FROM credentials WHERE account = $1 ORDER BY hash";
+        let element = |row: &Record| {
+            let (stored_key, server_key) = (row.bytes("stored_key")?, row.bytes("server_key")?);
+            let hash =
+                [Hash::Sha1, Hash::Sha256, Hash::Sha512].into_iter().find(|hash| hash.output_len() == stored_key.len());
+            let hash = hash.ok_or_else(|| StoreError::Broken(format!("a verifier of {account} is corrupt")))?;
+            let keys = |(stored, server): (&[u8], &[u8])| Keys {
+                stored_key: Secret::new(stored),
+                server_key: Secret::new(server),
+            };
+            let verifier = Verifier {
+                salt: row.bytes("salt")?,
+                iterations: row.number("iterations")? as u32,
+                stored_key: Secret::new(stored_key),
+                server_key: Secret::new(server_key),
+                alternatives: row
+                    .bytes("alternatives")?
+                    .chunks_exact(2 * hash.output_len())
+                    .map(|it| keys(it.split_at(hash.output_len())))
+                    .collect(),
+            };
+            Ok(credentials::write(hash, &verifier, self.dialect == Dialect::Ejabberd23))
+        };
+        self.query(sql, account)?.iter().map(element).collect()
+    }
+
+    fn messages(&self, out: &mut dyn Write, owner: &BareJid, view: View, outer: &str) -> Result<()> {
+        let mut query =
+            LogQuery { view, peer: None, after: None, before: None, ids: None, limit: PAGE, backwards: false };
+        let mut page = self.runtime.block_on(self.store.log_page(owner, &query))?;
+        if page.is_empty() {
+            return Ok(());
+        }
+        let list = if view == View::Waiting {
+            Element::new(PIE, "offline-messages")
+        } else {
+            Element::new(ARCHIVE, "archive")
+        };
+        within(out, list, outer, |out| {
+            while let Some(last) = page.last() {
+                query.after = Some(last.id);
+                for message in &page {
+                    line(
+                        out,
+                        &if view == View::Waiting { offline(owner, message)? } else { Self::archived(owner, message)? },
+                        "",
+                    )?;
+                }
+                page = if page.len() < PAGE as usize {
+                    Vec::new()
+                } else {
+                    self.runtime.block_on(self.store.log_page(owner, &query))?
+                };
+            }
+            Ok(())
+        })
+    }
+
+    /// A message as a result of XEP-0313.
+    pub(crate) fn archived(owner: &BareJid, message: &LoggedMessage) -> Result<Element> {
+        let delay =
+            Element::new(ns::DELAY, "delay").with("stamp", DateTime::from_unix_ms(message.id.at().0).to_string());
+        let forwarded =
+            Element::new(ns::FORWARD, "forwarded").with_child(delay).with_child(parse(owner, &message.stanza)?);
+        Ok(Element::new(ns::ARCHIVE, "result").with("id", message.id.to_string()).with_child(forwarded))
+    }
+}
+
+fn offline(owner: &BareJid, message: &LoggedMessage) -> Result<Element> {
+    let corrupt = |error| StoreError::Broken(format!("a stored message of {owner} is corrupt: {error}"));
+    let mut stanza = Envelope::read_alone(&message.stanza).map_err(corrupt)?;
+    if message.archived {
+        stanza.append(
+            &Element::new(ns::STANZA_ID, "stanza-id").with("by", owner.as_str()).with("id", message.id.to_string()),
+        );
+    }
+    message.id.stamp(&mut stanza, owner, None);
+    parse(owner, &xml::serialize(&stanza))
+}
+
+fn roster_item(item: &RosterItem) -> Element {
+    let subscription = match item.subscription {
+        Subscription::None => "none",
+        Subscription::To => "to",
+        Subscription::From => "from",
+        Subscription::Both => "both",
+    };
+    Element::new(ns::ROSTER, "item")
+        .with("jid", item.contact.as_str())
+        .with_optional("name", item.name.as_ref())
+        .with("subscription", subscription)
+        .with_optional("ask", item.pending_out.then_some("subscribe"))
+        .with_optional("approved", item.approved.then_some("true"))
+        .with_children(item.groups.iter().map(|group| Element::new(ns::ROSTER, "group").with_text(group)))
+}
+
+/// The block list as the default privacy list (XEP-0191 §5).
+fn privacy_list(jids: &str) -> Element {
+    let item = |(order, jid): (usize, &str)| {
+        Element::new(PRIVACY, "item")
+            .with("type", "jid")
+            .with("value", jid)
+            .with("action", "deny")
+            .with("order", order.to_string())
+    };
+    let named = |element| Element::new(PRIVACY, element).with("name", "blocked");
+    Element::new(PRIVACY, "query")
+        .with_child(named("default"))
+        .with_child(named("list").with_children(jids.lines().enumerate().map(item)))
+}
+
+fn without_tokens(devices: &Element) -> Element {
+    let device = |it: &Element| {
+        it.attributes().fold(Element::new(OWN, "client"), |copy, (_, name, value)| copy.with(name, value))
+    };
+    Element::new(OWN, "clients").with_children(devices.children().map(device))
+}

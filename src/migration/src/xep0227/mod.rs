@@ -1,0 +1,30 @@
+//! XEP-0227: Portable Import/Export Format (version 1.1).
+//!
+//! The format covers accounts only. Vesta adds these elements in the namespace [`OWN`], where ejabberd and Prosody ignore them:
+//!
+//! | element | in | content |
+//! |---|---|---|
+//! | `<account/>` | `<user/>` | the time of creation, the lock, the role, the properties, and a locked account's credentials |
+//! | `<value/>` | `<user/>`, `<entity/>` | a module's value, as stored |
+//! | `<alternative/>` | `<scram-credentials/>` | the keys of another form of the password |
+//! | `<services/>` | `<server-data/>` | a host's rooms, groups and pubsub nodes, each an `<entity/>` |
+//! | `<item/>` | `<entity/>` | an item of a collection, as stored |
+
+mod credentials;
+mod export;
+mod import;
+mod nodes;
+mod reader;
+mod user;
+mod vcard4;
+
+pub(crate) use credentials::verifier;
+pub use export::{Dialect, Exporter};
+pub use import::import;
+pub(crate) use reader::read_document;
+
+const PIE: &str = "urn:xmpp:pie:0";
+const ARCHIVE: &str = "urn:xmpp:pie:0#mam";
+const PRIVACY: &str = "jabber:iq:privacy";
+/// The namespace of Vesta's additions.
+pub const OWN: &str = "urn:vesta:pie:0";

@@ -1,0 +1,90 @@
+//! Personal nodes (§4.2.8): their configuration in one `<pubsub/>`, and their items in another.
+
+use std::collections::BTreeMap;
+
+use vesta_engine::Timestamp;
+use vesta_modules::stored::{Item, WholeNode};
+use vesta_xmpp::payload::data_form::Form;
+use vesta_xmpp::{BareJid, Element, ns};
+
+use super::OWN;
+use crate::Report;
+use crate::xml::{self, Reason};
+
+fn with_time(mut element: Element, time: Timestamp) -> Element {
+    element.set_namespaced(OWN, "time", &time.0.to_string());
+    element
+}
+
+fn time_of(element: &Element) -> Option<Timestamp> {
+    element.attribute_namespaced(OWN, "time")?.parse().ok().map(Timestamp)
+}
+
+pub(super) fn write(nodes: Vec<WholeNode>) -> [Element; 2] {
+    let (mut owner, mut items) = (Element::new(ns::PUBSUB_OWNER, "pubsub"), Element::new(ns::PUBSUB, "pubsub"));
+    for node in nodes {
+        let part = |name| Element::new(ns::PUBSUB_OWNER, name).with("node", &node.name);
+        let member =
+            |name, jid: &str, state: &str| Element::new(ns::PUBSUB_OWNER, name).with("jid", jid).with(name, state);
+        let affiliations = node.affiliations.iter().map(|(jid, name)| member("affiliation", jid.as_str(), name));
+        let subscriptions = node.subscriptions.iter().map(|(jid, is_pending)| {
+            member("subscription", jid.as_str(), if *is_pending { "pending" } else { "subscribed" })
+        });
+        let lists =
+            [part("affiliations").with_children(affiliations), part("subscriptions").with_children(subscriptions)];
+        owner.push(with_time(part("configure"), node.created).with_child(node.options.to_element()));
+        lists.into_iter().filter(|list| !list.nodes().is_empty()).for_each(|list| owner.push(list));
+        let item = |it: Item| {
+            with_time(Element::new(ns::PUBSUB, "item").with("id", it.id).with("publisher", it.publisher), it.published)
+                .with_children(it.payload)
+        };
+        items.push(
+            Element::new(ns::PUBSUB, "items").with("node", &node.name).with_children(node.items.into_iter().map(item)),
+        );
+    }
+    [owner, items]
+}
+
+/// Adds the content of one of the two elements to `nodes`.
+pub(super) fn read(
+    pubsub: &Element,
+    account: &BareJid,
+    now: Timestamp,
+    nodes: &mut BTreeMap<String, WholeNode>,
+    report: &mut Report,
+) {
+    for part in pubsub.children() {
+        let Some(name) = part.attribute("node").filter(|name| !name.is_empty() && xml::clean(name) == *name) else {
+            report.skipped("PEP nodes", account, "the node's name is missing or invalid");
+            continue;
+        };
+        let node = nodes.entry(name.into()).or_insert_with(|| WholeNode::new(name, account.clone(), now));
+        node.created = time_of(part).unwrap_or(node.created);
+        for child in part.children() {
+            if let Err(reason) = add(node, child, now) {
+                report.skipped("parts of PEP nodes", format_args!("{account} {name} <{}>", child.name()), reason);
+            }
+        }
+    }
+}
+
+fn add(node: &mut WholeNode, element: &Element, now: Timestamp) -> Result<(), Reason> {
+    xml::check(element)?;
+    let text = |name| element.attribute(name).unwrap_or_default();
+    match element.name() {
+        "x" => node.options = Form::parse(element).map_err(|error| error.to_string())?,
+        "affiliation" => node.affiliations.push((xml::jid(text("jid"))?.to_bare(), text("affiliation").into())),
+        "subscription" if text("subscription") == "none" => {}
+        "subscription" => node.subscriptions.push((xml::jid(text("jid"))?, text("subscription") == "pending")),
+        "item" if text("id").is_empty() => return Err("the item has no id".into()),
+        "item" => node.items.push(Item {
+            id: text("id").into(),
+            payload: element.children().next().cloned(),
+            publisher: xml::jid(text("publisher"))
+                .map_or_else(|_| node.creator.to_string(), |jid| jid.bare_str().into()),
+            published: time_of(element).unwrap_or(now),
+        }),
+        _ => return Err("unknown element".into()),
+    }
+    Ok(())
+}

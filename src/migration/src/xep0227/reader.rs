@@ -1,0 +1,172 @@
+//! Reads a large XML document one element at a time.
+
+use std::fs::File;
+use std::io::{BufRead, BufReader, Read, Take};
+use std::path::{Path, PathBuf};
+
+use quick_xml::events::Event;
+use vesta_engine::Timestamp;
+use vesta_xmpp::Element;
+use vesta_xmpp::element::DEPTH_MAX;
+
+use crate::{Error, Result, unreadable};
+
+/// The largest element that is read as a whole, such as a roster.
+const ELEMENT_BYTES_MAX: u64 = 48 << 20;
+
+/// An open element.
+struct Open {
+    /// Its start tag as written.
+    start: String,
+    name: String,
+}
+
+pub(super) struct Reader {
+    path: PathBuf,
+    /// When the file was written, as the time of what has none.
+    pub(super) modified: Timestamp,
+    xml: quick_xml::Reader<Take<BufReader<File>>>,
+    buffer: Vec<u8>,
+    open: Vec<Open>,
+    /// The namespace declarations in each open element, as a start tag.
+    scopes: Vec<String>,
+    reported: u64,
+}
+
+impl Reader {
+    pub(super) fn open(path: &Path) -> Result<Self> {
+        let failed = |error| unreadable(path, error);
+        let file = File::open(path).map_err(failed)?;
+        let modified = file.metadata().and_then(|it| it.modified()).map_err(failed)?;
+        let modified =
+            Timestamp(modified.duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64));
+        let mut input = BufReader::with_capacity(1 << 16, file);
+        if matches!(input.fill_buf().map_err(failed)?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
+            return Err(unreadable(path, "the file is UTF-16; save it as UTF-8"));
+        }
+        let mut xml = quick_xml::Reader::from_reader(input.take(ELEMENT_BYTES_MAX));
+        xml.config_mut().expand_empty_elements = true;
+        Ok(Self {
+            path: path.into(),
+            modified,
+            xml,
+            buffer: Vec::new(),
+            open: Vec::new(),
+            scopes: Vec::new(),
+            reported: 0,
+        })
+    }
+
+    pub(super) fn error(&self, reason: impl std::fmt::Display) -> Error {
+        let position = self.xml.buffer_position();
+        let before = File::open(&self.path).map(|file| BufReader::new(file).take(position));
+        let line =
+            before.map_or(0, |it| it.bytes().map_while(std::io::Result::ok).filter(|byte| *byte == b'\n').count()) + 1;
+        unreadable(&self.path, format_args!("line {line}, byte {position}: {reason}"))
+    }
+
+    /// The bytes that were read since the last call.
+    pub(super) fn progress(&mut self) -> u64 {
+        self.xml.buffer_position() - std::mem::replace(&mut self.reported, self.xml.buffer_position())
+    }
+
+    /// Reads one event, and appends it to `copy`. Returns by how much the depth has changed, or `None` at the end of the file.
+    fn step(&mut self, copy: &mut String) -> Result<Option<isize>> {
+        self.buffer.clear();
+        let outcome = match self.xml.read_event_into(&mut self.buffer) {
+            Ok(Event::Start(_)) if self.open.len() + 2 >= DEPTH_MAX => {
+                Err(format!("elements are nested more than {} deep", DEPTH_MAX - 2))
+            }
+            Ok(Event::Start(tag)) => {
+                copy.extend(["<", &tag, ">"]);
+                self.open.push(Open { start: String::from(&*tag), name: tag.name().into_inner().into() });
+                Ok(Some(1))
+            }
+            Ok(Event::End(tag)) => {
+                copy.extend(["</", &tag, ">"]);
+                self.open.pop();
+                Ok(Some(-1))
+            }
+            Ok(Event::DocType(_)) => Err("a document type declaration (DTD) is not allowed".into()),
+            Ok(Event::Eof) if self.open.is_empty() => Ok(None),
+            Ok(Event::Eof) => Err("the file ends inside an element".into()),
+            Ok(event) => {
+                match &event {
+                    Event::Text(text) => copy.push_str(text),
+                    Event::CData(text) => copy.extend(["<![CDATA[", text, "]]>"]),
+                    Event::GeneralRef(name) => copy.extend(["&", name, ";"]),
+                    _ => {}
+                }
+                Ok(Some(0))
+            }
+            Err(error) => Err(format!("invalid XML: {error}")),
+        };
+        match outcome {
+            _ if self.xml.get_ref().limit() == 0 => Err(self.error("an element is larger than 48 MiB")),
+            outcome => outcome.map_err(|reason| self.error(reason)),
+        }
+    }
+
+    /// Enters the next child of the current element, and returns it without content. `None`: the current element has ended.
+    pub(super) fn enter(&mut self) -> Result<Option<Element>> {
+        loop {
+            self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
+            self.scopes.truncate(self.open.len());
+            match self.step(&mut String::new())? {
+                Some(0) => {}
+                Some(1) => break,
+                _ => return Ok(None),
+            }
+        }
+        let Some(Open { start, name }) = self.open.last() else { return Ok(None) };
+        let head = self
+            .parse(&format!("<{start}/>"), self.scopes.len())
+            .map_err(|reason| self.error(format_args!("<{name}>: {reason}")));
+        let tag = quick_xml::events::BytesStart::from_content(start.as_str(), name.len());
+        let declarations = tag.attributes().flatten().filter(|it| it.key.as_namespace_binding().is_some());
+        let declarations = String::from_iter(
+            declarations.map(|it| format!(" {}='{}'", it.key.into_inner(), it.value.replace('\'', "&apos;"))),
+        );
+        self.scopes.push(if declarations.is_empty() { declarations } else { format!("<w{declarations}>") });
+        head.map(Some)
+    }
+
+    /// Reads the rest of the element that was just entered. The inner error concerns only this element.
+    pub(super) fn whole(&mut self) -> Result<std::result::Result<Element, String>> {
+        let (mut text, mut depth) = (self.open.last().map(|it| format!("<{}>", it.start)).unwrap_or_default(), 1);
+        while depth > 0 {
+            depth += self.step(&mut text)?.unwrap_or(-1);
+        }
+        Ok(self.parse(&text, self.open.len()))
+    }
+
+    /// Passes over the rest of the element that was just entered.
+    pub(super) fn skip(&mut self) -> Result<()> {
+        let mut depth = 1;
+        while depth > 0 {
+            self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
+            depth += self.step(&mut String::new())?.unwrap_or(-1);
+        }
+        Ok(())
+    }
+
+    /// Parses an element within the namespace declarations of its `ancestors`.
+    fn parse(&self, text: &str, ancestors: usize) -> std::result::Result<Element, String> {
+        let scopes = Vec::from_iter(self.scopes[..ancestors].iter().map(String::as_str).filter(|it| !it.is_empty()));
+        let wrapped = [&scopes.concat(), text, &"</w>".repeat(scopes.len())].concat();
+        let root = Element::parse(wrapped.as_bytes()).map_err(|error| format!("invalid XML: {error}"))?;
+        let unwrap = |mut wrapper: Element, _: &&str| {
+            let (namespace, name) =
+                wrapper.children().next().map(|it| (it.namespace().to_owned(), it.name().to_owned()))?;
+            wrapper.take_child(&namespace, &name)
+        };
+        scopes.iter().try_fold(root, unwrap).ok_or_else(|| "invalid XML".into())
+    }
+}
+
+/// Reads a small XML file, which may have a declaration and comments.
+pub(crate) fn read_document(path: &Path) -> Result<Element> {
+    let mut reader = Reader::open(path)?;
+    reader.enter()?.ok_or_else(|| unreadable(path, "not an XML file"))?;
+    reader.whole()?.map_err(|reason| unreadable(path, reason))
+}

@@ -1,0 +1,58 @@
+//! Prosody keeps only a vCard4 (XEP-0292), from which it answers requests for vcard-temp. The import makes that vCard once.
+
+use vesta_xmpp::{Element, ns};
+
+pub(super) const NODE: &str = "urn:xmpp:vcard4";
+
+/// Each property with its element in vcard-temp, and the child there that has the value. An empty child is the element itself.
+const PROPERTIES: [(&str, &str, &str); 11] = [
+    ("fn", "FN", ""),
+    ("nickname", "NICKNAME", ""),
+    ("bday", "BDAY", ""),
+    ("url", "URL", ""),
+    ("title", "TITLE", ""),
+    ("role", "ROLE", ""),
+    ("note", "DESC", ""),
+    ("tz", "TZ", ""),
+    ("email", "EMAIL", "USERID"),
+    ("tel", "TEL", "NUMBER"),
+    ("org", "ORG", "ORGNAME"),
+];
+/// The parts of `n` and `adr`.
+const PARTS: [(&str, &str); 12] = [
+    ("surname", "FAMILY"),
+    ("given", "GIVEN"),
+    ("additional", "MIDDLE"),
+    ("prefix", "PREFIX"),
+    ("suffix", "SUFFIX"),
+    ("pobox", "POBOX"),
+    ("ext", "EXTADD"),
+    ("street", "STREET"),
+    ("locality", "LOCALITY"),
+    ("region", "REGION"),
+    ("code", "PCODE"),
+    ("country", "CTRY"),
+];
+
+pub(super) fn to_vcard_temp(card: &Element) -> Element {
+    let field = |name, text: &str| Element::new(ns::VCARD, name).with_text(text);
+    let convert = |property: &Element| {
+        if matches!(property.name(), "n" | "adr") {
+            let part =
+                |part: &Element| Some(field(PARTS.iter().find(|(name, _)| *name == part.name())?.1, &part.text()));
+            return Some(
+                Element::new(ns::VCARD, &property.name().to_uppercase())
+                    .with_children(property.children().filter_map(part)),
+            );
+        }
+        let (_, outer, inner) = PROPERTIES.iter().find(|(name, ..)| *name == property.name())?;
+        let value = property.children().find(|child| child.name() != "parameters")?.text();
+        let value = value.strip_prefix("tel:").filter(|_| *outer == "TEL").unwrap_or(&value);
+        Some(if inner.is_empty() {
+            field(outer, value)
+        } else {
+            Element::new(ns::VCARD, outer).with_child(field(inner, value))
+        })
+    };
+    Element::new(ns::VCARD, "vCard").with_children(card.children().filter_map(convert))
+}

@@ -1,0 +1,99 @@
+//! Checks imported XML. What is stored is later sent to clients as it is, so it must pass the scanner that their input passes.
+
+use vesta_xmpp::element::Node;
+use vesta_xmpp::{Element, Envelope, Jid, ns};
+
+/// The largest stanza, vCard or item.
+const ELEMENT_BYTES_MAX: usize = 1 << 20;
+
+/// Why a part of the input is skipped.
+pub(crate) type Reason = String;
+
+pub(crate) fn jid(text: &str) -> Result<Jid, Reason> {
+    Jid::parse(text.trim()).map_err(|error| format!("invalid address: {error}"))
+}
+
+/// Replaces the characters that XML or PostgreSQL cannot hold.
+pub(crate) fn clean(text: &str) -> String {
+    text.replace(
+        |it: char| (it < ' ' && !matches!(it, '\t' | '\n' | '\r')) || matches!(it, '\u{fffe}' | '\u{ffff}'),
+        "\u{fffd}",
+    )
+}
+
+fn scan(bytes: &[u8]) -> Result<Envelope, Reason> {
+    if bytes.len() > ELEMENT_BYTES_MAX {
+        return Err("larger than 1 MiB".into());
+    }
+    Envelope::read_alone(bytes).map_err(|error| format!("invalid XML: {error}"))
+}
+
+/// Checks an element that will be a stanza's payload.
+pub(crate) fn check(element: &Element) -> Result<(), Reason> {
+    let mut bytes = Vec::from(b"<message xmlns='jabber:client'><event><items><item>");
+    element.write(&mut bytes, ns::CLIENT);
+    bytes.extend_from_slice(b"</item></items></event></message>");
+    scan(&bytes).map(drop)
+}
+
+/// Parses and checks a payload.
+pub(crate) fn payload(text: &str) -> Result<Element, Reason> {
+    let element = Element::parse(text.trim().as_bytes()).map_err(|error| format!("invalid XML: {error}"))?;
+    check(&element).map(|()| element)
+}
+
+/// Parses a stanza, whose namespace may be missing or that of servers.
+pub(crate) fn parse_stanza(text: &str) -> Result<Envelope, Reason> {
+    scan(text.as_bytes()).or_else(|reason| stanza(&Element::parse(text.as_bytes()).map_err(|_| reason)?))
+}
+
+/// A stanza in any namespace as a client's.
+pub(crate) fn stanza(element: &Element) -> Result<Envelope, Reason> {
+    match element.namespace() {
+        ns::CLIENT => scan(&element.to_bytes("")),
+        other => scan(&moved(element, other).to_bytes("")),
+    }
+}
+
+fn moved(element: &Element, from: &str) -> Element {
+    if element.namespace() != from {
+        return element.clone();
+    }
+    let mut copy = Element::new(ns::CLIENT, element.name());
+    element.attributes().for_each(|(namespace, name, value)| copy.set_namespaced(namespace, name, value));
+    element.nodes().iter().fold(copy, |copy, node| match node {
+        Node::Element(child) => copy.with_child(moved(child, from)),
+        Node::Text(text) => copy.with_text(text),
+    })
+}
+
+pub(crate) fn serialize(stanza: &Envelope) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    stanza.write_alone(&mut bytes);
+    bytes
+}
+
+/// Sets a vCard's name and email address. Those that it has stay, unless `replaces` is set.
+pub(crate) fn with_profile(mut card: Element, name: Option<&str>, email: Option<&str>, replaces: bool) -> Element {
+    let text = |name, value: &str| Element::new(ns::VCARD, name).with_text(value);
+    let email = email.map(|it| {
+        Element::new(ns::VCARD, "EMAIL").with_child(Element::new(ns::VCARD, "INTERNET")).with_child(text("USERID", it))
+    });
+    let is_filled = |field: &Element| !field.child(ns::VCARD, "USERID").unwrap_or(field).text().trim().is_empty();
+    for field in name.map(|name| text("FN", name)).into_iter().chain(email) {
+        if replaces || !card.children().any(|it| it.name() == field.name() && is_filled(it)) {
+            card.take_child(ns::VCARD, field.name());
+            card.push(field);
+        }
+    }
+    card
+}
+
+/// The addresses that a privacy list (XEP-0016) denies, and whether it has other rules that deny something.
+pub(crate) fn denied(list: &Element) -> (std::collections::BTreeSet<String>, bool) {
+    let rules = Vec::from_iter(list.children().filter(|item| item.attribute("action") == Some("deny")));
+    let address =
+        |item: &&Element| jid(item.attribute("value").filter(|_| item.attribute("type") == Some("jid"))?).ok();
+    let has_others = rules.iter().any(|item| address(item).is_none() || item.children().next().is_some());
+    (rules.iter().filter_map(address).map(|jid| jid.to_string()).collect(), has_others)
+}

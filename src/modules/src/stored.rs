@@ -1,0 +1,107 @@
+//! The modules' data in its stored form, for imports and exports that bypass the running server.
+
+use std::collections::BTreeSet;
+
+use vesta_engine::store::Change;
+use vesta_engine::{Store, StoreError, Timestamp};
+use vesta_xmpp::{BareJid, Element, ns};
+
+use crate::entity::{address, hashed};
+pub use crate::xep0060_pubsub::Item;
+pub use crate::xep0060_pubsub::stored::{WholeNode, read_nodes};
+use crate::xep0060_pubsub::{Limits, Profile, stored as nodes};
+use crate::xep0163_pep::Conversions;
+use crate::xep0363_upload::{self, records};
+use crate::xep0402_bookmarks::{LEGACY, NATIVE};
+use crate::{xep0012_last_activity, xep0049_private, xep0054_vcard, xep0191_blocking};
+
+/// The key of the `<vCard/>`.
+pub const VCARD: &str = xep0054_vcard::KEY;
+/// The key of the private XML's `<query/>`.
+pub const PRIVATE: &str = xep0049_private::KEY;
+/// The key of the block list, which has one JID per line.
+pub const BLOCK_LIST: &str = xep0191_blocking::KEY;
+
+/// Stores a vCard or the private XML.
+pub fn element(key: &str, element: &Element) -> Change {
+    Change::DataPut { key: key.into(), value: element.to_bytes(ns::CLIENT) }
+}
+
+/// Stores a block list.
+pub fn block_list(jids: &BTreeSet<String>) -> Change {
+    Change::DataPut { key: BLOCK_LIST.into(), value: String::from_iter(jids.iter().flat_map(|jid| [jid, "\n"])).into() }
+}
+
+/// Stores the time of the last logout.
+pub fn last_activity(at: Timestamp) -> Change {
+    Change::DataPut { key: xep0012_last_activity::KEY.into(), value: at.0.to_string().into() }
+}
+
+/// Stores an account's personal nodes, with their bookmarks in both forms. Also returns the nodes that had an invalid option.
+///
+/// An account without nodes needs no call: the server converts its private XML and vCard at their first use.
+pub fn personal_nodes(
+    account: &BareJid,
+    mut nodes: Vec<WholeNode>,
+    private: Option<&Element>,
+) -> (Vec<Change>, Vec<String>) {
+    let mut conversions = Conversions::default();
+    crate::xep0402_bookmarks::extend(&mut conversions);
+    let items = |name: &str| nodes.iter().find(|node| node.name == name).map_or(&[][..], |node| &node.items);
+    let in_pep = items(LEGACY).last().and_then(|item| item.payload.clone());
+    let in_pep = in_pep.map(|storage| Element::new(ns::PRIVATE, "query").with_child(storage));
+    let (source, has_legacy) = (in_pep.as_ref().or(private).filter(|_| items(NATIVE).is_empty()), in_pep.is_some());
+    let created = nodes.iter().map(|node| node.created).max().unwrap_or_default();
+    let publications = conversions.imports.iter().flat_map(|import| source.map(import.convert).unwrap_or_default());
+    for publication in publications.filter(|it| it.node != LEGACY || !has_legacy) {
+        if nodes.iter().all(|node| node.name != publication.node) {
+            nodes.push(WholeNode::new(publication.node, account.clone(), created));
+        }
+        let item = Item {
+            id: publication.id,
+            payload: Some(publication.payload),
+            publisher: account.to_string(),
+            published: created,
+        };
+        nodes.iter_mut().filter(|node| node.name == publication.node).for_each(|node| node.items.push(item.clone()));
+    }
+    let Conversions { presets, .. } = conversions;
+    nodes::changes(
+        &Profile { limits: Limits::default(), is_personal: true, administrators: Vec::new(), presets },
+        account,
+        nodes,
+    )
+}
+
+/// Stores a node of a pubsub service in its entity. Also returns whether it had an invalid option.
+pub fn service_node(entity: &BareJid, node: WholeNode) -> (Vec<Change>, bool) {
+    let profile =
+        Profile { limits: Limits::default(), is_personal: false, administrators: Vec::new(), presets: Vec::new() };
+    let (changes, invalid) = nodes::changes(&profile, entity, vec![node]);
+    (changes, !invalid.is_empty())
+}
+
+/// A file that an account has uploaded.
+#[derive(Clone, Debug)]
+pub struct Upload {
+    /// The segments of its object's name in the file storage.
+    pub object: [String; 3],
+    /// The name that the user gave it.
+    pub name: String,
+    /// Its size in bytes.
+    pub size: u64,
+}
+
+/// An account's uploaded files.
+///
+/// # Errors
+/// The store's.
+pub async fn uploads(store: &dyn Store, account: &BareJid) -> Result<Vec<Upload>, StoreError> {
+    let (owner, mut files) = (hashed(account.as_str()), Vec::new());
+    let Some(entity) = address(Some(&owner), xep0363_upload::SUBDOMAIN, account.domain()) else { return Ok(files) };
+    for (_, value) in store.data_with_prefix(&entity, records::PREFIX).await? {
+        let records::Record { id, name, size, is_stored, .. } = records::Record::parse(&value)?;
+        files.extend(is_stored.then(|| Upload { object: [account.domain().into(), owner.clone(), id], name, size }));
+    }
+    Ok(files)
+}

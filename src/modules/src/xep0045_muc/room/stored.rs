@@ -1,0 +1,95 @@
+//! A persistent room in its stored form, for imports.
+
+use bytes::Bytes;
+use vesta_engine::Timestamp;
+use vesta_engine::store::Change;
+use vesta_xmpp::hash::digest128;
+use vesta_xmpp::payload::data_form::Form;
+use vesta_xmpp::payload::muc::user::User;
+use vesta_xmpp::payload::muc::{Affiliation, Item};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid};
+
+use super::history::stamped;
+use super::records::{SUBJECT, room_record};
+use super::talk::without_user;
+use super::telling::occupant_id;
+use super::{Affiliate, DIRECTORY, Listing, ROOM, RoomConfig, person_key};
+
+pub(super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
+    format!("{:032x}", digest128(&[secret.as_bytes(), account.as_str().as_bytes()]))
+}
+
+/// An account's occupant id (XEP-0421) in the room whose value `room` is given.
+pub fn occupant_id_in(room: &[u8], account: &BareJid) -> Option<String> {
+    Some(occupant_id_of(Element::parse(room).ok()?.attribute("secret")?, account))
+}
+
+/// An affiliation.
+#[derive(Clone, Debug)]
+pub struct Person {
+    /// An account, or a banned domain.
+    pub jid: BareJid,
+    /// The affiliation.
+    pub affiliation: Affiliation,
+    /// The reserved nickname.
+    pub nick: Option<String>,
+}
+
+impl Person {
+    /// Stores it in a room.
+    pub fn change(self) -> Change {
+        let affiliate = Affiliate { affiliation: self.affiliation, nick: self.nick, ..Affiliate::default() };
+        Change::DataPut { key: person_key(&self.jid), value: affiliate.to_bytes() }
+    }
+}
+
+/// A room that is being imported.
+#[derive(Debug)]
+pub struct StoredRoom {
+    /// Its address.
+    pub jid: BareJid,
+    config: RoomConfig,
+    secret: String,
+}
+
+impl StoredRoom {
+    /// From a submitted configuration form. The secret must be unpredictable.
+    ///
+    /// # Errors
+    /// Which field of the form is invalid.
+    pub fn new(jid: BareJid, form: &Form, secret: String) -> Result<Self, String> {
+        let config = RoomConfig::default().changed_by(form).map_err(|error| error.to_string())?;
+        Ok(Self { jid, config: RoomConfig { is_persistent: true, ..config }, secret })
+    }
+
+    /// Stores its configuration.
+    pub fn changes(&self) -> impl Iterator<Item = Change> {
+        let listing = Listing { name: self.config.name.clone(), until_after: None };
+        let room = Change::DataPut { key: ROOM.into(), value: room_record(&self.secret, &self.config).to_bytes("") };
+        let listed =
+            self.config.is_public.then(|| Change::DataPut { key: DIRECTORY.into(), value: listing.to_bytes() });
+        std::iter::once(room).chain(listed)
+    }
+
+    /// A message as the room archives it. `from` is the occupant's address, and `sender` the real one.
+    pub fn message(&self, mut message: Envelope, from: Jid, sender: Option<&BareJid>) -> Option<Envelope> {
+        message.take_out_asserted(|by| by.bare_str() == self.jid.as_str()).ok()?;
+        let mut message = Envelope { to: None, ..without_user(message)?.with_from(from) };
+        if let Some(sender) = sender {
+            message.append(&occupant_id(&occupant_id_of(&self.secret, sender)));
+            if self.config.is_non_anonymous {
+                let item = Item { jid: Some(sender.clone().into()), ..Item::default() };
+                message.append(&User { items: vec![item], ..User::default() }.to_element());
+                message.flags.set(vesta_xmpp::Flags::MUC_USER);
+            }
+        }
+        Some(message)
+    }
+
+    /// Stores a result of [`StoredRoom::message`] as the subject.
+    pub fn subject(&self, message: Envelope, at: Timestamp) -> Option<Change> {
+        let mut value = Vec::new();
+        stamped(&without_user(message)?, &self.jid, at).write_alone(&mut value);
+        Some(Change::DataPut { key: SUBJECT.into(), value: Bytes::from(value) })
+    }
+}

@@ -1,0 +1,129 @@
+//! Whole nodes with their members and items, to and from their stored form.
+
+use std::collections::BTreeMap;
+
+use vesta_engine::store::{ALL_POSITIONS, Change};
+use vesta_engine::{Store, StoreError, Timestamp};
+use vesta_xmpp::payload::data_form::{Form, FormKind};
+use vesta_xmpp::{BareJid, Element, Jid};
+
+use super::access::Affiliation;
+use super::node::{MEMBER, Member, NODES, Node, Subscription, collection, creator_key, member_key};
+use super::{Item, Profile};
+use crate::entity::stored;
+
+/// A node outside the server.
+#[derive(Clone, Debug)]
+pub struct WholeNode {
+    /// Its name.
+    pub name: String,
+    /// Who has created it.
+    pub creator: BareJid,
+    /// When.
+    pub created: Timestamp,
+    /// Its options. Missing and unknown fields get their defaults.
+    pub options: Form,
+    /// Affiliations, by their names in XEP-0060.
+    pub affiliations: Vec<(BareJid, String)>,
+    /// Subscribers, and whether each awaits approval.
+    pub subscriptions: Vec<(Jid, bool)>,
+    /// Its items, oldest first.
+    pub items: Vec<Item>,
+}
+
+impl WholeNode {
+    /// A node with default options and nothing in it.
+    pub fn new(name: &str, creator: BareJid, created: Timestamp) -> Self {
+        let (options, affiliations, subscriptions, items) =
+            (Form::new(FormKind::Submit), Vec::new(), Vec::new(), Vec::new());
+        Self { name: name.into(), creator, created, options, affiliations, subscriptions, items }
+    }
+
+    fn members(&self) -> BTreeMap<BareJid, Member> {
+        let mut members: BTreeMap<_, Member> = BTreeMap::new();
+        for (jid, name) in &self.affiliations {
+            members.entry(jid.clone()).or_default().affiliation = Affiliation::from_name(name).unwrap_or_default();
+        }
+        for (jid, is_pending) in &self.subscriptions {
+            let subscriptions = &mut members.entry(jid.to_bare()).or_default().subscriptions;
+            if subscriptions.iter().all(|other| other.jid != *jid) {
+                subscriptions.push(Subscription::new(jid.clone(), *is_pending));
+            }
+        }
+        members.retain(|_, member| *member != Member::default());
+        members
+    }
+}
+
+/// Stores all nodes of an account or entity. Also returns the names of the nodes that had an invalid option.
+pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>) -> (Vec<Change>, Vec<String>) {
+    let (mut list, mut records, mut changes, mut invalid) =
+        (Element::new("", "nodes"), BTreeMap::new(), Vec::new(), Vec::new());
+    for whole in nodes {
+        let mut options = profile.defaults(&whole.name);
+        for field in &whole.options.fields {
+            match options.changed_by(&Form::new(FormKind::Submit).with(field.clone())) {
+                Ok(changed) => options = changed,
+                Err(_) => invalid.push(whole.name.clone()),
+            }
+        }
+        let mut members = whole.members();
+        members.remove(owner);
+        for (jid, member) in &members {
+            records
+                .entry(jid.clone())
+                .or_insert_with(|| Element::new("", "member"))
+                .push(member.to_element(&whole.name));
+        }
+        if !profile.is_personal {
+            changes.push(Change::DataPut { key: creator_key(&whole.creator), value: Default::default() });
+        }
+        list.push(
+            Node { options, creator: whole.creator, created: whole.created, members, index: None }
+                .to_element(&whole.name),
+        );
+        let mut next = 0;
+        for item in whole.items {
+            let (position, value) = (next.max(item.published.0.saturating_mul(1_000)), item.to_bytes());
+            changes.push(Change::ItemPut { collection: collection(&whole.name), key: item.id, position, value });
+            next = position + 1;
+        }
+    }
+    changes.extend(
+        records.into_iter().map(|(jid, record)| Change::DataPut { key: member_key(&jid), value: record.to_bytes("") }),
+    );
+    changes.push(Change::DataPut { key: NODES.into(), value: list.to_bytes("") });
+    invalid.dedup();
+    (changes, invalid)
+}
+
+/// Reads all nodes of an account or entity, with every option.
+///
+/// # Errors
+/// The store's.
+pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<WholeNode>, StoreError> {
+    let Some(list) = store.data(owner, NODES).await? else { return Ok(Vec::new()) };
+    let mut nodes = BTreeMap::new();
+    for element in stored(&list)?.children() {
+        let (name, node) = Node::parse(element)?;
+        let items = store.items(owner, &collection(&name), ALL_POSITIONS, u32::MAX).await?;
+        let items = items.into_iter().map(Item::parse).collect::<Result<_, _>>()?;
+        let mut options = node.options.to_form(FormKind::Submit);
+        options.fields.retain(|field| !field.values.is_empty());
+        options.fields.iter_mut().for_each(|field| field.label = None);
+        nodes.insert(name.clone(), WholeNode { options, items, ..WholeNode::new(&name, node.creator, node.created) });
+    }
+    for (key, value) in store.data_with_prefix(owner, MEMBER).await? {
+        let jid =
+            BareJid::parse(&key[MEMBER.len()..]).map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
+        for element in stored(&value)?.children() {
+            let (name, member) = Member::parse(element)?;
+            let Some(node) = nodes.get_mut(&name) else { continue };
+            if member.affiliation != Affiliation::None {
+                node.affiliations.push((jid.clone(), member.affiliation.name().into()));
+            }
+            node.subscriptions.extend(member.subscriptions.into_iter().map(|it| (it.jid, it.is_pending)));
+        }
+    }
+    Ok(nodes.into_values().collect())
+}

@@ -1,0 +1,84 @@
+//! `vesta backup`.
+
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+
+use super::database::{io_failure, no_database};
+use super::{Failure, RunArguments, output, runtime};
+use crate::compose::{self, DATABASE};
+use crate::config::{environment, load};
+
+/// The options of `vesta backup`.
+#[derive(Debug, Args)]
+pub struct BackupArguments {
+    /// The new directory for the copy. To restore it, use it as the data directory.
+    #[arg(value_name = "DIR")]
+    destination: PathBuf,
+    #[command(flatten)]
+    source: RunArguments,
+}
+
+impl BackupArguments {
+    pub(super) fn run(self) -> Result<(), Failure> {
+        let (settings, data) = (load(self.source.config.as_deref(), environment())?, &self.source.data);
+        if !compose::uses_sqlite(&settings)? {
+            return Err(Failure::Usage("the database is PostgreSQL; back it up with pg_dump".into()));
+        }
+        if !data.join(DATABASE).is_file() {
+            return Err(no_database(data));
+        }
+        if self.destination.exists() && self.destination.read_dir().map_or(true, |mut entries| entries.next().is_some())
+        {
+            return Err(Failure::Usage(format!(
+                "{} exists already; name a new or empty directory",
+                self.destination.display()
+            )));
+        }
+        // The copy gets its name when it is complete.
+        let (failed, parent) = (
+            io_failure(&self.destination),
+            self.destination.parent().filter(|it| *it != Path::new("")).unwrap_or(Path::new(".")),
+        );
+        let partial = tempfile::Builder::new()
+            .prefix("partial-backup-")
+            .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700))
+            .tempdir_in(parent)
+            .map_err(&failed)?;
+        runtime(1)?.block_on(vesta_storage::snapshot(&data.join(DATABASE), &partial.path().join(DATABASE)))?;
+        File::open(partial.path().join(DATABASE)).and_then(|file| file.sync_all()).map_err(&failed)?;
+        // After the database: a file is stored before the database says so.
+        let files = settings.files.directory.clone().unwrap_or_else(|| data.join("files"));
+        for (from, name) in [(files, "files"), (data.join("certificates"), "certificates")] {
+            copy(&from, &partial.path().join(name)).map_err(io_failure(&from))?;
+        }
+        std::fs::rename(partial.path(), &self.destination)
+            .and_then(|()| File::open(parent)?.sync_all())
+            .map_err(&failed)?;
+        let note = if settings.files.s3_bucket.is_some() {
+            " The uploaded files are in the S3 bucket, and are not part of it."
+        } else {
+            ""
+        };
+        output::line(format_args!("The backup is in {}.{note}", self.destination.display()));
+        Ok(())
+    }
+}
+
+/// Copies a file or directory, unless it does not exist or the server deletes it meanwhile.
+fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    let attempt = || {
+        if from.metadata()?.is_dir() {
+            std::fs::create_dir(to)?;
+            from.read_dir()?
+                .try_for_each(|entry| entry.and_then(|entry| copy(&entry.path(), &to.join(entry.file_name()))))?;
+        } else {
+            std::fs::copy(from, to)?;
+        }
+        File::open(to)?.sync_all()
+    };
+    attempt()
+        .or_else(|error| if error.kind() == io::ErrorKind::NotFound && !from.exists() { Ok(()) } else { Err(error) })
+}

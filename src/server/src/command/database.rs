@@ -1,0 +1,139 @@
+//! What the commands share that use the database directly.
+
+use std::collections::BTreeMap;
+use std::io::{IsTerminal, Read};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use indicatif::{ProgressBar, ProgressStyle};
+use tokio::runtime::Runtime;
+use vesta_admin::settings::Entry;
+use vesta_engine::{Store, StoreError};
+use vesta_migration::{Host, Progress};
+use vesta_storage::SqlStore;
+
+use super::{Failure, RunArguments, runtime};
+use crate::compose::{self, ComposeError, DATABASE, SOCKET};
+use crate::config::load::modules_of;
+use crate::config::{Settings, environment, load};
+
+/// The configured database.
+pub(super) struct Database {
+    /// `None` if it is an SQLite file that does not exist.
+    pub(super) store: Option<Arc<SqlStore>>,
+    /// The configuration, with the run-time settings.
+    pub(super) settings: Settings,
+    pub(super) runtime: Runtime,
+}
+
+impl Database {
+    pub(super) fn open(arguments: &RunArguments, creates: bool) -> Result<Self, Failure> {
+        Self::open_with(load(arguments.config.as_deref(), environment())?, &arguments.data, creates)
+    }
+
+    pub(super) fn open_with(settings: Settings, data: &Path, creates: bool) -> Result<Self, Failure> {
+        let mut database = Self { store: None, settings, runtime: runtime(1)? };
+        if compose::uses_sqlite(&database.settings)? && !data.join(DATABASE).exists() {
+            if !creates {
+                return Ok(database);
+            }
+            compose::make_directory(data)?;
+        }
+        let entries = database.runtime.block_on(async {
+            // This waits for long migrations, which opening the store does not.
+            compose::migrate(&database.settings, data).await?;
+            let store = database.store.insert(compose::open_store(&database.settings, data, true).await?);
+            store.ping().await?;
+            Ok::<_, ComposeError>(Entry::read_all(store).await?)
+        })?;
+        database.settings = crate::config::runtime::overlay(&database.settings, &entries).map_err(Failure::Usage)?;
+        Ok(database)
+    }
+
+    pub(super) fn existing(&self, data: &Path) -> Result<&SqlStore, Failure> {
+        self.store.as_deref().ok_or_else(|| no_database(data))
+    }
+
+    pub(super) fn hosts(&self) -> Result<BTreeMap<String, Host>, Failure> {
+        let host = |host: &crate::config::settings::Host| {
+            Ok((host.domain.clone(), services(&modules_of(&self.settings.modules, host)?)))
+        };
+        self.settings.hosts.iter().map(host).collect()
+    }
+
+    /// A server caches accounts, so nothing may be replaced under it.
+    pub(super) fn check_unused(&self, data: &Path, advice: &str) -> Result<(), Failure> {
+        let others = self.store.as_ref().map_or(Ok(false), |store| self.runtime.block_on(store.has_other_users()));
+        if others.map_err(|error: StoreError| ComposeError::from(error))?
+            || std::os::unix::net::UnixStream::connect(data.join(SOCKET)).is_ok()
+        {
+            return Err(Failure::Usage(format!("a server is using this database; {advice}")));
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Database {
+    fn drop(&mut self) {
+        if let Some(store) = self.store.take() {
+            self.runtime.block_on(async move { store.close().await });
+        }
+    }
+}
+
+pub(super) fn services(modules: &vesta_modules::Config) -> Host {
+    Host { rooms: modules.muc.subdomains(), pubsub: modules.pubsub.subdomain.clone() }
+}
+
+pub(super) fn no_database(data: &Path) -> Failure {
+    Failure::Usage(format!("there is no {}; name the data directory with --data", data.join(DATABASE).display()))
+}
+
+pub(super) fn io_failure(path: &Path) -> impl Fn(std::io::Error) -> Failure + use<> {
+    let what = path.display().to_string();
+    move |reason| Failure::Io { what: what.clone(), reason }
+}
+
+/// Reads only a few bytes more than `limit`, so that the reader can refuse a larger file.
+pub(super) fn read_file(path: &Path, limit: usize) -> Result<Vec<u8>, Failure> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)
+        .and_then(|file| file.take(limit as u64 + 4).read_to_end(&mut bytes))
+        .map_err(io_failure(path))?;
+    Ok(bytes)
+}
+
+/// A progress bar on a terminal. Elsewhere, a line for each tenth.
+pub(super) struct Bar {
+    bar: ProgressBar,
+    /// The tenths that have been printed. `None` on a terminal.
+    tenths: Option<AtomicU64>,
+}
+
+impl Bar {
+    pub(super) fn new() -> Self {
+        let style = ProgressStyle::with_template("{wide_bar} {percent:>3}% {elapsed}, about {eta} left")
+            .expect("a valid template");
+        Self {
+            bar: ProgressBar::new(1).with_style(style),
+            tenths: (!std::io::stderr().is_terminal()).then(AtomicU64::default),
+        }
+    }
+}
+
+impl Progress for Bar {
+    fn begin(&self, total: u64) {
+        self.bar.set_length(total);
+    }
+
+    fn advance(&self, amount: u64) {
+        self.bar.inc(amount);
+        let Some(printed) = &self.tenths else { return };
+        let tenths = self.bar.position() * 10 / self.bar.length().unwrap_or(0).max(1);
+        if tenths > printed.load(Ordering::Relaxed) && self.bar.elapsed().as_secs() > 0 {
+            printed.store(tenths, Ordering::Relaxed);
+            eprintln!("{}%", tenths.min(10) * 10);
+        }
+    }
+}

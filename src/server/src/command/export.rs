@@ -1,0 +1,137 @@
+//! `vesta export`.
+
+use std::io::{BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use vesta_migration::xep0227::{Dialect, Exporter};
+use vesta_migration::{Progress, personal};
+use vesta_xmpp::BareJid;
+
+use super::database::{Bar, Database, io_failure};
+use super::{Failure, RunArguments, output};
+use crate::compose::{self, ComposeError};
+
+/// The options of `vesta export`.
+#[derive(Debug, Args)]
+pub struct ExportArguments {
+    /// The new file. With `--for prosody`, a directory.
+    output: PathBuf,
+    /// Export everything about this account, with its files and without its credentials, as a ZIP archive.
+    #[arg(long, value_parser = BareJid::parse, conflicts_with_all = ["domain", "reader"])]
+    account: Option<BareJid>,
+    /// Export only this domain.
+    #[arg(long)]
+    domain: Option<String>,
+    /// Write the form that this server reads.
+    #[arg(long = "for", value_name = "SERVER")]
+    reader: Option<Reader>,
+    #[command(flatten)]
+    source: RunArguments,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Reader {
+    /// One file for each account
+    Prosody,
+    /// SCRAM keys that are encoded twice, as Debian 12's ejabberd 23.01 expects
+    Ejabberd,
+}
+
+/// Writes a file that only its owner may read. It gets its name when it is complete.
+fn write_new<T>(path: &Path, content: impl FnOnce(&mut dyn Write) -> vesta_migration::Result<T>) -> Result<T, Failure> {
+    if path.exists() {
+        return Err(Failure::Usage(format!("{} exists already", path.display())));
+    }
+    let mut file = BufWriter::new(
+        tempfile::NamedTempFile::new_in(path.parent().unwrap_or(Path::new(""))).map_err(io_failure(path))?,
+    );
+    let outcome = content(&mut file)?;
+    let saved =
+        file.into_inner().map_err(|error| error.into_error()).and_then(|file| Ok(file.persist_noclobber(path)?));
+    saved.and_then(|file| file.sync_all()).map(|()| outcome).map_err(io_failure(path))
+}
+
+impl ExportArguments {
+    pub(super) fn run(self) -> Result<(), Failure> {
+        let database = Database::open(&self.source, false)?;
+        let dialect = match self.reader {
+            _ if self.account.is_some() => Dialect::Personal,
+            Some(Reader::Ejabberd) => Dialect::Ejabberd23,
+            _ => Dialect::Standard,
+        };
+        let exporter =
+            Exporter { runtime: database.runtime.handle(), store: database.existing(&self.source.data)?, dialect };
+        match &self.account {
+            Some(account) => self.personal(&database, &exporter, account),
+            None => self.server(&database, &exporter),
+        }
+    }
+
+    fn personal(&self, database: &Database, exporter: &Exporter<'_>, account: &BareJid) -> Result<(), Failure> {
+        let files = compose::files(&database.settings, &self.source.data);
+        match write_new(&self.output, |out| personal::export(exporter, &files, account, out))? {
+            0 => output::line(format_args!("Exported {account} to {}.", self.output.display())),
+            count => {
+                return Err(Failure::Unreachable(format!(
+                    "{count} files could not be read; missing-files.txt in the archive says why"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    fn server(&self, database: &Database, exporter: &Exporter<'_>) -> Result<(), Failure> {
+        let (mut hosts, bar, mut total) = (database.hosts()?, Bar::new(), 0);
+        hosts.retain(|domain, _| self.domain.as_ref().is_none_or(|wanted| wanted.eq_ignore_ascii_case(domain)));
+        let mut empty = Vec::new();
+        for domain in hosts.keys() {
+            let count = async {
+                exporter
+                    .store
+                    .query("SELECT COUNT(*) AS count FROM accounts WHERE domain = $1", &[domain.as_str().into()])
+                    .await?[0]
+                    .number("count")
+            };
+            let count = exporter.runtime.block_on(count).map_err(ComposeError::from)?;
+            empty.extend((count == 0).then(|| domain.clone()));
+            total += count;
+        }
+        if total == 0 {
+            let domain = self.domain.clone().unwrap_or_else(|| empty.join(", "));
+            return Err(Failure::Usage(format!(
+                "there are no accounts at {domain}; name the server's configuration with --config"
+            )));
+        }
+        hosts.retain(|domain, _| !empty.contains(domain));
+        bar.begin(total);
+        if self.reader == Some(Reader::Prosody) {
+            compose::make_directory(&self.output)?;
+            for domain in hosts.keys() {
+                exporter.for_each(domain, |record| {
+                    bar.advance(1);
+                    let written = write_new(&self.output.join(format!("{}.xml", record.account)), |out| {
+                        exporter.account(out, &record.account)
+                    });
+                    written.map_err(|failure| vesta_migration::Error::Input(failure.to_string()))
+                })?;
+            }
+        } else {
+            let content = |out: &mut dyn Write| {
+                hosts.keys().try_for_each(|domain| exporter.host(out, domain, &|| bar.advance(1)))?;
+                hosts
+                    .iter()
+                    .filter(|_| self.reader.is_none())
+                    .try_for_each(|(domain, host)| exporter.services(out, domain, host))
+            };
+            write_new(&self.output, |out| Exporter::document(out, content))?;
+        }
+        drop(bar);
+        output::line(format_args!(
+            "Exported {total} accounts of {} to {}.",
+            Vec::from_iter(hosts.into_keys()).join(", "),
+            self.output.display()
+        ));
+        Ok(())
+    }
+}

@@ -1,0 +1,202 @@
+//! Snapshots of an SQLite database, and its copy into PostgreSQL.
+
+use std::fmt::Write;
+use std::path::Path;
+
+use futures_util::TryStreamExt;
+use sqlx::sqlite::{SqliteConnectOptions, SqliteRow};
+use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Row, SqliteConnection};
+
+use crate::database::Database;
+use crate::fault::Fault;
+use crate::{OpenError, SqlStore};
+
+/// In an order that their foreign keys allow. `fences` is left out, because it belongs to one cluster's leaders.
+const TABLES: [&str; 22] = [
+    "accounts",
+    "credentials",
+    "roster_items",
+    "account_data",
+    "collection_items",
+    "logs",
+    "log_entries",
+    "search_entries",
+    "pending_removals",
+    "account_locks",
+    "account_properties",
+    "account_activity",
+    "admin_roles",
+    "admin_tokens",
+    "admin_counters",
+    "audit_log",
+    "runtime_settings",
+    "statistics",
+    "directory_state",
+    "webhook_deliveries",
+    "bridge_reports",
+    "deployment_secrets",
+];
+/// The secret that ties a database to its cluster's Raft logs.
+const CLUSTER_SECRET: &str = "cluster";
+const CHUNK_BYTES: usize = 1 << 20;
+
+/// Why a snapshot or a copy has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum CopyError {
+    /// The SQLite database cannot be brought to this version's schema.
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    /// A statement has failed.
+    #[error(transparent)]
+    Sql(#[from] sqlx::Error),
+    /// The target is not PostgreSQL.
+    #[error("the target must be PostgreSQL: set storage.url")]
+    NotPostgres,
+    /// The target is in use.
+    #[error(
+        "the PostgreSQL database has accounts already; use an empty database, or --overwrite to delete all that is in it"
+    )]
+    NotEmpty,
+}
+
+impl From<Fault> for CopyError {
+    fn from(fault: Fault) -> Self {
+        Self::Open(fault.into())
+    }
+}
+
+/// Writes a consistent copy of an SQLite database to a new or empty file, also while a server uses the database.
+pub async fn snapshot(database: &Path, to: &Path) -> Result<(), CopyError> {
+    let mut source = SqliteConnectOptions::new().filename(database).read_only(true).connect().await?;
+    sqlx::query("VACUUM INTO $1").bind(to.to_string_lossy()).execute(&mut source).await?;
+    Ok(source.close().await?)
+}
+
+/// An SQLite database that is about to be copied.
+pub struct SqliteCopy {
+    source: SqliteConnection,
+    /// Each table with its number of rows.
+    pub tables: Vec<(&'static str, u64)>,
+}
+
+impl SqliteCopy {
+    /// Opens a [`snapshot`], and migrates it to this version's schema.
+    pub async fn open(snapshot: &Path) -> Result<Self, CopyError> {
+        Database::sqlite(snapshot).migrate().await?;
+        let (mut source, mut tables) = (SqliteConnectOptions::new().filename(snapshot).connect().await?, Vec::new());
+        sqlx::query("DELETE FROM deployment_secrets WHERE name = $1").bind(CLUSTER_SECRET).execute(&mut source).await?;
+        for table in TABLES {
+            let count: i64 =
+                source.fetch_one(AssertSqlSafe(format!("SELECT COUNT(*) FROM {table}"))).await?.try_get(0)?;
+            tables.push((table, count.unsigned_abs()));
+        }
+        Ok(Self { source, tables })
+    }
+
+    /// Copies everything in one transaction. `progress` is told the number of rows that were sent since its last call.
+    pub async fn run(
+        mut self,
+        target: &SqlStore,
+        overwrite: bool,
+        dry_run: bool,
+        progress: &dyn Fn(u64),
+    ) -> Result<(), CopyError> {
+        let Database::Postgres(server) = &*target.database else { return Err(CopyError::NotPostgres) };
+        let mut target = server.connect_plain().await?;
+        if !overwrite && target.fetch_optional("SELECT 1 FROM accounts LIMIT 1").await?.is_some() {
+            return Err(CopyError::NotEmpty);
+        }
+        if !dry_run {
+            let emptied = Vec::from_iter(TABLES.into_iter().filter(|table| *table != "deployment_secrets")).join(", ");
+            target.execute(AssertSqlSafe(format!("BEGIN; TRUNCATE {emptied}"))).await?;
+            sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
+                .bind(CLUSTER_SECRET)
+                .execute(&mut target)
+                .await?;
+            for table in TABLES {
+                copy_table(&mut self.source, &mut target, table, progress).await?;
+            }
+            // Temporary rooms name their generation, so the cluster's must be a new one.
+            let generation: i64 =
+                self.source.fetch_one("SELECT COALESCE(MAX(value), 0) FROM deployment_counters").await?.try_get(0)?;
+            let sql = "INSERT INTO deployment_counters VALUES ('generation', $1) \
+                       ON CONFLICT (name) DO UPDATE SET value = GREATEST(deployment_counters.value, excluded.value)";
+            sqlx::query(sql).bind(generation).execute(&mut target).await?;
+            let sql = "SELECT setval(pg_get_serial_sequence('logs', 'number'), MAX(number)) FROM logs; \
+                       SELECT setval(pg_get_serial_sequence('audit_log', 'id'), MAX(id)) FROM audit_log; COMMIT";
+            target.execute(sql).await?;
+        }
+        self.source.close().await?;
+        Ok(target.close().await?)
+    }
+}
+
+async fn copy_table(
+    source: &mut SqliteConnection,
+    target: &mut PgConnection,
+    table: &str,
+    progress: &dyn Fn(u64),
+) -> Result<(), sqlx::Error> {
+    let sql = "SELECT attname::text, atttypid::regtype::text FROM pg_attribute WHERE attrelid = $1::regclass AND attnum > 0 AND NOT attisdropped";
+    let columns: Vec<(String, String)> = sqlx::query_as(sql).bind(table).fetch_all(&mut *target).await?;
+    let names = Vec::from_iter(columns.iter().map(|(name, _)| format!("\"{name}\""))).join(", ");
+    let mut copy = target.copy_in_raw(&format!("COPY {table} ({names}) FROM STDIN")).await?;
+    let (mut rows, mut chunk, mut count) =
+        (source.fetch(AssertSqlSafe(format!("SELECT {names} FROM {table}"))), String::new(), 0);
+    while let Some(row) = rows.try_next().await? {
+        for (index, (_, kind)) in columns.iter().enumerate() {
+            write_value(&mut chunk, &row, index, kind)?;
+            chunk.push(if index + 1 == columns.len() { '\n' } else { '\t' });
+        }
+        count += 1;
+        if chunk.len() >= CHUNK_BYTES {
+            copy.send(std::mem::take(&mut chunk).into_bytes()).await?;
+            progress(std::mem::take(&mut count));
+        }
+    }
+    copy.send(chunk.into_bytes()).await?;
+    progress(count);
+    copy.finish().await.map(drop)
+}
+
+/// Appends a value in the text format of `COPY`. SQLite's 0 and 1 are valid booleans there, and its list of words is a valid `tsvector`.
+fn write_value(out: &mut String, row: &SqliteRow, index: usize, kind: &str) -> Result<(), sqlx::Error> {
+    match row.try_get_unchecked::<Option<&[u8]>, _>(index)? {
+        None => out.push_str("\\N"),
+        Some(bytes) if kind == "bytea" => {
+            out.push_str("\\\\x");
+            out.extend(
+                bytes
+                    .iter()
+                    .flat_map(|byte| [byte >> 4, byte & 15])
+                    .filter_map(|digit| char::from_digit(digit.into(), 16)),
+            );
+        }
+        Some(bytes) => {
+            for character in String::from_utf8_lossy(bytes).chars() {
+                match character {
+                    '\\' | '\t' | '\n' | '\r' => {
+                        write!(out, "{}", character.escape_default()).expect("a string takes any text")
+                    }
+                    _ => out.push(character),
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn every_table_of_the_schema_is_copied_or_left_out_on_purpose() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut copy = SqliteCopy::open(&directory.path().join("vesta.db")).await.unwrap();
+        let sql = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE '%sql%' AND name NOT LIKE 'search_words%' ORDER BY name";
+        let mut tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut copy.source).await.unwrap();
+        tables.retain(|table| !TABLES.contains(&table.as_str()));
+        assert_eq!(tables, ["deployment_counters", "fences"]);
+    }
+}

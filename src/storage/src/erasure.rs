@@ -1,0 +1,112 @@
+//! Finds and deletes what other accounts and rooms hold of one account. Each statement does a bounded amount of work.
+
+use vesta_engine::StoreError;
+use vesta_engine::log::{LogId, LoggedMessage};
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::Value;
+use crate::log::peer;
+
+/// Accounts, or messages, that one statement looks at.
+const STEP: u64 = 2_000;
+
+impl SqlStore {
+    /// The ranges of log numbers that cover all accounts.
+    async fn owner_ranges(&self) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
+        let row = self.reader.row("SELECT CAST(COALESCE(MAX(number), 0) AS BIGINT) AS last FROM logs", &[]).await?;
+        let last = row.map_or(Ok(0), |row| row.number("last"))?;
+        Ok((0..=last / STEP).map(|step| [step * STEP, (step + 1) * STEP - 1].map(Value::number)))
+    }
+
+    /// The accounts that have `contact` in their rosters.
+    pub async fn roster_holders(&self, contact: &BareJid) -> Result<Vec<String>, StoreError> {
+        let sql = "SELECT l.account FROM logs l WHERE l.number BETWEEN $1 AND $2 \
+                   AND EXISTS (SELECT 1 FROM roster_items r WHERE r.account = l.account AND r.contact = $3 AND r.listed)";
+        let mut holders = Vec::new();
+        for [first, last] in self.owner_ranges().await? {
+            for row in self.reader.rows(sql, &[first, last, Value::Jid(contact)]).await? {
+                holders.push(row.get("account")?);
+            }
+        }
+        Ok(holders)
+    }
+
+    /// Deletes other accounts' copies of their conversations with an account. Returns how many there were.
+    pub async fn erase_conversations(&self, account: &BareJid) -> Result<u64, StoreError> {
+        let sql = "SELECT CAST(l.number AS BIGINT) AS owner, e.id FROM logs l CROSS JOIN log_entries e WHERE l.number BETWEEN $1 AND $2 \
+                   AND e.owner = l.number AND e.peer_hash = $3 AND (e.peer = $4 OR (e.peer >= $4 || '/' AND e.peer < $4 || '0')) LIMIT $5";
+        let mut count = 0;
+        for [first, last] in self.owner_ranges().await? {
+            let values = [first, last, Value::Integer(peer::hash(account)), Value::Jid(account), Value::number(STEP)];
+            loop {
+                let rows = self.reader.rows(sql, &values).await?;
+                let entries: Result<Vec<_>, StoreError> =
+                    rows.iter().map(|row| Ok((row.number("owner")?, row.number("id")?))).collect();
+                count += self.delete_entries(&entries?).await?;
+                if (rows.len() as u64) < STEP {
+                    break;
+                }
+            }
+        }
+        Ok(count)
+    }
+
+    /// One step through a log: the entries after `after` that contain `text`, and where the next step begins.
+    pub async fn messages_containing(
+        &self,
+        owner: &BareJid,
+        text: &str,
+        after: LogId,
+    ) -> Result<(Vec<LoggedMessage>, Option<LogId>), StoreError> {
+        let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id > $2 ORDER BY id LIMIT 1 OFFSET $3";
+        let end = self.reader.row(sql, &[Value::Jid(owner), Value::number(after.0), Value::number(STEP)]).await?;
+        let end = end.map(|row| row.number("id")).transpose()?;
+        macro_rules! containing {
+            ($position:literal) => {
+                concat!("SELECT id, archived, stanza FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) ",
+                        "AND id > $2 AND id <= $3 AND ", $position, " > 0 ORDER BY id")
+            };
+        }
+        let sql = self.dialect(containing!("position($4 IN stanza)"), containing!("instr(stanza, $4)"));
+        let values = [
+            Value::Jid(owner),
+            Value::number(after.0),
+            Value::number(end.unwrap_or(u64::MAX)),
+            Value::Bytes(text.as_bytes()),
+        ];
+        let mut found = Vec::new();
+        for row in self.reader.rows(sql, &values).await? {
+            let (id, stanza) = (LogId(row.number("id")?), row.get::<Vec<u8>>("stanza")?.into());
+            found.push(LoggedMessage { id, archived: row.get("archived")?, stanza });
+        }
+        Ok((found, end.map(LogId)))
+    }
+
+    /// Deletes entries of a log, also from the search index.
+    pub async fn delete_messages(&self, owner: &BareJid, ids: &[LogId]) -> Result<u64, StoreError> {
+        let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account = $1";
+        let Some(row) = self.reader.row(sql, &[Value::Jid(owner)]).await? else { return Ok(0) };
+        let number = row.number("number")?;
+        self.delete_entries(&Vec::from_iter(ids.iter().map(|id| (number, id.0)))).await
+    }
+
+    async fn delete_entries(&self, entries: &[(u64, u64)]) -> Result<u64, StoreError> {
+        macro_rules! delete_from {
+            ($table:literal) => {
+                self.dialect(
+                    concat!("DELETE FROM ", $table, " t USING json_array_elements($1::json) e WHERE t.owner = (e ->> 0)::int AND t.id = (e ->> 1)::bigint"),
+                    concat!("DELETE FROM ", $table, " WHERE (owner, id) IN (SELECT value ->> 0, value ->> 1 FROM json_each($1))"),
+                )
+            };
+        }
+        if !entries.is_empty() {
+            let list = serde_json::json!(entries).to_string();
+            // The index first, so that an interruption leaves no words that a second attempt cannot find.
+            for sql in [delete_from!("search_entries"), delete_from!("log_entries")] {
+                self.reader.rows(sql, &[Value::Text(&list)]).await?;
+            }
+        }
+        Ok(entries.len() as u64)
+    }
+}

@@ -1,0 +1,266 @@
+//! The bulk writes of imports. They are not fenced, because they fill accounts that no shard has loaded.
+//!
+//! An imported account has the value [`UNFINISHED`] until its import ends. Apart from [`Row::Account`], every row can be written again
+//! without effect, so an interrupted import continues by writing all rows of those accounts once more.
+
+use std::sync::LazyLock;
+
+use vesta_engine::store::{Change, Credentials};
+use vesta_engine::{StoreError, Timestamp};
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::{Bulk, Connection, Kind, Value};
+use crate::fault::Fault;
+use crate::log::append::Pending;
+use crate::operation::{hash_name, subscription_name};
+use crate::verifiers::encode_keys;
+
+/// The key of the value that names an account's unfinished import.
+pub const UNFINISHED: &str = "import";
+
+/// One thing to write for an account or entity.
+#[derive(Debug)]
+pub enum Row {
+    /// Creates it. Fails if it exists.
+    Account {
+        /// Its time of creation.
+        created: Timestamp,
+        /// Whether an existing account is deleted first.
+        replaces: bool,
+    },
+    /// Corrects its time of creation.
+    Created(Timestamp),
+    /// Replaces the verifiers of these hash functions.
+    Credentials(Credentials),
+    /// Locks it.
+    Locked,
+    /// Grants it a role, and limits that to a domain unless the second text is empty.
+    Role(String, String),
+    /// Sets its properties, as JSON.
+    Properties(String),
+    /// Sets the time of its last session.
+    Seen(Timestamp),
+    /// Adds a roster item, a message, a value or a collection's item. Other changes are refused.
+    Change(Change),
+}
+
+/// Why a batch was not written.
+#[derive(Debug, thiserror::Error)]
+pub enum WriteError {
+    /// The database refuses one of the rows.
+    #[error("{0}")]
+    Rejected(String),
+    /// The database is unusable.
+    #[error(transparent)]
+    Store(StoreError),
+}
+
+impl From<Fault> for WriteError {
+    fn from(fault: Fault) -> Self {
+        match fault {
+            Fault::Broken(reason) => Self::Rejected(reason),
+            fault => Self::Store(fault.into()),
+        }
+    }
+}
+
+/// The statements, in the order in which they run. The first column is always `account`.
+#[derive(Clone, Copy)]
+enum Statement {
+    Delete,
+    Account,
+    Log,
+    Created,
+    Verifier,
+    Lock,
+    Role,
+    Properties,
+    Seen,
+    Contact,
+    Value,
+    Item,
+}
+
+static STATEMENTS: LazyLock<[Bulk; 12]> = LazyLock::new(|| {
+    use Kind::{Boolean, Integer, OptionalBytes as Bytes, OptionalText, Text};
+    let bulk = |columns: &[(&str, Kind)], sql: &str| Bulk::new(&[&[("account", Text)], columns].concat(), sql);
+    let insert = |table: &str, columns: &[(&str, Kind)], on_conflict: &str| {
+        let names = String::from_iter(columns.iter().flat_map(|(name, _)| [", ", name]));
+        bulk(
+            columns,
+            &format!("INSERT INTO {table} (account{names}) SELECT * FROM rows WHERE account IS NOT NULL {on_conflict}"),
+        )
+    };
+    let keep = "ON CONFLICT DO NOTHING";
+    let keys = [
+        ("hash", Text),
+        ("salt", Bytes),
+        ("iterations", Integer),
+        ("stored_key", Bytes),
+        ("server_key", Bytes),
+        ("alternative_keys", Bytes),
+    ];
+    let new_keys = Vec::from_iter(keys.iter().map(|(name, _)| format!("{name} = excluded.{name}"))).join(", ");
+    let contact = [
+        ("contact", Text),
+        ("name", OptionalText),
+        ("item_groups", Text),
+        ("subscription", Text),
+        ("pending_out", Boolean),
+        ("pending_in", Bytes),
+        ("approved", Boolean),
+        ("listed", Boolean),
+    ];
+    [
+        bulk(&[], "DELETE FROM accounts WHERE account IN (SELECT account FROM rows)"),
+        insert("accounts", &[("domain", Text), ("created_at", Integer), ("roster_version", Integer)], ""),
+        insert("logs", &[], ""),
+        bulk(
+            &[("at", Integer)],
+            "UPDATE accounts SET created_at = rows.at FROM rows WHERE accounts.account = rows.account",
+        ),
+        insert("credentials", &keys, &format!("ON CONFLICT (account, hash) DO UPDATE SET {new_keys}")),
+        insert("account_locks", &[], keep),
+        insert("admin_roles", &[("role", Text), ("domain", Text)], keep),
+        insert("account_properties", &[("properties", Text)], keep),
+        insert("account_activity", &[("domain", Text), ("seen_at", Integer), ("client", Text)], keep),
+        insert("roster_items", &contact, keep),
+        insert("account_data", &[("key", Text), ("value", Bytes)], keep),
+        insert("collection_items", &[("collection", Text), ("key", Text), ("place", Integer), ("value", Bytes)], keep),
+    ]
+});
+
+/// An import's connection.
+pub struct Writer {
+    connection: Connection,
+    source: String,
+    /// Unlike any version that a client may have cached from the old server.
+    roster_version: u64,
+}
+
+impl SqlStore {
+    /// Connects for an import. `source` names it, and is the same when it is run again.
+    pub async fn import_writer(&self, source: String, now: Timestamp) -> Result<Writer, StoreError> {
+        Ok(Writer { connection: self.reader.ready()?.connect().await?, source, roster_version: now.0 })
+    }
+
+    /// Whether another Vesta process uses this PostgreSQL database. Always `false` on SQLite.
+    pub async fn has_other_users(&self) -> Result<bool, StoreError> {
+        // A server's connections are older than all of this process's, which has just started.
+        let postgres = "SELECT CAST(COUNT(*) AS BIGINT) AS count FROM pg_stat_activity WHERE datname = current_database() \
+                        AND application_name = 'vesta' AND backend_start < now() - $1 * interval '1 millisecond'";
+        let age = self.opened.elapsed().as_millis() as u64 + 100;
+        let rows = self.query(self.dialect(postgres, "SELECT 0 * $1 AS count"), &[age.into()]).await?;
+        rows.first().map_or(Ok(false), |row| Ok(row.number("count")? > 0))
+    }
+}
+
+impl Writer {
+    /// Writes all rows or none.
+    pub async fn write(&mut self, rows: &[(BareJid, Row)]) -> Result<(), WriteError> {
+        self.connection.begin().await?;
+        match self.insert(rows).await {
+            Ok(()) => Ok(self.connection.commit().await?),
+            Err(fault @ Fault::Broken(_)) => Err(self.connection.rollback().await.err().unwrap_or(fault).into()),
+            Err(fault) => Err(fault.into()),
+        }
+    }
+
+    async fn insert(&mut self, rows: &[(BareJid, Row)]) -> Result<(), Fault> {
+        // The values borrow their encoded parts, so those are made first.
+        let encode = |(_, row): &(BareJid, Row)| match row {
+            Row::Change(Change::RosterPut { item, .. }) => (serde_json::json!(item.groups).to_string(), Vec::new()),
+            Row::Credentials(it) => {
+                (String::new(), it.verifiers.values().map(|it| encode_keys(&it.alternatives)).collect())
+            }
+            _ => (String::new(), Vec::new()),
+        };
+        let encoded: Vec<(String, Vec<Option<Vec<u8>>>)> = rows.iter().map(encode).collect();
+        let (mut values, mut messages): ([Vec<Value<'_>>; 12], _) = (Default::default(), Pending::new(true));
+        for ((account, row), (groups, alternatives)) in rows.iter().zip(&encoded) {
+            let domain = Value::Text(account.domain());
+            macro_rules! add {
+                ($statement:ident $(, $value:expr)*) => {
+                    values[Statement::$statement as usize].extend([Value::Jid(account) $(, $value)*])
+                };
+            }
+            match row {
+                Row::Account { created, replaces } => {
+                    if *replaces {
+                        add!(Delete);
+                    }
+                    add!(Account, domain, Value::number(created.0), Value::number(self.roster_version));
+                    add!(Log);
+                    add!(Value, Value::Text(UNFINISHED), Value::Bytes(self.source.as_bytes()));
+                }
+                Row::Created(at) => add!(Created, Value::number(at.0)),
+                Row::Credentials(credentials) => {
+                    for ((hash, it), alternatives) in credentials.verifiers.iter().zip(alternatives) {
+                        let [stored, server] = [&it.stored_key, &it.server_key].map(|key| Value::Bytes(key.expose()));
+                        let (iterations, alternatives) =
+                            (Value::Integer(it.iterations.into()), Value::OptionalBytes(alternatives.as_deref()));
+                        add!(
+                            Verifier,
+                            Value::Text(hash_name(*hash)),
+                            Value::Bytes(&it.salt),
+                            iterations,
+                            stored,
+                            server,
+                            alternatives
+                        );
+                    }
+                }
+                Row::Locked => add!(Lock),
+                Row::Role(role, scope) => add!(Role, Value::Text(role), Value::Text(scope)),
+                Row::Properties(json) => add!(Properties, Value::Text(json)),
+                Row::Seen(at) => add!(Seen, domain, Value::number(at.0), Value::Text("")),
+                Row::Change(Change::RosterPut { item, .. }) => {
+                    let [pending_out, approved, listed] =
+                        [item.pending_out, item.approved, item.listed].map(Value::Boolean);
+                    let (name, request) =
+                        (Value::OptionalText(item.name.as_deref()), Value::OptionalBytes(item.pending_in.as_deref()));
+                    let subscription = Value::Text(subscription_name(item.subscription));
+                    add!(
+                        Contact,
+                        Value::Jid(&item.contact),
+                        name,
+                        Value::Text(groups),
+                        subscription,
+                        pending_out,
+                        request,
+                        approved,
+                        listed
+                    );
+                }
+                Row::Change(Change::DataPut { key, value }) => add!(Value, Value::Text(key), Value::Bytes(value)),
+                Row::Change(Change::ItemPut { collection, key, position, value }) => {
+                    add!(
+                        Item,
+                        Value::Text(collection),
+                        Value::Text(key),
+                        Value::number(*position),
+                        Value::Bytes(value)
+                    );
+                }
+                Row::Change(Change::Log(entry)) => messages.push(account, entry),
+                Row::Change(_) => return Err(Fault::Broken("an import can only add data".into())),
+            }
+        }
+        for (statement, values) in STATEMENTS.iter().zip(&values).filter(|(_, values)| !values.is_empty()) {
+            self.connection.execute_for(statement, values).await?;
+        }
+        messages.flush(&mut self.connection).await
+    }
+
+    /// Marks this import's accounts as complete.
+    pub async fn finish(mut self) -> Result<(), StoreError> {
+        let sql = "DELETE FROM account_data WHERE key = $1 AND account IN \
+                   (SELECT account FROM account_data WHERE key = $1 AND value = $2 ORDER BY account LIMIT 10000)";
+        while self.connection.execute(sql, &[Value::Text(UNFINISHED), Value::Bytes(self.source.as_bytes())]).await? > 0
+        {
+        }
+        self.connection.close().await;
+        Ok(())
+    }
+}
