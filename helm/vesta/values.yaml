@@ -80,6 +80,8 @@ s3:
   accessKeyId: ""
   # -- Secret whose key `secret` is the access key's secret.
   existingSecret: ""
+  # -- Gives the routers access too, so that an account's export includes its files. Needs `region` or `endpoint`.
+  routers: false
 
 postgresql:
   # -- Secret with the database URL, or with the password if `host` is set. Setting it installs a cluster instead of the trial.

@@ -120,6 +120,7 @@ def test_routers_know_the_bucket_and_only_managers_reach_it():
     router = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])
     assert (router["files"], router["web"]) == ({"s3_bucket": "b"}, {"public_url": "https://chat.example.com"})
     assert "s3-key" not in str(objects[ROUTERS]) and "s3-key" in str(objects["Deployment/vesta-manager"])
+    assert "s3-key" in str(render(CLUSTER | {"s3": s3 | {"routers": True}, "web": {"host": "chat.example.com"}})[ROUTERS])
     assert {"port": 8333} in objects["NetworkPolicy/vesta-manager"]["spec"]["egress"][0]["ports"]
     (path,) = objects["Ingress/vesta-web"]["spec"]["rules"][0]["http"]["paths"]
     assert path["backend"]["service"] == {"name": "vesta-web", "port": {"number": 7070}}

@@ -58,6 +58,8 @@
 {{- with $v.s3.bucket }}{{ $_ := set $files "s3_bucket" . }}{{ end -}}
 {{- if ne $component "router" -}}
   {{- $_ := merge $web (dict "http" (list ":7070") "origins" $v.web.origins) -}}
+{{- end -}}
+{{- if or (ne $component "router") $v.s3.routers -}}
   {{- range $key, $value := dict "s3_endpoint" $v.s3.endpoint "s3_region" $v.s3.region "s3_access_key_id" $v.s3.accessKeyId -}}
     {{- if $value }}{{ $_ := set $files $key $value }}{{ end -}}
   {{- end -}}

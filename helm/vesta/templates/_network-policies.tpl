@@ -15,7 +15,7 @@
   {{- $ports = concat $ports $v.authentication.egressPorts -}}
 {{- end -}}
 {{- range ternary (list) $v.plugins (eq $component "manager") }}{{ $ports = append $ports .port }}{{ end -}}
-{{- $s3 := ternary ($v.s3.endpoint | default "https://s3") "" (and (ne $component "router") (not (empty $v.s3.bucket))) -}}
+{{- $s3 := ternary ($v.s3.endpoint | default "https://s3") "" (and (or (ne $component "router") $v.s3.routers) (not (empty $v.s3.bucket))) -}}
 {{- range compact (list $v.telemetry.otlp.endpoint $s3) -}}
   {{- $port := regexFind ":[0-9]+$" (urlParse .).host | trimPrefix ":" -}}
   {{- $ports = append $ports ($port | default (ternary 443 80 (hasPrefix "https" .))) -}}

@@ -131,6 +131,9 @@ spec:
 {{- end }}
 {{- if eq $component "router" }}
 {{ include "vesta.databaseSecrets" (list $root $v.postgresql.existingSecret) }}
+{{- with and $v.s3.routers $v.s3.existingSecret }}
+- {name: s3, secretName: {{ quote . }}, items: [{key: secret, path: secret}]}
+{{- end }}
 {{- else }}
 {{- range $index, $entry := include "vesta.domains" $root | fromJsonArray }}
 - {name: tls-{{ $index }}, secretName: {{ quote $entry.tlsSecret }}}
