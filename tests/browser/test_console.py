@@ -3,6 +3,7 @@
 import csv
 import re
 import time
+import zipfile
 from html import escape
 
 import pytest
@@ -105,6 +106,34 @@ def test_an_administrators_first_day(server, page):
     expect(page.locator("main")).not_to_contain_text(PASSWORD)
     page.get_by_role("button", name="Log out").click()
     expect(page.get_by_role("heading", name="Log in")).to_be_visible()
+
+
+def test_users_are_imported_exported_and_erased(server, page, screenshots):
+    def upload(content):
+        go(page, "Users")
+        page.get_by_role("link", name="Import users").click()
+        file = {"name": "users.csv", "mimeType": "text/csv", "buffer": content.encode("utf-16")}
+        page.locator("dialog").get_by_label("File", exact=True).set_input_files(file)
+        assert_accessible(page)
+        page.screenshot(path=screenshots / "import-form.png")
+        page.locator("dialog button").click()
+
+    upload("user,JID,password\n")
+    expect(page.get_by_role("alert")).to_contain_text("Line 1: the columns")
+    upload(f"Password;User;Name;{MARKUP}\r\n{PASSWORD};romeo;Roméo\r\n;juliet;\r\n")
+    expect(page.get_by_role("row", name="the password is empty")).to_contain_text("line 3")
+    expect(page.get_by_role("row", name="columns")).to_contain_text(MARKUP)
+    page.screenshot(path=screenshots / "import-report.png")
+    server.connect("romeo@localhost")
+
+    page.goto(f"{server.console}/user?account=romeo@localhost")
+    page.screenshot(path=screenshots / "import-user.png")
+    page.get_by_role("link", name="Export data").click()
+    with page.expect_download() as download:
+        page.locator("dialog button").click()
+    assert "Roméo" in zipfile.ZipFile(download.value.path()).read("account.xml").decode()
+    page.reload()
+    run(page, "Erase", "Erased romeo@localhost")
 
 
 def test_users_text_stays_text_in_pages_and_spreadsheets(server, page):

@@ -23,7 +23,9 @@ def test_an_administrator_edits_rules_plugins_and_webhooks(server, new_page, scr
     page.keyboard.press("Enter")
 
     go(page, "Rules")
-    submit(page, "Add rule", {"name": "oaths", "action": "mask", "pattern": "<b>plague", "senders": "a.example\nb.example"})
+    submit(
+        page, "Add rule", {"name": "oaths", "action": "mask", "pattern": "<b>plague", "senders": "a.example\nb.example"}
+    )
     submit(page, "Edit", {"text": "[oath]"})
     for text in ("<b>plague", "[oath]", "b.example", "mask"):
         expect(page.get_by_role("table")).to_contain_text(text)

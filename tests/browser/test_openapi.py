@@ -18,6 +18,6 @@ def test_no_request_gives_a_server_error_or_an_undocumented_response(server, tmp
     command += ["--header", f"Authorization: Bearer {token}", "--phases", "fuzzing", "--seed", "1"]
     command += ["--max-examples", os.environ.get("VESTA_API_EXAMPLES", "5"), "--generation-database", "none"]
     command += ["--checks", "not_a_server_error,content_type_conformance,response_schema_conformance"]
-    command += ["--exclude-operation-id-regex", r"cluster\.(restart|shutdown)|user\.remove$|room\.close"]
+    command += ["--exclude-operation-id-regex", r"cluster\.(restart|shutdown)|user\.(remove|erase)$|room\.close"]
     result = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout[-6000:] + result.stderr[-2000:]

@@ -16,7 +16,12 @@ def test_users_rosters_groups_and_lockouts(server):
     with pytest.raises(exceptions.UserAlreadyExistsException):
         users.add_user("romeo", PASSWORD)
     assert users.update_user("romeo", name="Romeo M.")
-    expected = {"username": "romeo", "name": "Romeo M.", "email": "romeo@verona.example", "properties": {"house": "Montague"}}
+    expected = {
+        "username": "romeo",
+        "name": "Romeo M.",
+        "email": "romeo@verona.example",
+        "properties": {"house": "Montague"},
+    }
     assert users.get_user("romeo") == expected
     assert list(users.get_users("ome")) == list(users.get_users(property_key="house")) == ["romeo"]
 
@@ -30,7 +35,11 @@ def test_users_rosters_groups_and_lockouts(server):
 
     assert groups.add_group("Verona", "The town", admins=["juliet"], members=["romeo"])
     group = groups.get_group("Verona")
-    assert (group["description"], group["admins"], group["members"]) == ("The town", ["juliet@localhost"], ["romeo@localhost"])
+    assert (group["description"], group["admins"], group["members"]) == (
+        "The town",
+        ["juliet@localhost"],
+        ["romeo@localhost"],
+    )
     assert users.add_user_groups("romeo", ["Exiles"]) and users.remove_user_group("romeo", "Verona")
     assert users.get_user_groups("romeo") == ["Exiles"]
     assert groups.delete_group("Verona") and list(groups.get_groups()) == ["Exiles"]
@@ -51,7 +60,9 @@ def test_rooms_sessions_and_broadcast_with_basic_authentication(server):
     server.ctl("role", "grant", "admin@localhost", "administrator")
     with pytest.raises(exceptions.ImproperlyConfiguredException):
         client.Rooms(server.console, ("romeo", PASSWORD)).get_rooms()
-    rooms, sessions, messages = (it(server.console, ("admin", PASSWORD)) for it in (client.Rooms, client.Sessions, client.Messages))
+    rooms, sessions, messages = (
+        it(server.console, ("admin", PASSWORD)) for it in (client.Rooms, client.Sessions, client.Messages)
+    )
     assert rooms.add_room("garden", "The garden", "At night", subject="Wherefore?")
     assert rooms.grant_user_role("garden", "romeo", "admins")
     assert rooms.update_room("garden", "The orchard", "By day", subject="Wherefore?", admins=["romeo@localhost"])
@@ -59,7 +70,9 @@ def test_rooms_sessions_and_broadcast_with_basic_authentication(server):
     assert (room["naturalName"], room["admins"], room["persistent"]) == ("The orchard", ["romeo@localhost"], True)
 
     romeo = server.connect("romeo@localhost")
-    romeo.send("<presence to='garden@rooms.localhost/R'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "Wherefore?")
+    romeo.send(
+        "<presence to='garden@rooms.localhost/R'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "Wherefore?"
+    )
     romeo.send("<message to='garden@rooms.localhost' type='groupchat'><body>Hark</body></message>", "Hark")
     assert [it["jid"] for it in rooms.get_room_occupants("garden")] == ["garden@rooms.localhost/R"]
     assert rooms.get_room_message_history("garden")[-1]["body"] == "Hark"

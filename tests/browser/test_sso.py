@@ -40,7 +40,12 @@ def test_an_administrator_sets_up_single_sign_on_and_groups_become_roles(server,
     go(page, "Single sign-on")
     page.get_by_role("link", name="Edit provider").click()
     page.get_by_label("Logins").select_option("on")
-    for label, value in [("Issuer", issuer), ("Client id", "vesta"), ("Client secret", "a secret: with & and %"), ("Administrators", "chat-admins")]:
+    for label, value in [
+        ("Issuer", issuer),
+        ("Client id", "vesta"),
+        ("Client secret", "a secret: with & and %"),
+        ("Administrators", "chat-admins"),
+    ]:
         page.get_by_label(label).fill(value)
     page.screenshot(path=screenshots / "oidc-form.png")
     page.get_by_role("button", name="Edit provider").click()
