@@ -1,12 +1,13 @@
 import json
 import subprocess
 import time
-import tomllib
 
 import openfire
 import pytest
+import tomllib
 from installation import BINARY, ENVIRONMENT, Vesta, free_port, new_database, psql, run
 from openfire import PASSWORDS
+
 from xmpp import PUBSUB, Refused, find_all, text
 
 DEN = "den@private.localhost"

@@ -9,6 +9,7 @@ import pytest
 from installation import Vesta, new_database
 from openfire import PASSWORDS
 from test_openfire import DEN, check_everything
+
 from xmpp import Refused, find_all, text
 
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))

@@ -6,6 +6,7 @@ import pytest
 from installation import Vesta, new_database, run
 from openfire import PASSWORDS
 from test_openfire import check_everything
+
 from xmpp import PUBSUB, Client, Refused, find_all, text
 
 PEERS = Path(__file__).parents[2] / "loadtest/peers"
