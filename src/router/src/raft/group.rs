@@ -24,6 +24,7 @@ use super::leadership::{HandingOver, Leadership, Observer};
 use super::log::{LogStore, commands_of};
 use super::machine::{Machine, Replica, StateMachine};
 use super::network::Network;
+use super::pacer::Pacer;
 use super::proposals::{self, Proposal, ProposeError};
 use super::pulse::{self, Heard};
 use super::settings::{BadSettings, RaftSettings};
@@ -42,6 +43,7 @@ pub(super) struct Inner<M: Machine> {
     replica: Arc<Replica<M>>,
     log: LogStore,
     proposals: mpsc::Sender<Proposal>,
+    pacer: Pacer,
     leadership: watch::Receiver<Leadership>,
     observer: Observer,
     pub(super) handing_over: HandingOver,
@@ -86,6 +88,7 @@ pub(crate) struct Start<M> {
     pub(crate) log: LogStore,
     pub(crate) dialer: Arc<dyn RaftDialer>,
     pub(crate) on_failure: FailureHandler,
+    pub(crate) pacer: Pacer,
 }
 
 /// A replica could not be started.
@@ -105,7 +108,7 @@ impl<M: Machine> Clone for Group<M> {
 
 impl<M: Machine> Group<M> {
     pub(crate) async fn start(start: Start<M>) -> Result<Self, StartError> {
-        let Start { id, node, settings, replica, state_machine, log, dialer, on_failure } = start;
+        let Start { id, node, settings, replica, state_machine, log, dialer, on_failure, pacer } = start;
         let network =
             Network { group: id, node: node.0, dialer: dialer.clone(), append_timeout: settings.election_timeout.0 };
         let raft = Raft::new(node.0, settings.to_openraft()?, network, log.clone(), state_machine)
@@ -124,7 +127,7 @@ impl<M: Machine> Group<M> {
         tasks.spawn(observer.clone().run(leadership_sender, stop.clone(), failed));
 
         let (proposals, queue) = mpsc::channel(proposals::QUEUE);
-        let proposer = proposals::run(raft.clone(), queue, settings.proposal_timeout);
+        let proposer = proposals::run(raft.clone(), queue, pacer.clone(), settings.proposal_timeout);
         tasks.spawn(stop.clone().run_until_cancelled_owned(proposer));
         let heard = Heard::default();
         if followed(&raft.metrics().borrow_watched().vote).is_some_and(|leader| leader != node.0) {
@@ -143,6 +146,7 @@ impl<M: Machine> Group<M> {
             replica,
             log,
             proposals,
+            pacer,
             leadership,
             observer,
             handing_over,
@@ -173,10 +177,32 @@ impl<M: Machine> Group<M> {
         if self.inner.settings.alone && self.leads_now() {
             return Ok(self.inner.replica.apply_alone(&command));
         }
+        self.enqueue(command, false).await.await
+    }
+
+    /// Queues a command that may wait for the group's next entry, for a quarter of a second at most. It is applied before any
+    /// command that is proposed after this call has returned. The returned future gives the reply.
+    pub async fn propose_deferred(&self, command: Bytes) -> impl Future<Output = Result<Bytes, ProposeError>> + use<M> {
+        self.enqueue(command, true).await
+    }
+
+    /// Whether this node commits so many entries that deferring a command is worthwhile.
+    pub fn is_busy(&self) -> bool {
+        self.inner.pacer.is_busy()
+    }
+
+    async fn enqueue(
+        &self,
+        command: Bytes,
+        is_deferred: bool,
+    ) -> impl Future<Output = Result<Bytes, ProposeError>> + use<M> {
         let (reply, answer) = oneshot::channel();
-        let not_taken = |_| ProposeError::NotLeader(None);
-        self.inner.proposals.send(Proposal { command, reply }).await.map_err(not_taken)?;
-        answer.await.unwrap_or(Err(ProposeError::Undecided))
+        let queued = self.inner.proposals.send(Proposal { command, is_deferred, reply }).await;
+        let queued = queued.map_err(|_| ProposeError::NotLeader(None));
+        async move {
+            queued?;
+            answer.await.unwrap_or(Err(ProposeError::Undecided))
+        }
     }
 
     /// Looks at the state under a read lock; applying waits meanwhile, so `look` should be short. On a follower, or on a leader

@@ -21,6 +21,7 @@ use super::disk::{Disk, GroupDisk};
 use super::group::{AnyReplica, Group, Start, StartError};
 use super::log::{LogStore, commands_of};
 use super::machine::{Machine, Replica, StateMachine};
+use super::pacer::Pacer;
 use super::settings::RaftSettings;
 
 /// What happens when the disk fails or a replica finds its own data unsound: called with the reason. It should end the process
@@ -48,6 +49,7 @@ struct Inner {
     /// None for a replica that is being opened or closed.
     replicas: RwLock<HashMap<GroupId, Option<Arc<dyn AnyReplica>>>>,
     on_failure: FailureHandler,
+    pacer: Pacer,
 }
 
 /// Where a node keeps what its groups must not forget.
@@ -190,7 +192,9 @@ impl RaftHost {
     }
 
     pub(crate) fn new(settings: RaftSettings, storage: Box<dyn Storage>, on_failure: FailureHandler) -> Self {
-        RaftHost { inner: Arc::new(Inner { settings, storage, replicas: RwLock::default(), on_failure }) }
+        RaftHost {
+            inner: Arc::new(Inner { settings, storage, replicas: RwLock::default(), on_failure, pacer: Pacer::new() }),
+        }
     }
 
     /// Starts this node's replica of a group, with what the disk holds of it. `node` must be the id under which the group knows
@@ -242,6 +246,7 @@ impl RaftHost {
             log,
             dialer,
             on_failure: self.inner.on_failure.clone(),
+            pacer: self.inner.pacer.clone(),
         };
         let refused = |error: StartError| OpenError::Start { group, reason: error.to_string() };
         Group::start(start).await.map_err(refused)

@@ -21,6 +21,7 @@
 //! | `members` | changes of its members and of its leader |
 //! | `machine` | replicated state and snapshots |
 //! | `proposals` | batching of commands |
+//! | `pacer`, `load` | group commit across groups under load |
 //! | `leadership` | who may act as leader |
 //! | `pulse` | heartbeats, and when to stand for election |
 //! | `log` | the log of a group, for openraft |
@@ -37,11 +38,13 @@ mod disk;
 mod group;
 mod host;
 mod leadership;
+mod load;
 mod log;
 mod machine;
 mod marks;
 mod members;
 mod network;
+mod pacer;
 mod proposals;
 mod pulse;
 mod settings;

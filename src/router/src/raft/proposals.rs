@@ -1,5 +1,5 @@
-//! Proposals, put together: what arrives while an entry is on its way to the majority goes into the next one. A login storm so
-//! becomes a few large entries, and a lonely proposal waits for nobody.
+//! Batches proposals: those that arrive while an entry is being replicated go into the next one. On an idle node, a proposal does
+//! not wait unless it was deferred.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,11 +8,13 @@ use bytes::Bytes;
 use openraft::Raft;
 use openraft::errors::{ClientWriteError, RaftError};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 use tracing::warn;
 use vesta_wire::NodeId;
 
 use super::codec;
 use super::machine::{Machine, StateMachine};
+use super::pacer::Pacer;
 use super::types::Types;
 use crate::metrics::raft::RAFT;
 
@@ -31,6 +33,8 @@ pub enum ProposeError {
 /// A command on its way, and who waits for the reply.
 pub(crate) struct Proposal {
     pub(crate) command: Bytes,
+    /// Whether it may wait for another command to share an entry with.
+    pub(crate) is_deferred: bool,
     pub(crate) reply: oneshot::Sender<Result<Bytes, ProposeError>>,
 }
 
@@ -38,13 +42,21 @@ pub(crate) struct Proposal {
 pub(crate) async fn run<M: Machine>(
     raft: Raft<Types, StateMachine<M>>,
     mut queue: mpsc::Receiver<Proposal>,
+    pacer: Pacer,
     timeout: Duration,
 ) {
+    let mut follow_up_until = None;
     while let Some(first) = queue.recv().await {
-        let (commands, waiting) = gather(first, &mut queue, M::COMMANDS_PER_ENTRY);
-        let entry = codec::encode_batch(&commands);
-        let started = tokio::time::Instant::now();
-        let outcome = match tokio::time::timeout(timeout, raft.client_write(entry)).await {
+        let mut entry = Entry::new(first, M::COMMANDS_PER_ENTRY);
+        entry.wait_for_urgent(&mut queue).await;
+        let _in_flight = pacer.start_entry();
+        if follow_up_until.is_none_or(|until| Instant::now() > until) {
+            pacer.tick().await;
+        }
+        entry.fill(&mut queue);
+        let batch = codec::encode_batch(&entry.commands);
+        let started = Instant::now();
+        let outcome = match tokio::time::timeout(timeout, raft.client_write(batch)).await {
             Ok(Ok(response)) => Ok(response.data),
             Ok(Err(error)) => Err(explain(error)),
             Err(_) => Err(ProposeError::Undecided),
@@ -53,24 +65,58 @@ pub(crate) async fn run<M: Machine>(
             Ok(_) => RAFT.commit.observe(started.elapsed()),
             Err(_) => _ = RAFT.failed.inc(),
         }
-        settle(waiting, outcome);
+        follow_up_until = (entry.commands.len() == 1).then(|| Instant::now() + FOLLOW_UP_WITHIN);
+        settle(entry.waiting, outcome);
     }
 }
 
-fn gather(
-    first: Proposal,
-    queue: &mut mpsc::Receiver<Proposal>,
-    most: usize,
-) -> (Vec<Bytes>, Vec<oneshot::Sender<Result<Bytes, ProposeError>>>) {
-    let mut bytes = first.command.len();
-    let (mut commands, mut waiting) = (vec![first.command], vec![first.reply]);
-    while commands.len() < most && bytes < ENTRY_BYTES {
-        let Ok(next) = queue.try_recv() else { break };
-        bytes += next.command.len();
-        commands.push(next.command);
-        waiting.push(next.reply);
+/// The proposals of one log entry.
+struct Entry {
+    commands: Vec<Bytes>,
+    waiting: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>,
+    bytes: usize,
+    commands_max: usize,
+    /// Whether it has a command that was not deferred.
+    is_urgent: bool,
+}
+
+impl Entry {
+    fn new(first: Proposal, commands_max: usize) -> Self {
+        let mut entry = Entry { commands: Vec::new(), waiting: Vec::new(), bytes: 0, commands_max, is_urgent: false };
+        entry.add(first);
+        entry
     }
-    (commands, waiting)
+
+    fn add(&mut self, Proposal { command, is_deferred, reply }: Proposal) {
+        self.bytes += command.len();
+        self.is_urgent |= !is_deferred;
+        self.commands.push(command);
+        self.waiting.push(reply);
+    }
+
+    fn has_room(&self) -> bool {
+        self.commands.len() < self.commands_max && self.bytes < ENTRY_BYTES
+    }
+
+    /// Waits for a command that was not deferred, for [`DEFERRAL_MAX`] at most.
+    async fn wait_for_urgent(&mut self, queue: &mut mpsc::Receiver<Proposal>) {
+        let deadline = Instant::now() + DEFERRAL_MAX;
+        while !self.is_urgent
+            && self.has_room()
+            && let Ok(Some(next)) = tokio::time::timeout_at(deadline, queue.recv()).await
+        {
+            self.add(next);
+        }
+    }
+
+    /// Takes what is queued already.
+    fn fill(&mut self, queue: &mut mpsc::Receiver<Proposal>) {
+        while self.has_room()
+            && let Ok(next) = queue.try_recv()
+        {
+            self.add(next);
+        }
+    }
 }
 
 fn settle(waiting: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>, outcome: Result<Vec<Bytes>, ProposeError>) {
@@ -106,3 +152,10 @@ pub(crate) const QUEUE: usize = 4096;
 
 /// An entry takes no further command once it holds so many bytes.
 const ENTRY_BYTES: usize = 256 * 1024;
+
+/// How long a deferred command waits for another one.
+const DEFERRAL_MAX: Duration = Duration::from_millis(250);
+
+/// A command that follows a lone one so soon probably comes from the same proposer, such as a room that many join. It does not wait
+/// for the tick, which would limit that proposer to one command per tick.
+const FOLLOW_UP_WITHIN: Duration = Duration::from_millis(2);

@@ -333,3 +333,21 @@ async fn contradicting_times_are_refused() {
     let opened = host.open_group(GROUP, NodeId(1), Ledger::default(), Arc::new(Nobody)).await;
     assert!(matches!(opened, Err(OpenError::Start { .. })));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_deferred_command_shares_the_next_entry_or_is_committed_alone() {
+    let cluster = Cluster::in_memory(3, 3, settings()).await;
+    cluster.propose("first").await;
+    let group = cluster.group(cluster.leader().await);
+    let before = group.applied().borrow().unwrap();
+
+    let deferred = group.propose_deferred("deferred".into()).await;
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    assert_eq!(group.read(|ledger| ledger.commands.len()), 1);
+    assert_eq!(group.propose("urgent".into()).await, Ok("3".into()));
+    assert_eq!(deferred.await, Ok("2".into()));
+    assert_eq!(*group.applied().borrow(), Some(before + 1));
+
+    let alone = group.propose_deferred("alone".into()).await;
+    assert_eq!(tokio::time::timeout(Duration::from_millis(300), alone).await, Ok(Ok("4".into())));
+}

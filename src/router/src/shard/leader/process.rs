@@ -291,7 +291,34 @@ async fn stream_ended(
     reason: EndReason,
     said_by: Option<(Arc<ManagerHandle>, Sequence)>,
 ) {
-    match leader.state.propose(Command::End { key }).await {
+    let command = Command::End { key };
+    // The client is gone, so on a busy router its end can share the shard's next log entry. The account does not wait meanwhile.
+    if said_by.is_none() || !leader.state.group.is_busy() {
+        let outcome = leader.state.propose(command).await;
+        return finish_stream(leader, account, key, reason, said_by, outcome);
+    }
+    match leader.state.propose_deferred(command).await {
+        Ok(reply) => {
+            let (owner, account) = (leader.clone(), account.clone());
+            leader.spawn(async move {
+                let outcome = owner.state.outcome(reply.await);
+                finish_stream(&owner, &account, key, reason, said_by, outcome);
+            });
+        }
+        Err(undecided) => finish_stream(leader, account, key, reason, said_by, Err(undecided)),
+    }
+}
+
+/// Acts on the outcome of a session's end, and confirms the end to the manager that reported it.
+fn finish_stream(
+    leader: &Arc<ShardLeader>,
+    account: &BareJid,
+    key: SessionKey,
+    reason: EndReason,
+    said_by: Option<(Arc<ManagerHandle>, Sequence)>,
+    outcome: Result<Outcome, Undecided>,
+) {
+    match outcome {
         Ok(Outcome::Ended) => {
             tracing::debug!(%account, session = key.number, ?reason, "session ended");
             // If no manager reported the end, the stream may still exist.

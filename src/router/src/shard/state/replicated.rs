@@ -12,7 +12,7 @@ use vesta_xmpp::BareJid;
 
 use super::{Command, Outcome, ShardState};
 use crate::meta::shards::term_of;
-use crate::raft::{Group, Machine, RestoreError};
+use crate::raft::{Group, Machine, ProposeError, RestoreError};
 
 /// Far more than a shard ever binds.
 const SESSIONS_PER_GENERATION: u64 = 1 << 32;
@@ -75,7 +75,29 @@ impl Replicated {
         if self.over.is_cancelled() {
             return Err(Undecided);
         }
-        let reply = self.group.propose(command.encode()).await.map_err(|error| {
+        self.outcome(self.group.propose(command.encode()).await)
+    }
+
+    /// See [`Group::propose_deferred`]. Pass the reply to [`Self::outcome`].
+    ///
+    /// # Errors
+    /// [`Undecided`]: the leadership has ended.
+    pub async fn propose_deferred(
+        &self,
+        command: Command,
+    ) -> Result<impl Future<Output = Result<Bytes, ProposeError>> + use<>, Undecided> {
+        if self.over.is_cancelled() {
+            return Err(Undecided);
+        }
+        Ok(self.group.propose_deferred(command.encode()).await)
+    }
+
+    /// Decodes the reply to a proposal.
+    ///
+    /// # Errors
+    /// [`Undecided`]: the command may still be applied.
+    pub fn outcome(&self, reply: Result<Bytes, ProposeError>) -> Result<Outcome, Undecided> {
+        let reply = reply.map_err(|error| {
             tracing::warn!(shard = %self.shard, %error, "cannot commit a shard command; if this persists, check `vesta ctl cluster status`");
             Undecided
         })?;

@@ -1,0 +1,74 @@
+//! Detects steady load.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// Events are counted in windows of this length.
+const WINDOW: Duration = Duration::from_millis(50);
+
+/// Whether events arrive at or above a given rate.
+#[derive(Debug)]
+pub(crate) struct Load {
+    /// Events per [`WINDOW`].
+    threshold: usize,
+    window_start: Instant,
+    count: usize,
+    was_busy: bool,
+}
+
+impl Load {
+    /// Busy from so many events per second.
+    pub(crate) fn new(per_second: usize, now: Instant) -> Self {
+        let threshold = per_second.saturating_mul(WINDOW.as_millis() as usize) / 1000;
+        Self { threshold, window_start: now, count: 0, was_busy: false }
+    }
+
+    /// Counts events.
+    pub(crate) fn add(&mut self, events: usize, now: Instant) {
+        self.advance(now);
+        self.count += events;
+    }
+
+    /// Whether the last complete window reached the rate.
+    pub(crate) fn is_busy(&mut self, now: Instant) -> bool {
+        self.advance(now);
+        self.was_busy
+    }
+
+    fn advance(&mut self, now: Instant) {
+        let elapsed = now.saturating_duration_since(self.window_start);
+        if elapsed >= WINDOW {
+            self.was_busy = elapsed < 2 * WINDOW && self.count >= self.threshold;
+            (self.window_start, self.count) = (now, 0);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ms(count: u64) -> Duration {
+        Duration::from_millis(count)
+    }
+
+    #[test]
+    fn load_is_busy_after_a_full_window_and_until_it_drops() {
+        let start = Instant::now();
+        let mut load = Load::new(1000, start);
+        load.add(50, start);
+        assert!(!load.is_busy(start + ms(49)));
+        assert!(load.is_busy(start + ms(50)));
+        load.add(49, start + ms(60));
+        assert!(!load.is_busy(start + ms(100)));
+    }
+
+    #[test]
+    fn a_burst_before_a_pause_is_not_steady_load() {
+        let start = Instant::now();
+        let mut load = Load::new(1000, start);
+        load.add(5000, start);
+        assert!(!load.is_busy(start + ms(100)));
+    }
+}

@@ -1,0 +1,90 @@
+//! Group commit across the groups that a node leads.
+//!
+//! With 64 shards, even a login storm gives each group about one command per entry. While the node is busy, entries therefore start
+//! on common ticks. They then share one message to each follower, and one fsync on each node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+use super::load::Load;
+
+/// The longest wait of an entry on a busy node.
+const TICK: Duration = Duration::from_millis(20);
+/// A node is busy from so many overlapping entries per second: two per tick.
+const BUSY_FROM: usize = 100;
+
+/// The node's proposal load. Clones share it.
+#[derive(Clone)]
+pub(crate) struct Pacer {
+    state: Arc<Mutex<State>>,
+}
+
+struct State {
+    first_tick: Instant,
+    in_flight: usize,
+    /// Counts only entries that overlap another one, so that a single group never makes the node busy.
+    load: Load,
+}
+
+impl Pacer {
+    pub(crate) fn new() -> Self {
+        let now = Instant::now();
+        Self { state: Arc::new(Mutex::new(State { first_tick: now, in_flight: 0, load: Load::new(BUSY_FROM, now) })) }
+    }
+
+    pub(crate) fn is_busy(&self) -> bool {
+        self.state.lock().load.is_busy(Instant::now())
+    }
+
+    /// Counts an entry as in flight until the guard is dropped.
+    pub(crate) fn start_entry(&self) -> InFlight<'_> {
+        let mut state = self.state.lock();
+        let overlaps = state.in_flight > 0;
+        state.load.add(overlaps.into(), Instant::now());
+        state.in_flight += 1;
+        InFlight(self)
+    }
+
+    /// Waits for the next tick if the node is busy.
+    pub(crate) async fn tick(&self) {
+        if self.is_busy() {
+            let since_tick = self.state.lock().first_tick.elapsed().as_nanos() % TICK.as_nanos();
+            sleep(TICK - Duration::from_nanos(since_tick as u64)).await;
+        }
+    }
+}
+
+/// An entry that has been started and is not decided yet.
+pub(crate) struct InFlight<'a>(&'a Pacer);
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.0.state.lock().in_flight -= 1;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Commits entries for 110 ms, and returns how long the next one waits.
+    async fn wait_after_load(at_once: usize) -> Duration {
+        let pacer = Pacer::new();
+        for _ in 0..110 {
+            let _entries: Vec<_> = (0..at_once).map(|_| pacer.start_entry()).collect();
+            sleep(Duration::from_millis(1)).await;
+        }
+        let start = Instant::now();
+        pacer.tick().await;
+        start.elapsed()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_concurrent_entries_wait_for_a_tick() {
+        assert_eq!(wait_after_load(1).await, Duration::ZERO);
+        assert_eq!(wait_after_load(2).await, Duration::from_millis(10));
+    }
+}
