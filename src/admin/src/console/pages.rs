@@ -333,7 +333,8 @@ mod tests {
                     shown.name
                 );
                 for action in [page.actions, panel.actions, panel.row_actions, panel.bulk_actions].concat() {
-                    assert!(!command(action).unwrap().is_read(), "{action}");
+                    let action = command(action).unwrap();
+                    assert!(!action.is_read() || action.download.is_some(), "{}", action.name);
                 }
             }
         }
