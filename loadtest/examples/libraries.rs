@@ -2,10 +2,10 @@
 //!
 //! | role | what it does |
 //! |---|---|
-//! | `register` | creates so many accounts |
-//! | `vesta-client`, `tokio-xmpp` | holds so many connections, reads each message's body, and prints a line per batch |
-//! | `send` | sends so many messages to the first of them |
-//! | `file` | transfers so many bytes between two clients, and prints its peak memory |
+//! | `register` | creates N accounts |
+//! | `vesta-client`, `tokio-xmpp` | holds N connections, reads each message's body, and prints a line per batch |
+//! | `send` | sends N messages to the first of them |
+//! | `file` | transfers N bytes between two clients, and prints its peak memory |
 
 use std::net::Ipv4Addr;
 

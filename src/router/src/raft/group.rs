@@ -186,7 +186,7 @@ impl<M: Machine> Group<M> {
         self.enqueue(command, true).await
     }
 
-    /// Whether this node commits so many entries that deferring a command is worthwhile.
+    /// Whether this node's commit rate is high enough to make deferring a command worthwhile.
     pub fn is_busy(&self) -> bool {
         self.inner.pacer.is_busy()
     }

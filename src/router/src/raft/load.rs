@@ -18,7 +18,7 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Busy from so many events per second.
+    /// The load counts as busy at `per_second` events per second or more.
     pub(crate) fn new(per_second: usize, now: Instant) -> Self {
         let threshold = per_second.saturating_mul(WINDOW.as_millis() as usize) / 1000;
         Self { threshold, window_start: now, count: 0, was_busy: false }

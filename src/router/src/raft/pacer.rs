@@ -13,7 +13,7 @@ use super::load::Load;
 
 /// The longest wait of an entry on a busy node.
 const TICK: Duration = Duration::from_millis(20);
-/// A node is busy from so many overlapping entries per second: two per tick.
+/// The rate of overlapping entries, per second, at which a node counts as busy: two per tick.
 const BUSY_FROM: usize = 100;
 
 /// The node's proposal load. Clones share it.
