@@ -10,7 +10,7 @@
 name: vesta
 
 x-vesta: &vesta
-  image: vesta:0.1.1
+  image: vesta:0.1.2
   build: {context: .., dockerfile: deploy/Containerfile}
   read_only: true
   cap_drop: [ALL]
