@@ -18,6 +18,8 @@ use crate::settings::{Configuration, Current};
 pub struct Config {
     /// Accounts that are administrators of all domains.
     pub admins: Vec<BareJid>,
+    /// How long audit entries are kept. `None`: for ever.
+    pub audit_retention: Option<std::time::Duration>,
     /// The domain of commands that name none.
     pub default_domain: String,
     /// The URL at which people reach the console, without a final slash.

@@ -1,4 +1,4 @@
-//! Checks administrators' passwords. The throttle is in the database, so it holds across routers (T46).
+//! Checks administrators' passwords.
 
 use std::net::IpAddr;
 
@@ -13,10 +13,6 @@ use super::tokens::digest;
 use crate::Admin;
 use crate::error::{ErrorKind, Result};
 
-const WINDOW_SECONDS: u64 = 300;
-const FAILURES_PER_ACCOUNT: u64 = 10;
-const FAILURES_PER_ADDRESS: u64 = 100;
-
 impl Admin {
     /// The answer is the same for a missing account, a wrong password and an account without a role.
     pub(crate) async fn log_in(&self, name: &str, password: &str, client: IpAddr, via: &'static str) -> Result<Caller> {
@@ -28,39 +24,23 @@ impl Admin {
             format!("{}@{}", name.trim(), self.config.default_domain)
         };
         let account = BareJid::parse(&address).map_err(|_| refused())?;
-        // Counted before the check, so that parallel guesses cannot overtake it.
-        let counters = [format!("login {client}"), format!("login {client} {}", digest(account.as_str()))];
-        for (counter, limit) in counters.iter().zip([FAILURES_PER_ADDRESS, FAILURES_PER_ACCOUNT]) {
-            if self.count(counter, WINDOW_SECONDS).await? > limit {
-                return Err(ErrorKind::Throttled.because("too many failed logins; try again in five minutes"));
-            }
-        }
+        let attempt = self.begin_login(client, Some(&account)).await?;
         let is_right = self.verify(&account, password.into()).await?;
         let Some(caller) = self.caller(&account, via).await?.filter(|_| is_right) else {
             tracing::warn!(%account, %client, via, "an administrator's login has failed");
             return Err(refused());
         };
-        let sql = "UPDATE admin_counters SET count = count - 1 WHERE name IN ($1, $2) AND count > 0";
-        self.store.query(sql, &[counters[0].as_str().into(), counters[1].as_str().into()]).await?;
+        self.login_succeeded(attempt).await?;
         Ok(caller)
     }
 
     /// Compares a shared secret, with the same throttle as for passwords.
     pub(crate) async fn check_secret(&self, expected: &Secret, given: &str, client: IpAddr) -> Result<()> {
-        let counter = format!("login {client}");
-        if self.count(&counter, WINDOW_SECONDS).await? > FAILURES_PER_ADDRESS {
-            return Err(ErrorKind::Throttled.because("too many failed logins; try again in five minutes"));
-        }
+        let attempt = self.begin_login(client, None).await?;
         if !expected.matches(given.as_bytes()) {
             return Err(ErrorKind::Unauthenticated.because("the secret is wrong"));
         }
-        self.store
-            .query(
-                "UPDATE admin_counters SET count = count - 1 WHERE name = $1 AND count > 0",
-                &[counter.as_str().into()],
-            )
-            .await?;
-        Ok(())
+        self.login_succeeded(attempt).await
     }
 
     /// Asks the host's providers, as a login over XMPP does.

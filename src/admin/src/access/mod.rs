@@ -1,6 +1,7 @@
 //! Who may do what: roles, and the credentials that identify a caller.
 
 mod login;
+mod throttle;
 pub(crate) mod tokens;
 
 use schemars::JsonSchema;

@@ -1,4 +1,4 @@
-//! Roles, API tokens and the audit log.
+//! Roles and API tokens.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,7 @@ pub(super) fn register(registry: &mut Registry) {
         create_token,
     );
     registry.add("token.revoke", "DELETE /tokens/{id}", Administrator, "Revoke token", revoke_token);
-    registry.add("audit.list", "GET /audit", Administrator, "Audit log", audit);
+    super::audit::register(registry);
     registry.add(
         "console.setup",
         "POST /setup-links",
@@ -46,11 +46,11 @@ pub(super) fn register(registry: &mut Registry) {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct List {
+pub(super) struct List {
     /// Only this domain's entries.
-    domain: Option<Domain>,
+    pub(super) domain: Option<Domain>,
     #[serde(flatten)]
-    paging: Paging,
+    pub(super) paging: Paging,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -190,58 +190,6 @@ async fn revoke_token(call: Call, OneToken { id, domain }: OneToken) -> Result<D
     let sql = "DELETE FROM admin_tokens WHERE kind = 'api' AND substr(hash, 1, 12) = $1 AND $2 IN ('', domain) RETURNING name";
     let row = call.store.query(sql, &[id.as_str().into(), or_empty(&domain).into()]).await?.pop();
     done(format!("Revoked the token {:?}.", row.ok_or_else(|| missing(format!("token {id:?}")))?.text("name")?))
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct AuditSearch {
-    /// Text to look for in the actor, the command or its input.
-    search: Option<String>,
-    #[serde(flatten)]
-    list: List,
-}
-
-#[derive(Serialize, JsonSchema)]
-struct Entry {
-    time: Time,
-    actor: String,
-    via: String,
-    command: String,
-    #[schemars(extend("format" = "json"))]
-    input: String,
-    /// `done`, `failed` with the cause, or `started` if the outcome is unknown.
-    outcome: String,
-    #[serde(skip)]
-    id: u64,
-}
-
-async fn audit(call: Call, AuditSearch { search, list: List { domain, paging } }: AuditSearch) -> Result<Page<Entry>> {
-    macro_rules! select {
-        ($condition:literal) => {
-            concat!(
-                "SELECT id, at, actor, via, command, input, outcome FROM audit_log WHERE ",
-                $condition,
-                " AND id <= $2 AND (actor || ' ' || command || ' ' || input) LIKE $3 ESCAPE '!' ORDER BY id DESC LIMIT $4"
-            )
-        };
-    }
-    let sql = if domain.is_some() { select!("domain = $1") } else { select!("$1 = ''") };
-    let pattern =
-        format!("%{}%", search.unwrap_or_default().trim().replace('!', "!!").replace('%', "!%").replace('_', "!_"));
-    let params =
-        [or_empty(&domain).into(), paging.start_number()?.into(), pattern.as_str().into(), paging.fetch().into()];
-    let entry = |row: &Record| {
-        Ok(Entry {
-            time: Time(row.number("at")?),
-            actor: row.text("actor")?,
-            via: row.text("via")?,
-            command: row.text("command")?,
-            input: row.text("input")?,
-            outcome: row.text("outcome")?,
-            id: row.number("id")?,
-        })
-    };
-    let entries = call.store.query(sql, &params).await?.iter().map(entry).collect::<Result<_>>()?;
-    Ok(paging.page(entries, |entry| entry.id.to_string()))
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -3,6 +3,7 @@
 mod access;
 mod analytics;
 pub(crate) mod archive;
+mod audit;
 mod cluster;
 mod devices;
 mod domains;

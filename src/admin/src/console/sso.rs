@@ -20,8 +20,6 @@ use crate::{Admin, Error, ErrorKind};
 pub(super) const CALLBACK: &str = "/login/oidc/callback";
 /// Holds the login's secret, domain and target page.
 const PENDING: &str = "vesta_sso";
-/// Requests per address in five minutes. Each makes this router call the provider.
-const REQUESTS_MAX: u64 = 200;
 
 /// The URL that the provider sends browsers back to.
 pub(crate) fn redirect_uri(admin: &Admin) -> String {
@@ -41,9 +39,7 @@ impl From<Failure> for Error {
 }
 
 async fn provider(admin: &Admin, domain: &str, Client(client): Client) -> Result<Oidc> {
-    if admin.count(&format!("sso {client}"), 300).await? > REQUESTS_MAX {
-        return Err(ErrorKind::Throttled.because("too many logins; try again in five minutes"));
-    }
+    admin.throttle_sso(client).await?;
     if !admin.hosts_with(oidc::NAME).iter().any(|host| host == domain) {
         return Err(missing("single sign-on for this domain, or the login has expired"));
     }

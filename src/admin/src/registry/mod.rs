@@ -3,6 +3,7 @@
 //! A command belongs to the virtual host that its input names in one of [`SCOPE_FIELDS`]. A command without such a field concerns the
 //! whole deployment, and a role that is limited to one domain may not run it.
 
+mod authorization;
 mod fields;
 
 use std::sync::{Arc, LazyLock, OnceLock};
@@ -13,7 +14,6 @@ use schemars::generate::SchemaSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
-use vesta_xmpp::Jid;
 
 pub use self::fields::{FILE_BYTES_MAX, Field, Kind, text_of};
 use crate::access::{Caller, Role};
@@ -256,37 +256,6 @@ impl Admin {
                 return Ok(items);
             }
         }
-    }
-
-    /// Fills in the domain where the caller has left it out, and returns the virtual host that the call concerns.
-    async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
-        let forbidden = |text: String| Err(ErrorKind::Forbidden.because(text));
-        let own = caller.grant.domain.as_ref();
-        if !command.is_open_to(caller) {
-            let scope = if own.is_some() && caller.grant.role >= command.role { " for all domains" } else { "" };
-            return forbidden(format!("{} needs the role {}{scope}", command.name, command.role.name()));
-        }
-        if let Some(field) = command.input("domain")
-            && let Some(domain) = own.or(field.is_required.then_some(&self.config.default_domain))
-        {
-            input.entry("domain").or_insert_with(|| domain.as_str().into());
-        }
-        let mut concerned = String::new();
-        for (name, value) in input.iter().filter(|(name, _)| SCOPE_FIELDS.contains(&name.as_str())) {
-            let address = value.as_str().and_then(|text| Jid::parse(text.trim()).ok());
-            let host = address.as_ref().and_then(|address| self.host_of(address.domain()));
-            if let Some(own) = own.filter(|own| host.as_ref() != Some(own)) {
-                return forbidden(format!("your role is limited to {own}"));
-            }
-            // Otherwise a user manager could set an administrator's password.
-            if let Some(account) = address.filter(|_| name == "account" && !command.is_read())
-                && self.grant_of(&account.to_bare()).await?.is_some_and(|grant| !caller.grant.covers(&grant))
-            {
-                return forbidden(format!("{account} has more rights than you"));
-            }
-            concerned = host.unwrap_or(concerned);
-        }
-        Ok(concerned)
     }
 }
 

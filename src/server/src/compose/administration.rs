@@ -1,22 +1,19 @@
-//! A router's administration layer, and the console's listener.
+//! A router's administration layer.
 
-use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio::net::TcpListener;
 use vesta_admin::settings::{Configuration, Entry, IdentitySettings, Setting};
 use vesta_admin::{Admin, Config, Parts};
 use vesta_router::Router;
 use vesta_xmpp::BareJid;
 
+use super::ComposeError;
+use super::console::Listeners;
 use super::engine::EngineBuilder;
 use super::router::RouterParts;
-use super::{ComposeError, Roles};
 use crate::config::authentication::Authentication;
 use crate::config::{LiveSettings, Settings, runtime, secrets};
-
-const DEFAULT_PORT: u16 = 9090;
 
 /// Starts the layer, with the run-time settings applied. Also returns the console's URL, if it listens.
 pub async fn start(
@@ -26,14 +23,12 @@ pub async fn start(
     data: &std::path::Path,
 ) -> Result<(Arc<Admin>, Option<String>), ComposeError> {
     let file = live.get();
-    let listener = listen(&file, engines.roles).await?;
-    let port = listener.as_ref().and_then(|it| it.local_addr().ok()).map_or(DEFAULT_PORT, |address| address.port());
-    let public_url = file.console.public_url.as_ref().map(|url| url.trim_end_matches('/').to_owned());
-    let url = public_url.unwrap_or_else(|| format!("http://localhost:{port}"));
+    let console = Listeners::bind(&file, engines.roles).await?;
     let config = Config {
         admins: file.administration.admins.iter().filter_map(|account| BareJid::parse(account).ok()).collect(),
+        audit_retention: file.administration.audit_retention.map(|period| period.0),
         default_domain: file.hosts[0].domain.clone(),
-        console_url: url.clone(),
+        console_url: console.url.clone(),
         trusted_proxies: file.clients.trusted_proxies.iter().map(|range| range.0).collect(),
         openfire_secret: secrets::openfire(&file)?,
     };
@@ -61,24 +56,8 @@ pub async fn start(
     if let Err(error) = admin.refresh_settings().await {
         tracing::warn!(%error, "cannot read the run-time settings; retrying");
     }
-    let url = listener.map(|listener| {
-        parts.router.spawn(vesta_admin::listener::serve(listener, admin.clone()));
-        tracing::info!(url, "the console is open");
-        url
-    });
+    let url = console.serve(&admin, &parts.router);
     Ok((admin, url))
-}
-
-async fn listen(settings: &Settings, roles: Roles) -> Result<Option<TcpListener>, ComposeError> {
-    match settings.console.http {
-        _ if !settings.console.enabled => Ok(None),
-        Some(address) => super::node::bind("console.http", address).await.map(Some),
-        None if roles == Roles::All => {
-            let taken = |error: &_| tracing::warn!(%error, "the console is off, because its default port 9090 is unavailable; set console.http");
-            Ok(TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT))).await.inspect_err(taken).ok())
-        }
-        None => Ok(None),
-    }
 }
 
 struct RouterConfiguration {

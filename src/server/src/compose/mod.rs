@@ -2,6 +2,7 @@
 
 mod administration;
 pub mod authentication;
+mod console;
 mod engine;
 mod expiry;
 mod identity;

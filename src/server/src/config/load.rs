@@ -233,15 +233,13 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     if let Some(wrong) = settings.administration.admins.iter().find(|text| !is_account(text)) {
         return invalid("administration.admins", format!("{wrong:?} is not an account such as ann@example.com"));
     }
-    if let Some(url) = &settings.console.public_url {
-        super::web::base_url("console.public_url", url)?;
-        if url.trim_end_matches('/').matches('/').count() > 2 {
-            return invalid(
-                "console.public_url",
-                "the console needs a host name or port of its own, without a path".into(),
-            );
-        }
+    if settings.administration.audit_retention.is_some_and(|period| period.0.as_secs() < 24 * 3600) {
+        return invalid(
+            "administration.audit_retention",
+            "set at least 1 day, or leave it out to keep every entry".into(),
+        );
     }
+    settings.console.validate()?;
     if settings.cluster.shards == 0 || settings.cluster.shards > SHARDS_MAX {
         return invalid("cluster.shards", format!("1 to {SHARDS_MAX} are possible, 64 is a good number"));
     }

@@ -6,6 +6,7 @@
 pub mod address;
 pub mod authentication;
 pub mod bridges;
+pub mod console;
 pub mod document;
 pub mod headers;
 pub mod live;

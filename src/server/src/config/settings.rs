@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::address::{self, IpRange};
 use super::authentication::Authentication;
+pub use super::console::Console;
 use super::headers::Headers;
 use super::peers::{Components, Federation};
 use super::quantity::{Period, Size};
@@ -407,33 +408,18 @@ pub struct Administration {
     /// Accounts that administer all domains, over XMPP and in the console. Create them before you allow registration, because whoever
     /// registers such a name has its rights.
     pub admins: Vec<String>,
-}
-
-/// The web console and the REST APIs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub struct Console {
-    /// `false` closes the listener.
-    pub enabled: bool,
-    /// Listen address. It is plain HTTP, so put a proxy with TLS in front of a public one. Default: `127.0.0.1:9090` for `vesta serve`,
-    /// and none in a cluster.
-    #[serde(deserialize_with = "address::optional")]
-    pub http: Option<SocketAddr>,
-    /// The URL at which people reach the console, without a path. An `http://` URL allows logins without TLS.
-    pub public_url: Option<String>,
-    /// File with a shared secret for Openfire's REST API, so that scripts can keep theirs. An API token works in its place too.
-    pub openfire_secret_file: Option<PathBuf>,
-}
-
-impl Default for Console {
-    fn default() -> Self {
-        Self { enabled: true, http: None, public_url: None, openfire_secret_file: None }
-    }
+    /// How long audit log entries are kept, such as `"400 days"`. At least one day. Default: for ever. It cannot be changed at run time.
+    pub audit_retention: Option<Period>,
 }
 
 impl Default for Administration {
     fn default() -> Self {
-        Self { http: Some(SocketAddr::from(([127, 0, 0, 1], 5281))), grpc: None, admins: Vec::new() }
+        Self {
+            http: Some(SocketAddr::from(([127, 0, 0, 1], 5281))),
+            grpc: None,
+            admins: Vec::new(),
+            audit_retention: None,
+        }
     }
 }
 

@@ -1,0 +1,50 @@
+//! Throttles guesses of administrators' passwords and secrets. The counters are in the database, so they hold across routers (T46).
+
+use std::net::IpAddr;
+
+use vesta_xmpp::BareJid;
+
+use super::tokens::digest;
+use crate::Admin;
+use crate::error::{ErrorKind, Result};
+
+const WINDOW_SECONDS: u64 = 300;
+const FAILURES_PER_ACCOUNT: u64 = 10;
+const FAILURES_PER_ADDRESS: u64 = 100;
+/// Each of them makes this router call the identity provider.
+const SSO_REQUESTS_PER_ADDRESS: u64 = 200;
+
+/// A login that counts as failed until it has succeeded.
+pub(super) struct Attempt {
+    counters: Vec<String>,
+}
+
+impl Admin {
+    /// Counts a login before its check, so that parallel guesses cannot overtake the count.
+    pub(super) async fn begin_login(&self, client: IpAddr, account: Option<&BareJid>) -> Result<Attempt> {
+        let of_account = account.map(|account| format!("login {client} {}", digest(account.as_str())));
+        let counters: Vec<_> = [format!("login {client}")].into_iter().chain(of_account).collect();
+        for (counter, limit) in counters.iter().zip([FAILURES_PER_ADDRESS, FAILURES_PER_ACCOUNT]) {
+            if self.count(counter, WINDOW_SECONDS).await? > limit {
+                return Err(ErrorKind::Throttled.because("too many failed logins; try again in five minutes"));
+            }
+        }
+        Ok(Attempt { counters })
+    }
+
+    /// Counts a request of the single sign-on flow.
+    pub(crate) async fn throttle_sso(&self, client: IpAddr) -> Result<()> {
+        match self.count(&format!("sso {client}"), WINDOW_SECONDS).await? > SSO_REQUESTS_PER_ADDRESS {
+            true => Err(ErrorKind::Throttled.because("too many logins; try again in five minutes")),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) async fn login_succeeded(&self, attempt: Attempt) -> Result<()> {
+        for counter in &attempt.counters {
+            let sql = "UPDATE admin_counters SET count = count - 1 WHERE name = $1 AND count > 0";
+            self.store.query(sql, &[counter.as_str().into()]).await?;
+        }
+        Ok(())
+    }
+}
