@@ -123,7 +123,8 @@ impl Inspector for Extensions {
 impl Observer for Extensions {
     fn observe(&self, kind: EventKind, data: &dyn Fn() -> EventData) {
         if self.events.contains(&kind) {
-            self.hub.publish(kind, data());
+            let plugins = self.plugins.iter().filter(|it| it.config.events.iter().any(|name| name == kind.name()));
+            self.hub.publish(kind, data(), plugins.map(|it| it.config.name.as_str()));
         }
     }
 }

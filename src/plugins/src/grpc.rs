@@ -235,28 +235,22 @@ impl Client {
         }
     }
 
+    /// Events leave their queue only when the connection takes them, so those before and between connections are not lost.
     async fn attach(&self) -> Result<(), Status> {
-        let ((sender, receiver), mut events) = (mpsc::channel(16), self.hub.events());
+        let channel = self.endpoint.connect().await.map_err(|error| Status::from_error(error.into()))?;
+        // Some servers send their response headers only with the first message.
+        self.hub.note(&self.config.name, false, None);
+        let ((sender, receiver), queue) = (mpsc::channel(1), self.hub.queue(&self.config.name));
         let send = async {
-            while let Some(event) = events.next().await {
-                if self.config.events.iter().any(|it| it == event.kind.name()) {
-                    let data = event.data.into_iter().map(|(name, value)| (name.into(), value)).collect();
-                    if sender
-                        .send(proto::Event { r#type: event.kind.name().into(), time: event.time, data })
-                        .await
-                        .is_err()
-                    {
-                        break;
-                    }
-                }
+            while let Ok(slot) = sender.reserve().await {
+                let event = queue.next().await;
+                let data = event.data.into_iter().map(|(name, value)| (name.into(), value)).collect();
+                slot.send(proto::Event { r#type: event.kind.name().into(), time: event.time, data });
             }
             // The other direction ends with the reason.
             std::future::pending().await
         };
         let receive = async {
-            let channel = self.endpoint.connect().await.map_err(|error| Status::from_error(error.into()))?;
-            // Some servers send their response headers only with the first message.
-            self.hub.note(&self.config.name, false, None);
             let mut stub = PluginClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
             let mut stream = stub.attach(self.request(ReceiverStream::new(receiver))).await?.into_inner();
             while let Some(outgoing) = stream.message().await? {

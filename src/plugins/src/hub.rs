@@ -1,10 +1,11 @@
 //! The state that all engines of a process share, and the queues to the tasks that do the I/O.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
-use tokio::sync::{broadcast, mpsc};
+use tokio::sync::{Notify, broadcast, mpsc};
 use vesta_engine::extension::{EventData, EventKind};
 use vesta_xmpp::Envelope;
 
@@ -35,9 +36,11 @@ pub struct PluginStatus {
     pub error: Option<String>,
 }
 
-/// See the module's documentation.
+/// The queues and statuses of a process's plug-ins, webhooks and rules. They outlive changes of the configuration.
 #[derive(Debug)]
 pub struct Hub {
+    /// Each plug-in's events, from the first one that it wants until its stream takes them.
+    queues: Mutex<HashMap<String, Arc<Queue>>>,
     events: broadcast::Sender<Event>,
     stanzas: mpsc::Sender<Envelope>,
     outbox: Mutex<Option<mpsc::Receiver<Envelope>>>,
@@ -47,8 +50,45 @@ pub struct Hub {
 
 impl Default for Hub {
     fn default() -> Self {
-        let ((stanzas, outbox), (groups, statuses)) = (mpsc::channel(QUEUED_MAX), Default::default());
-        Self { events: broadcast::Sender::new(QUEUED_MAX), stanzas, outbox: Mutex::new(Some(outbox)), groups, statuses }
+        let ((stanzas, outbox), (queues, groups, statuses)) = (mpsc::channel(QUEUED_MAX), Default::default());
+        Self {
+            events: broadcast::Sender::new(QUEUED_MAX),
+            stanzas,
+            outbox: Mutex::new(Some(outbox)),
+            queues,
+            groups,
+            statuses,
+        }
+    }
+}
+
+/// The events that wait for one plug-in. When it is full, the oldest is dropped.
+#[derive(Debug, Default)]
+pub(crate) struct Queue {
+    events: Mutex<VecDeque<Event>>,
+    filled: Notify,
+}
+
+impl Queue {
+    fn push(&self, event: Event) {
+        let mut events = self.events.lock();
+        if events.len() >= QUEUED_MAX {
+            events.pop_front();
+            metrics::dropped("event", 1);
+        }
+        events.push_back(event);
+        self.filled.notify_one();
+    }
+
+    /// The next event. Cancelling the call loses none.
+    pub(crate) async fn next(&self) -> Event {
+        loop {
+            let next = self.events.lock().pop_front();
+            match next {
+                Some(event) => return event,
+                None => self.filled.notified().await,
+            }
+        }
     }
 }
 
@@ -78,11 +118,23 @@ impl Hub {
         Events(self.events.subscribe())
     }
 
+    pub(crate) fn queue(&self, plugin: &str) -> Arc<Queue> {
+        self.queues.lock().entry(plugin.to_owned()).or_default().clone()
+    }
+
+    /// Drops the waiting events of the plug-ins that `is_enabled` refuses.
+    pub fn retain_queues(&self, is_enabled: impl Fn(&str) -> bool) {
+        self.queues.lock().retain(|plugin, _| is_enabled(plugin));
+    }
+
+    /// Queues an event for the webhooks and for these plug-ins.
     #[allow(clippy::disallowed_methods, reason = "an event's time decides nothing")]
-    pub(crate) fn publish(&self, kind: EventKind, data: EventData) {
+    pub(crate) fn publish<'a>(&self, kind: EventKind, data: EventData, plugins: impl Iterator<Item = &'a str>) {
         let time =
             std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(0, |it| it.as_millis() as u64);
-        if self.events.send(Event { kind, time, data }).is_err() {
+        let event = Event { kind, time, data };
+        plugins.for_each(|plugin| self.queue(plugin).push(event.clone()));
+        if self.events.send(event).is_err() {
             metrics::dropped("event", 1);
         }
     }

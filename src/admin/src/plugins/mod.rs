@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use serde_json::json;
 use tokio::task::JoinSet;
+use tokio_util::task::AbortOnDropHandle;
 use vesta_plugins::Config;
+use vesta_plugins::config::Plugin;
 use vesta_plugins::grpc::Client;
 use vesta_xmpp::Jid;
 
@@ -29,17 +31,11 @@ pub(crate) fn start(admin: &Arc<Admin>) {
 
 async fn follow(admin: Arc<Admin>) {
     let (mut current, mut streams, mut senders, mut groups) =
-        (Config::default(), JoinSet::new(), JoinSet::new(), JoinSet::new());
+        (Config::default(), Streams::default(), JoinSet::new(), JoinSet::new());
     loop {
         let config = admin.configuration.plugins();
         if config.grpc != current.grpc {
-            streams.shutdown().await;
-            for plugin in config.grpc.iter().filter(|it| it.enabled) {
-                match Client::new(plugin, config.ca_file.as_deref(), admin.hub.clone()) {
-                    Ok(client) => drop(streams.spawn(client.stay_attached())),
-                    Err(error) => tracing::error!(error, "cannot attach a plug-in; correct its entry"),
-                }
-            }
+            update_streams(&admin, &config, &mut streams);
         }
         if config.webhooks != current.webhooks {
             senders.shutdown().await;
@@ -53,6 +49,24 @@ async fn follow(admin: Arc<Admin>) {
         }
         current = config;
         tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Each enabled plug-in's entry, with the task that keeps its stream open.
+type Streams = Vec<(Plugin, AbortOnDropHandle<()>)>;
+
+/// Restarts only the streams whose entries have changed, because a stream's end can lose the events that are in flight.
+fn update_streams(admin: &Admin, config: &Config, streams: &mut Streams) {
+    let enabled = || config.grpc.iter().filter(|it| it.enabled);
+    streams.retain(|(running, _)| enabled().any(|plugin| plugin == running));
+    for plugin in enabled() {
+        if streams.iter().any(|(running, _)| running == plugin) {
+            continue;
+        }
+        match Client::new(plugin, config.ca_file.as_deref(), admin.hub.clone()) {
+            Ok(client) => streams.push((plugin.clone(), AbortOnDropHandle::new(tokio::spawn(client.stay_attached())))),
+            Err(error) => tracing::error!(error, "cannot attach a plug-in; correct its entry"),
+        }
     }
 }
 

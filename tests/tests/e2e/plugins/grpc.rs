@@ -53,6 +53,17 @@ fn the_word_filter_is_added_disabled_and_removed_on_all_routers() {
 }
 
 #[test]
+fn events_wait_for_a_plug_in_that_is_not_attached_yet() {
+    run(async {
+        let (single, listen) = (Single::start().await, free_address(None).to_string());
+        ctl(&single.access, &format!("plugin add probe http://{listen} --events login")).await;
+        let [mut early] = online(&single.access, ["early"]).await;
+        let _probe = start_python("tests/plugins/probe.py", &[&listen], &single.directory().join("probe.log")).await;
+        early.expect(&[">saw login<"]).await;
+    });
+}
+
+#[test]
 fn a_plug_in_filters_answers_authenticates_and_sends() {
     run(async {
         let (directory, listen) = (tempfile::tempdir().unwrap(), free_address(None).to_string());
