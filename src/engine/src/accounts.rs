@@ -13,11 +13,11 @@ use vesta_xmpp::{Secret, StreamError};
 use crate::engine::AdminError;
 use crate::extension::EventKind;
 use crate::hooks::{AccountError, AccountRemoved, Context};
-use crate::login::{devices, identity_key};
+use crate::login::{Cause, INTERNAL, SELF_REGISTERED, ownership, revocation};
 use crate::ports::Undecided;
 use crate::roster::subscribing;
-use crate::store::{Credentials, StoreError};
-use crate::{Ports, passwords};
+use crate::store::{AccessChange, Change, Credentials, StoreError};
+use crate::{Ports, grants, passwords};
 
 /// Bytes of a salt. Those of unknown accounts are as long.
 pub(crate) const SALT_BYTES: usize = 16;
@@ -27,6 +27,15 @@ pub(crate) const HASHES: [Hash; 3] = [Hash::Sha1, Hash::Sha256, Hash::Sha512];
 pub(crate) async fn create(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
     let credentials = credentials(context, password).await?;
     create_with(context, &credentials).await
+}
+
+/// Creates an account whose name its user has chosen. A name to which the configuration gives rights counts as taken.
+pub(crate) async fn register(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
+    if context.is_privileged() {
+        return Err(AccountError::Exists);
+    }
+    create(context, password).await?;
+    Ok(context.write(vec![Change::DataPut { key: SELF_REGISTERED.into(), value: Default::default() }]).await?)
 }
 
 /// Creates the account of an external provider's user.
@@ -55,36 +64,21 @@ async fn create_with(context: &mut Context<'_>, credentials: &Credentials) -> Re
 }
 
 pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
-    // Otherwise the user would keep their access after the provider has removed them.
-    for provider in context.login_policy().password_providers() {
-        if context.data(&identity_key(provider)).await?.is_some() {
-            return Err(AccountError::Password(format!("the provider {provider} manages this account's password")));
+    let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
+    match access.owner().filter(|owner| *owner != INTERNAL) {
+        // An administrator may give a password to an account whose provider the host no longer has.
+        Some(owner) if context.session.is_none() && !context.login_policy().has(owner) => {
+            ownership::set_owner(context, INTERNAL, Some(password)).await
+        }
+        // Otherwise the user would keep their access after the provider has removed them.
+        Some(owner) => Err(AccountError::Password(format!(
+            "the provider {owner} manages this account's password; an administrator can change that with `user set-provider`"
+        ))),
+        None => {
+            let credentials = Some(credentials(context, password).await?);
+            revocation::raise(context, Cause::Password, AccessChange { credentials, ..AccessChange::default() }).await
         }
     }
-    let credentials = credentials(context, password).await?;
-    // First, so that no token outlives the old password.
-    devices::revoke_all(context).await?;
-    let ports = context.ports;
-    let changed = ports.heed(ports.store().set_credentials(ports.fence(), &context.account.jid, &credentials).await);
-    // Also after an error: it may have happened.
-    context.logins.forget(&context.account.jid);
-    if !changed? {
-        return Err(AccountError::NotFound);
-    }
-    end_sessions(context, "the password has been changed").await;
-    Ok(())
-}
-
-/// Ends the account's tokens, and its sessions except that of this event.
-pub(crate) async fn end_access(context: &mut Context<'_>, reason: &str) -> Result<(), StoreError> {
-    context.logins.forget(&context.account.jid);
-    devices::revoke_all(context).await?;
-    end_sessions(context, reason).await;
-    Ok(())
-}
-
-pub(crate) async fn end_sessions(context: &Context<'_>, reason: &str) {
-    end_other_sessions(context, || parting(reason)).await;
 }
 
 pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError> {
@@ -119,10 +113,14 @@ pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), Acco
         return Ok(());
     }
     // A router of an older release may have registered the name again.
-    if !context.account.exists(ports).await? {
+    let is_vacant = !context.account.exists(ports).await?;
+    if is_vacant {
         end_other_sessions(context, removed_error).await;
     }
     notify_services(context).await?;
+    if is_vacant {
+        grants::revoke_all(context).await?;
+    }
     Ok(ports.heed(ports.store().finish_removal(ports.fence(), &context.account.jid).await)?)
 }
 
@@ -134,7 +132,7 @@ async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {
 }
 
 fn removed_error() -> StreamError {
-    parting("the account has been removed")
+    StreamError::new(StreamCondition::NotAuthorized).with_text("the account has been removed")
 }
 
 /// Ends one session of the account, or all.
@@ -151,21 +149,17 @@ pub(crate) async fn close(context: &Context<'_>, resource: Option<&str>) -> Resu
 }
 
 /// Ends the account's sessions but that of this event, if it has one.
-async fn end_other_sessions(context: &Context<'_>, error: impl Fn() -> StreamError) {
+pub(crate) async fn end_other_sessions(context: &Context<'_>, error: impl Fn() -> StreamError) {
     let own = context.session.map(|session| session.key);
     for session in context.sessions().iter().filter(|session| Some(session.key) != own) {
         context.ports.close(&context.account.jid, session.key, error()).await;
     }
 }
 
-fn parting(why: &str) -> StreamError {
-    StreamError::new(StreamCondition::NotAuthorized).with_text(why)
-}
-
 /// The verifiers of a password as typed.
-async fn credentials(context: &Context<'_>, password: &Secret) -> Result<Credentials, AccountError> {
+pub(crate) async fn credentials(context: &Context<'_>, password: &Secret) -> Result<Credentials, AccountError> {
     let policy = context.login_policy();
-    if !policy.has("internal") {
+    if !policy.has(INTERNAL) {
         return Err(AccountError::Password(
             "this domain stores no passwords, because \"internal\" is not among its providers".into(),
         ));

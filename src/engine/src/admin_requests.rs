@@ -6,21 +6,26 @@
 //! | `<subscription jid='' value=''/>` | Sets the subscription state of a roster item, on this side only |
 //! | `<message><body/><to/>…</message>` | Sends a message from the host. Bare JIDs get it durably, and full JIDs by fan-out |
 //! | `<provision/>` | Creates or updates the account of an external [`Identity`] |
-//! | `<disable provider=''/>` | Ends the sessions and tokens of a user whom that provider no longer admits |
-//! | `<devices/>`, `<revoke id=''/>` | Lists the devices and counts the sessions; revokes one, or without an id ends all tokens |
+//! | `<set-provider provider=''>PASSWORD</set-provider>` | Gives the account to another provider. Only `internal` has a password, in base64 |
+//! | `<disable provider=''/>` | Ends the access of a user whom that provider no longer admits |
+//! | `<devices/>`, `<revoke id=''/>` | Lists the devices and counts the sessions; revokes one |
+//! | `<revoke cause=''/>` | Ends all sessions and tokens, after the caller has raised the generation |
+//! | `<finish-removal/>` | Completes the account's removal, if one is pending |
+//! | `<forget jid=''/>` | Revokes the [grants](crate::grants) to a removed account. Entities take it too |
 //! | `<respond>IQ</respond>` | Sends the response to a [deferred](crate::hooks::DeferredIq) request |
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaType, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, ns};
 
-use crate::DeliveryClass;
 use crate::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
-use crate::login::{Identity, SessionLogin, devices, identity};
+use crate::login::identity::Refusal;
+use crate::login::{Cause, INTERNAL, Identity, Lookup, SessionLogin, identity, ownership, revocation};
 use crate::roster::{Subscription, saving};
 use crate::routing::iq;
+use crate::{DeliveryClass, accounts, grants};
 
 /// The namespace of the requests.
 pub const NAMESPACE: &str = "urn:vesta:account";
@@ -35,29 +40,39 @@ struct Requests;
 impl IqHandler for Requests {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
-        if payload.name() == "provision" {
-            let is_theirs =
-                identity::provision(context, &Identity::from_request(context.account.jid.clone(), &payload)).await?;
-            return if is_theirs {
-                Ok(None)
-            } else {
-                Err(vesta_xmpp::StanzaError::new(Condition::Conflict)
-                    .with_text("the account belongs to another user of the provider"))
-            };
+        // These also work for an account that does not exist.
+        match payload.name() {
+            "provision" => {
+                let identity = Identity::from_request(context.account.jid.clone(), &payload);
+                return answer(identity::provision(context, &identity, Lookup::from_request(&payload).as_ref()).await?);
+            }
+            "finish-removal" => return Ok(accounts::finish_removal(context).await.map(|()| None)?),
+            _ => {}
         }
         if context.account.jid.local().is_some() && !context.account_exists().await? {
             return Err(Condition::ItemNotFound.into());
         }
+        let provider = payload.attribute("provider").unwrap_or_default();
         match (payload.name(), payload.children().next()) {
             ("as-owner", Some(query)) => return as_owner(context, request.is_set(), query).await,
             ("subscription", _) => return set_subscription(context, &payload).await,
-            ("disable", _) => identity::disable(context, payload.attribute("provider").unwrap_or_default()).await?,
+            ("disable", _) => return answer(identity::disable(context, provider).await?),
+            ("set-provider", _) => {
+                let password = (provider == INTERNAL).then(|| vesta_xmpp::sasl::decode_base64(&payload.text()));
+                let password = password.transpose().map_err(|_| Condition::BadRequest)?.map(Secret::new);
+                ownership::set_owner(context, provider, password.as_ref()).await?;
+            }
+            ("forget", _) => {
+                let grantee = payload.attribute("jid").and_then(|jid| BareJid::parse(jid).ok());
+                grants::forget(context, &grantee.ok_or(Condition::JidMalformed)?).await?;
+            }
             ("devices", _) => return list_devices(context).await,
             ("revoke", _) => match payload.attribute("id") {
                 Some(id) => context.revoke_device(id).await?.then_some(()).ok_or(Condition::ItemNotFound)?,
                 None => {
-                    context.logins.forget(&context.account.jid);
-                    devices::revoke_all(context).await?;
+                    // Release 0.1.1 sends this request only for a lock.
+                    let cause = payload.attribute("cause").and_then(Cause::from_name).unwrap_or(Cause::Lock);
+                    revocation::end_derived(context, cause).await?;
                 }
             },
             ("message", Some(body)) => send_message(context, &payload, body),
@@ -68,6 +83,20 @@ impl IqHandler for Requests {
         }
         Ok(None)
     }
+}
+
+/// Whether the engine answers this request also for a service's entity.
+pub(crate) fn is_forget(request: &Element) -> bool {
+    request.is(NAMESPACE, "forget")
+}
+
+fn answer(outcome: Result<(), Refusal>) -> IqAnswer {
+    let text = match outcome {
+        Ok(()) => return Ok(None),
+        Err(Refusal::Disabled) => "the directory has disabled or removed this user".into(),
+        Err(Refusal::Foreign(reason)) => format!("the provider cannot use the account, because {reason}"),
+    };
+    Err(StanzaError::new(Condition::Conflict).with_text(text))
 }
 
 async fn list_devices(context: &mut Context<'_>) -> IqAnswer {

@@ -11,13 +11,14 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, ns};
 
 use crate::hooks::{
-    AccountError, Activity, Context, Direction, Hooks, IqRequest, Scope, SessionActivity, SessionEnded,
+    AccountError, Activity, Context, Direction, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded,
 };
+use crate::host::{Collision, assign_domains};
 use crate::log::LogId;
-use crate::login::{Policy, Verification, Verified};
+use crate::login::{Access, Generation, Policy, SessionLogin, Verification, Verified};
 use crate::logins::Logins;
 use crate::module::Module;
-use crate::service::{Served, Service};
+use crate::service::Served;
 use crate::store::{Store, StoreError};
 use crate::{
     Account, DomainKind, Host, Logged, Ports, RouteTable, Session, SessionKey, Timestamp, accounts, login, presence,
@@ -89,6 +90,9 @@ pub struct Engine {
     /// The deployment's secret that unknown accounts' salts come from, once it has been read.
     pub(crate) decoy_secret: OnceLock<Secret>,
     routes: Arc<RouteTable>,
+    collisions: Vec<Collision>,
+    /// Each privileged account, with the hosts at which it has its privileges.
+    privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
     has_filters: bool,
     /// Between SASL's two questions.
     pub(crate) logins: Logins,
@@ -178,18 +182,25 @@ pub struct Undelivered {
 }
 
 impl Engine {
-    /// The engine of these virtual hosts, each with the modules that are switched on for it, in their order of running.
+    /// The engine of these virtual hosts, each with the modules that are switched on for it, in their order of running. The caller must
+    /// look at [`Engine::collisions`].
     pub fn new(settings: Settings, hosts: impl IntoIterator<Item = (Host, Vec<Arc<dyn Module>>)>) -> Self {
         let settings = Settings { scram_iterations: settings.scram_iterations.max(SCRAM_ITERATIONS_MIN), ..settings };
         let hosts: HashMap<String, Hooks> =
             hosts.into_iter().map(|(host, modules)| (host.domain.clone(), hooks_of(host, modules))).collect();
-        let services = hosts.iter().flat_map(|(host, hooks)| {
-            let served = |service: &Arc<dyn Service>| Served { host: host.clone(), service: service.clone() };
-            hooks.services.iter().map(move |(domain, service)| (domain.clone(), served(service)))
+        let claims = hosts.iter().flat_map(|(host, hooks)| {
+            hooks.services.iter().map(move |(domain, service)| (domain.as_str(), host.as_str(), service.clone()))
         });
-        let services: BTreeMap<_, _> = services
-            .filter(|(domain, _)| !hosts.contains_key(domain) && !settings.peers.components.contains_key(domain))
-            .collect();
+        let (host_names, components) = (hosts.keys().map(String::as_str), settings.peers.components.keys());
+        let (services, collisions) = assign_domains(host_names, components.map(String::as_str), claims);
+        let services: BTreeMap<_, _> =
+            services.into_iter().map(|(domain, (host, service))| (domain, Served { host, service })).collect();
+        let mut privileges: HashMap<_, Vec<_>> = HashMap::default();
+        for (host, hooks) in &hosts {
+            for (account, privilege) in &hooks.privileges {
+                privileges.entry(account.clone()).or_default().push((host.clone(), *privilege));
+            }
+        }
         let has_filters = hosts.values().any(|hooks| !hooks.filters.is_empty() || !hooks.watchers.is_empty());
         let mut routes = RouteTable::new(settings.peers.federation.clone());
         hosts.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
@@ -200,6 +211,8 @@ impl Engine {
             hosts,
             services,
             routes: Arc::new(routes),
+            collisions,
+            privileges,
             has_filters,
             decoy_secret: OnceLock::new(),
             logins: Logins::default(),
@@ -211,8 +224,23 @@ impl Engine {
         self.hosts.get(domain)
     }
 
+    /// The services that are not served, because their domains have other owners.
+    pub fn collisions(&self) -> &[Collision] {
+        &self.collisions
+    }
+
+    /// The [privileges](Hooks::privilege) that the configuration gives an account, each with its host.
+    pub fn privileges(&self, account: &BareJid) -> &[(String, Privilege)] {
+        self.privileges.get(account).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether it has any.
+    pub fn is_privileged(&self, account: &BareJid) -> bool {
+        self.privileges.contains_key(account)
+    }
+
     /// The hooks of the virtual host that a domain is, or whose service it is.
-    fn governing(&self, domain: &str) -> Option<&Hooks> {
+    pub(crate) fn governing(&self, domain: &str) -> Option<&Hooks> {
         let of_service = || self.hosts.get(&self.services.get(domain)?.host);
         self.hosts.get(domain).or_else(of_service)
     }
@@ -412,7 +440,45 @@ impl Engine {
 
     /// A step of SASL (T14: unknown accounts are answered like known ones).
     pub async fn authenticate(&self, question: Question, ports: &dyn Ports) -> Answer {
+        self.authenticate_stream(question, ports).await.0
+    }
+
+    /// As [`Engine::authenticate`]. An accepted answer comes with the generation that the stream must present for its session.
+    pub async fn authenticate_stream(&self, question: Question, ports: &dyn Ports) -> (Answer, Option<Generation>) {
         login::internal::answer(self, question, ports).await
+    }
+
+    /// The generation of the login that [`Engine::admit`] has just granted, in the same event.
+    pub fn admitted_generation(&self, account: &Account) -> Option<Generation> {
+        account.cached::<Access>().map(|access| access.generation)
+    }
+
+    /// Decides whether a stream that has authenticated may bind a resource now. `login` is its value of [`Slot::LOGIN`](crate::Slot).
+    ///
+    /// # Errors
+    /// `not-authorized` if its access has ended, or `resource-constraint` if the database is unavailable.
+    pub async fn check_bind(
+        &self,
+        account: &mut Account,
+        issued: Option<Generation>,
+        login: &[u8],
+        ports: &dyn Ports,
+    ) -> Result<(), StanzaError> {
+        let mut context = self.context(account, None, ports).ok_or(login::Denial::Removed)?;
+        login::access::check_bind(self, &mut context, issued, SessionLogin::parse(login).device).await
+    }
+
+    /// Decides whether such a stream may resume a session. It needs no event, because a later revocation ends that session.
+    ///
+    /// # Errors
+    /// As [`Engine::check_bind`].
+    pub async fn check_resumption(
+        &self,
+        account: &BareJid,
+        issued: Option<Generation>,
+        ports: &dyn Ports,
+    ) -> Result<(), StanzaError> {
+        login::access::check_stream(self, account, issued, ports).await
     }
 
     /// The first step of a login with any credential. It may wait for a provider, so it must not run in an account's event.
@@ -484,8 +550,10 @@ impl Engine {
                 let handler =
                     context.hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
                 let answer = match (served, handler, &request.from) {
-                    (Some(served), ..) => served.service.administer(&mut context, &request).await,
-                    (None, Some((_, handler)), Some(from)) => {
+                    (Some(served), ..) if !crate::admin_requests::is_forget(&payload) => {
+                        served.service.administer(&mut context, &request).await
+                    }
+                    (_, Some((_, handler)), Some(from)) => {
                         handler.answer(&mut context, &IqRequest { stanza: &request, from, scope: Scope::Server }).await
                     }
                     _ => Err(StanzaError::new(Condition::ServiceUnavailable)
@@ -515,6 +583,7 @@ impl Engine {
         };
         Some(Context {
             ports,
+            engine: self,
             account,
             host: hooks.host(),
             hooks,

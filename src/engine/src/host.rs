@@ -1,6 +1,6 @@
 //! The virtual hosts, and the route table that says who owns each domain.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// One virtual host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,6 +57,63 @@ impl DomainFilter {
 /// Whether `domain` is `parent` or one of its subdomains.
 pub fn is_within(domain: &str, parent: &str) -> bool {
     domain.strip_suffix(parent).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+}
+
+/// A service's claim to a domain that has another owner (T63). The service does not get the domain.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+#[error("{domain} cannot be a service of {host}, because it {owner}")]
+#[non_exhaustive]
+pub struct Collision {
+    /// The domain.
+    pub domain: String,
+    /// The virtual host whose service has claimed it.
+    pub host: String,
+    /// Who owns it instead.
+    pub owner: Owner,
+}
+
+/// The winner of a [`Collision`].
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+#[non_exhaustive]
+pub enum Owner {
+    /// The domain is a virtual host.
+    #[error("is a virtual host")]
+    Host,
+    /// It is an external component or a bridge.
+    #[error("is a component")]
+    Component,
+    /// It lies within this other virtual host, whether or not that has a service there now.
+    #[error("belongs to the virtual host {0}")]
+    OtherHost(String),
+    /// Another service has it.
+    #[error("is another service already")]
+    Service,
+}
+
+/// Gives each claimed domain to at most one service. A claim is a domain, the claiming host and its service. Every router gets the
+/// same result, whatever the order of the hosts.
+pub(crate) fn assign_domains<'a, S>(
+    hosts: impl Iterator<Item = &'a str>,
+    components: impl Iterator<Item = &'a str>,
+    claims: impl Iterator<Item = (&'a str, &'a str, S)>,
+) -> (BTreeMap<String, (String, S)>, Vec<Collision>) {
+    let (hosts, components) = (BTreeSet::from_iter(hosts), BTreeSet::from_iter(components));
+    let (mut claims, mut services, mut collisions) = (Vec::from_iter(claims), BTreeMap::new(), Vec::new());
+    claims.sort_by_key(|(_, host, _)| *host);
+    for (domain, host, service) in claims {
+        let mut parents = std::iter::successors(Some(domain), |domain| Some(domain.split_once('.')?.1));
+        let (host, owner) = match parents.find(|parent| hosts.contains(parent)) {
+            Some(nearest) if nearest == domain => (host.to_owned(), Owner::Host),
+            _ if components.contains(domain) => (host.to_owned(), Owner::Component),
+            Some(nearest) if nearest != host => (host.to_owned(), Owner::OtherHost(nearest.into())),
+            _ => match services.insert(domain.to_owned(), (host.to_owned(), service)) {
+                Some((earlier, _)) => (earlier, Owner::Service),
+                None => continue,
+            },
+        };
+        collisions.push(Collision { domain: domain.into(), host, owner });
+    }
+    (services, collisions)
 }
 
 impl RouteTable {

@@ -12,6 +12,7 @@
 //! | `presence` | RFC 6121 §4: broadcast, directed presence, probes |
 //! | [`roster`] | RFC 6121 §2, §3 and appendix A: rosters and subscriptions |
 //! | `accounts`, [`login`], `logins` | creating and removing accounts; providers, devices and tokens; the cache between SCRAM's two steps |
+//! | [`grants`] | revokes what others have granted to a removed account |
 //! | [`host`], `delivery_class` | the route table; the guarantees that a sender can choose from |
 //! | [`ports`] | what the engine asks of the world: sessions, delivery, routing, time, chance |
 //! | [`store`], [`log`] | durable data, as ports; the messages of an account |
@@ -30,6 +31,7 @@ mod delivery_class;
 pub mod engine;
 mod errors;
 pub mod extension;
+pub mod grants;
 pub mod hooks;
 pub mod host;
 pub mod log;

@@ -1,5 +1,5 @@
 //! Logins between SASL's two questions: the verifier that was read for the salt is kept until the proof comes, so that a login
-//! reads the database once.
+//! reads the database once. The generation of an accepted login is kept likewise, until its stream asks for a session.
 //!
 //! What is kept is for one fence: another leader may have changed the password meanwhile. The engine's own changes make it
 //! forget, and a read that was under way during one is not kept.
@@ -10,6 +10,7 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
+use crate::login::Generation;
 use crate::store::{Fence, Verifier};
 
 /// How many logins are kept at least; at twice as many the older half is forgotten, and those read again (P7: some 250 bytes
@@ -20,7 +21,14 @@ const KEPT: usize = 2_048;
 #[derive(Clone, Debug)]
 pub(crate) struct Found {
     pub(crate) verifier: Verifier,
-    pub(crate) genuine: bool,
+    /// The account's generation. `None` for a decoy.
+    pub(crate) generation: Option<Generation>,
+}
+
+impl Found {
+    pub(crate) fn is_genuine(&self) -> bool {
+        self.generation.is_some()
+    }
 }
 
 /// See the module's documentation.
@@ -35,6 +43,8 @@ pub(crate) struct Logins {
 struct State {
     young: HashMap<Key, (Fence, Found)>,
     old: HashMap<Key, (Fence, Found)>,
+    /// Both halves, the younger one first.
+    accepted: [HashMap<BareJid, (Fence, Generation)>; 2],
     changes: u64,
 }
 
@@ -71,11 +81,30 @@ impl Logins {
         (kept_for == fence).then_some(found)
     }
 
-    /// The verifiers of an account have changed, or may have.
+    /// Keeps the generation of a login that was verified after `moment`.
+    pub(crate) fn accept(&self, moment: Moment, fence: Fence, account: &BareJid, generation: Generation) {
+        let mut state = self.state();
+        if state.changes != moment.0 {
+            return;
+        }
+        if state.accepted[0].len() >= KEPT {
+            state.accepted[1] = std::mem::take(&mut state.accepted[0]);
+        }
+        state.accepted[0].insert(account.clone(), (fence, generation));
+    }
+
+    /// The generation of the account's latest login, if its access has not changed since.
+    pub(crate) fn accepted(&self, fence: Fence, account: &BareJid) -> Option<Generation> {
+        let (kept_for, generation) = *self.state().accepted.iter().find_map(|half| half.get(account))?;
+        (kept_for == fence).then_some(generation)
+    }
+
+    /// The verifiers or the access of an account have changed, or may have.
     pub(crate) fn forget(&self, account: &BareJid) {
         let mut state = self.state();
         state.changes += 1;
-        let State { young, old, .. } = &mut *state;
+        let State { young, old, accepted, .. } = &mut *state;
+        accepted.iter_mut().for_each(|half| _ = half.remove(account));
         for kept in [young, old] {
             kept.retain(|(of, _), _| of != account);
         }
@@ -105,7 +134,7 @@ mod tests {
                 server_key: key,
                 alternatives: Vec::new(),
             },
-            genuine: true,
+            generation: Some(Generation(1)),
         }
     }
 

@@ -11,6 +11,7 @@ use vesta_xmpp::{BareJid, Jid, Secret};
 
 use crate::Timestamp;
 use crate::log::{LogEntry, LogId, LogQuery, LogState, LoggedMessage};
+use crate::login::{Access, Generation};
 use crate::roster::RosterItem;
 
 /// What stands before every write of a shard's leader: a write fails when a newer generation or term has written for the shard
@@ -68,6 +69,26 @@ impl Verifier {
         let primary = Keys { stored_key: self.stored_key, server_key: self.server_key };
         std::iter::once(primary).chain(self.alternatives).collect()
     }
+}
+
+/// What is stored together with an account's next [`Generation`].
+#[derive(Clone, Debug, Default)]
+pub struct AccessChange {
+    /// Replaces the verifiers.
+    pub credentials: Option<Credentials>,
+    /// Changes to its links.
+    pub values: Vec<Change>,
+    /// The provider that takes the account over without a command, and when. The store records that in the audit log.
+    pub audit: Option<(String, Timestamp)>,
+}
+
+/// A row of [`Store::grants_to`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Grant {
+    /// The account or entity that has it.
+    pub holder: BareJid,
+    /// The value with its key, or `None` for a roster item.
+    pub value: Option<(String, Bytes)>,
 }
 
 /// A row of [`Store::accounts`].
@@ -176,6 +197,34 @@ pub const ALL_POSITIONS: RangeInclusive<u64> = 0..=i64::MAX as u64;
 pub trait Store: Send + Sync + 'static {
     /// The verifier of an account for a hash function; `None` where it has none, or where there is no such account.
     async fn verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError>;
+
+    /// The verifier that a login may use, with the account's generation at the time of the read. `None` also if the account is locked
+    /// or another provider owns it.
+    async fn login_verifier(
+        &self,
+        account: &BareJid,
+        hash: Hash,
+    ) -> Result<Option<(Verifier, Generation)>, StoreError> {
+        let access = self.access(account).await?.filter(|access| access.check(None).is_ok() && !access.is_external());
+        Ok(self.verifier(account, hash).await?.zip(access.map(|access| access.generation)))
+    }
+
+    /// The facts that decide who may use the account. `None`: there is no such account.
+    async fn access(&self, _account: &BareJid) -> Result<Option<Access>, StoreError> {
+        Err(StoreError::Broken("this store keeps no credential generations".into()))
+    }
+
+    /// Stores a change and the account's next generation, and deletes its console sessions and API tokens, all or none. `false`: there
+    /// is no such account.
+    async fn raise_generation(&self, _: Fence, _account: &BareJid, _: AccessChange) -> Result<bool, StoreError> {
+        Err(StoreError::Broken("this store keeps no credential generations".into()))
+    }
+
+    /// The [grants](crate::grants) to an account in the order of their holders, for at most `limit` holders after `after`. A roster
+    /// item counts unless it has nothing but a name.
+    async fn grants_to(&self, _: &BareJid, _after: Option<&BareJid>, _limit: u32) -> Result<Vec<Grant>, StoreError> {
+        Err(StoreError::Broken("this store has no index of grants".into()))
+    }
 
     /// Whether the account exists.
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError>;

@@ -12,7 +12,7 @@ use crate::fault::Fault;
 use crate::{OpenError, SqlStore};
 
 /// In an order that their foreign keys allow. `fences` is left out, because it belongs to one cluster's leaders.
-const TABLES: [&str; 22] = [
+const TABLES: [&str; 23] = [
     "accounts",
     "credentials",
     "roster_items",
@@ -26,6 +26,7 @@ const TABLES: [&str; 22] = [
     "account_properties",
     "account_activity",
     "admin_roles",
+    "sso_roles",
     "admin_tokens",
     "admin_counters",
     "audit_log",

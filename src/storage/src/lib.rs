@@ -8,6 +8,8 @@
 //! | `operation` | the SQL of every write but those of logs |
 //! | `log` | the SQL of message logs: append, page, for whom something waits, prune |
 //! | `collections` | the SQL of ordered collections |
+//! | `access`, `grants` | credential generations, locks and links to providers; who has granted something to an account |
+//! | [`roles`], [`tokens`] | administrators' roles; API tokens and console sessions |
 //! | [`search`] | the optional full-text index of the archives |
 //! | [`sql`] | statements of the administration layer, which owns its tables |
 //! | [`import`], `copy`, `erasure` | bulk writes of imports; snapshots and the copy into PostgreSQL; deleting an account's traces |
@@ -30,6 +32,7 @@
 //! **When the database is away** reads and writes wait until it is back, so that a restart or a fail-over fails nobody; after
 //! [`PostgresOptions::patience`] they fail as `Unavailable`, and from then on at once. Connections come back by themselves.
 
+mod access;
 mod checkpoint;
 mod collections;
 mod copy;
@@ -38,6 +41,7 @@ mod durability;
 mod erasure;
 mod fault;
 mod fence;
+mod grants;
 pub mod import;
 mod log;
 pub mod metrics;
@@ -45,9 +49,11 @@ mod operation;
 mod patience;
 mod queue;
 mod reader;
+pub mod roles;
 pub mod search;
 pub mod sql;
 mod store;
+pub mod tokens;
 mod verifiers;
 mod writer;
 

@@ -1,11 +1,12 @@
 //! What a writer does for an account within its transaction. Each statement may run twice without harm, so that a
 //! transaction whose outcome is unknown can be repeated.
 
-use crate::collections;
+use crate::{access, collections};
 use vesta_engine::Timestamp;
 use vesta_engine::log::LogState;
+use vesta_engine::login::Generation;
 use vesta_engine::roster::{RosterItem, Subscription};
-use vesta_engine::store::{Change, Credentials};
+use vesta_engine::store::{AccessChange, Change, Credentials};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Jid};
 
@@ -20,6 +21,8 @@ pub(crate) enum Operation {
     Create { credentials: Credentials, now: Timestamp },
     /// Replaces the verifiers: `false` if there is no account.
     SetCredentials(Credentials),
+    /// Stores a change with the next credential generation: `false` if there is no account.
+    RaiseGeneration(Box<AccessChange>),
     /// Removes the account with all that hangs on it: `false` if there is none.
     Remove,
     /// Like [`Operation::Remove`], and records the removal as pending.
@@ -47,6 +50,7 @@ impl Operation {
     pub(crate) fn may_be_repeated(&self) -> bool {
         match self {
             Operation::SetCredentials(_)
+            | Operation::RaiseGeneration(_)
             | Operation::FinishRemoval
             | Operation::Change(_)
             | Operation::ReadLogState(_) => true,
@@ -100,6 +104,18 @@ impl Operation {
             Operation::SetCredentials(credentials) => {
                 set_credentials(connection, account, credentials).await.map(Answer::Done)
             }
+            Operation::RaiseGeneration(raised) => {
+                if !access::raise(connection, account, raised).await? {
+                    return Ok(Answer::Done(false));
+                }
+                if let Some(credentials) = &raised.credentials {
+                    set_credentials(connection, account, credentials).await?;
+                }
+                for one in &raised.values {
+                    change(connection, account, one, pending).await?;
+                }
+                Ok(Answer::Done(true))
+            }
             Operation::Remove | Operation::BeginRemoval => {
                 pending.flush_of(account, connection).await?;
                 let key = [Value::Text(account.as_str())];
@@ -134,8 +150,14 @@ async fn create(
     credentials: &Credentials,
     now: Timestamp,
 ) -> Result<bool, Fault> {
-    let sql = "INSERT INTO accounts (account, domain, created_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING";
-    let values = [Value::Text(account.as_str()), Value::Text(account.domain()), Value::number(now.0)];
+    let sql =
+        "INSERT INTO accounts (account, domain, created_at, generation) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING";
+    let values = [
+        Value::Text(account.as_str()),
+        Value::Text(account.domain()),
+        Value::number(now.0),
+        Value::number(Generation::first(now).0),
+    ];
     if connection.execute(sql, &values).await? == 0 {
         return Ok(false);
     }

@@ -2,12 +2,13 @@
 
 use std::ops::RangeInclusive;
 
-use crate::collections;
+use crate::{access, collections, grants};
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::log::{LogId, LogQuery, LogState, LoggedMessage};
+use vesta_engine::login::{Access, Generation};
 use vesta_engine::roster::{RosterItem, Subscription};
-use vesta_engine::store::{AccountRecord, Change, Credentials, ItemEntry, StoredRoster, Verifier};
+use vesta_engine::store::{AccessChange, AccountRecord, Change, Credentials, Grant, ItemEntry, StoredRoster, Verifier};
 use vesta_engine::{Fence, Store, StoreError, Timestamp};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Jid, Secret};
@@ -22,7 +23,37 @@ use crate::operation::{Answer, Operation, subscription_name};
 #[async_trait]
 impl Store for SqlStore {
     async fn verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
+        Ok(self.verifiers.of(account, hash).await?.map(|(verifier, _)| verifier))
+    }
+
+    async fn login_verifier(
+        &self,
+        account: &BareJid,
+        hash: Hash,
+    ) -> Result<Option<(Verifier, Generation)>, StoreError> {
         self.verifiers.of(account, hash).await
+    }
+
+    async fn access(&self, account: &BareJid) -> Result<Option<Access>, StoreError> {
+        access::of(&self.reader, account).await
+    }
+
+    async fn raise_generation(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        change: AccessChange,
+    ) -> Result<bool, StoreError> {
+        self.change_account(fence, account, Operation::RaiseGeneration(Box::new(change))).await
+    }
+
+    async fn grants_to(
+        &self,
+        account: &BareJid,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<Grant>, StoreError> {
+        grants::to(&self.reader, account, after, limit).await
     }
 
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError> {
@@ -306,7 +337,7 @@ fn read_account(row: &Row) -> Result<AccountRecord, Fault> {
     Ok(AccountRecord { account: read_owner(row)?, created_at: Timestamp(row.number("created_at")?) })
 }
 
-fn read_owner(row: &Row) -> Result<BareJid, Fault> {
+pub(crate) fn read_owner(row: &Row) -> Result<BareJid, Fault> {
     let account = row.get::<String>("account")?;
     BareJid::parse(&account).map_err(|error| Fault::Broken(format!("account {account}: {error}")))
 }

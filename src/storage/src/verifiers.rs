@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use vesta_engine::StoreError;
+use vesta_engine::login::Generation;
 use vesta_engine::store::Verifier;
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::sasl::scram::Keys;
@@ -24,12 +25,18 @@ const SIZES: [usize; 3] = [1, 8, 32];
 
 static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| SIZES.map(statement));
 
+/// Release 0.1.1 kept the verifiers of an account that a provider took over. They do not count: see
+/// [`Access::owner`](vesta_engine::login::Access::owner).
 fn statement(accounts: usize) -> String {
     let places: Vec<_> = (2..=accounts + 1).map(|place| format!("${place}")).collect();
     format!(
-        "SELECT account, salt, iterations, stored_key, server_key, alternative_keys FROM credentials \
-         WHERE hash = $1 AND account IN ({}) \
-         AND NOT EXISTS (SELECT 1 FROM account_locks l WHERE l.account = credentials.account)",
+        "SELECT c.account, salt, iterations, stored_key, server_key, alternative_keys, \
+         (SELECT generation FROM accounts a WHERE a.account = c.account) AS generation FROM credentials c \
+         WHERE hash = $1 AND c.account IN ({}) \
+         AND NOT EXISTS (SELECT 1 FROM account_locks l WHERE l.account = c.account) \
+         AND COALESCE((SELECT MIN(d.key) FROM account_data d WHERE d.account = c.account \
+             AND d.key IN ('identity:internal', 'identity:ldap', 'identity:oidc', 'identity:plugin')), \
+             'identity:internal') = 'identity:internal'",
         places.join(", ")
     )
 }
@@ -41,7 +48,7 @@ struct Asked {
     reply: oneshot::Sender<Answer>,
 }
 
-type Answer = Result<Option<Verifier>, StoreError>;
+type Answer = Result<Option<(Verifier, Generation)>, StoreError>;
 
 /// Where reads are handed in.
 pub(crate) struct Verifiers(mpsc::Sender<Asked>);
@@ -110,7 +117,7 @@ async fn answer(reader: &Reader, hash: Hash, asked: Vec<Asked>) {
 }
 
 /// What was found, by account. A row that can't be read fails its own account alone.
-type Found = HashMap<String, Result<Verifier, StoreError>>;
+type Found = HashMap<String, Result<(Verifier, Generation), StoreError>>;
 
 async fn read(reader: &Reader, hash: Hash, asked: &[Asked]) -> Result<Found, StoreError> {
     let Some(last) = asked.last() else { return Ok(HashMap::new()) };
@@ -120,7 +127,9 @@ async fn read(reader: &Reader, hash: Hash, asked: &[Asked]) -> Result<Found, Sto
     let values: Vec<_> = std::iter::once(Value::Text(hash_name(hash))).chain(accounts).collect();
     let mut found = Found::new();
     for row in reader.rows(&STATEMENTS[size], &values).await? {
-        found.insert(row.get("account")?, read_verifier(&row, hash).map_err(StoreError::from));
+        let generation = Generation(row.number("generation")?);
+        let verifier = read_verifier(&row, hash).map_err(StoreError::from);
+        found.insert(row.get("account")?, verifier.map(|verifier| (verifier, generation)));
     }
     Ok(found)
 }

@@ -25,6 +25,7 @@ use crate::{
 /// The surroundings of one event.
 pub struct Context<'a> {
     pub(crate) ports: &'a dyn Ports,
+    pub(crate) engine: &'a crate::Engine,
     /// The account that the event belongs to, and what is cached of it. See [`Scope`](super::Scope) for whose it is.
     pub account: &'a mut Account,
     /// The virtual host.
@@ -94,6 +95,16 @@ impl<'a> Context<'a> {
     /// The virtual host's rules for logins.
     pub fn login_policy(&self) -> &'a crate::login::Policy {
         self.settings.login_policy(&self.host.domain)
+    }
+
+    /// Whether the configuration gives the account a [privilege](Hooks::privilege) at any host.
+    pub(crate) fn is_privileged(&self) -> bool {
+        self.engine.is_privileged(&self.account.jid)
+    }
+
+    /// Whether an address is that of a guest, at any virtual host.
+    pub fn is_guest(&self, address: &Jid) -> bool {
+        self.settings.login_policy(address.domain()).has("anonymous")
     }
 
     /// The store, for reading. Writes go through [`Context::write`].
@@ -224,12 +235,12 @@ impl<'a> Context<'a> {
         self.ports.heed(self.ports.store().write(self.ports.fence(), &self.account.jid, changes).await)
     }
 
-    /// Makes the account. `password` as typed.
+    /// Makes the account for a user who has chosen its name. `password` as typed.
     ///
     /// # Errors
     /// See [`AccountError`].
     pub async fn create_account(&mut self, password: &Secret) -> Result<(), AccountError> {
-        accounts::create(self, password).await
+        accounts::register(self, password).await
     }
 
     /// Replaces the account's password and ends its sessions but the one of this event (T20). `password` as typed.

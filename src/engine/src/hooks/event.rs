@@ -159,6 +159,22 @@ pub struct IqResponse {
 #[derive(Debug)]
 pub struct AccountRemoved;
 
+/// See [`Hooks::access_ended`](super::Hooks::access_ended).
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct AccessEnded {
+    /// The id of the one device that is revoked. `None`: the account's credential generation has risen.
+    pub device: Option<String>,
+}
+
+/// See [`Hooks::grantee_removed`](super::Hooks::grantee_removed).
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct GranteeRemoved {
+    /// The account that was removed.
+    pub account: BareJid,
+}
+
 /// An IQ request (type `get` or `set`).
 #[derive(Clone, Copy, Debug)]
 pub struct IqRequest<'a> {

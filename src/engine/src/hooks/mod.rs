@@ -7,7 +7,8 @@
 //!                                                         └─ nobody takes it ──► undeliverable_message
 //! client ──► presence ──► session_available, session_unavailable        end of a session ──► session_ended
 //! IQ to the server or to an account ──► iq_get, iq_set                  end of an account ──► account_removed
-//! anything to a domain of its own ──► service
+//! anything to a domain of its own ──► service                           end of another account ──► grantee_removed
+//!                                                                       new password, lock, revoked device ──► access_ended
 //! ```
 //!
 //! There is one [`Hooks`] for each virtual host, filled once at start-up by the modules that are switched on for it. A point
@@ -26,7 +27,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, IqType, StanzaError};
+use vesta_xmpp::{BareJid, Element, IqType, StanzaError};
 
 use crate::Host;
 use crate::roster::GroupSource;
@@ -35,8 +36,8 @@ use crate::service::Service;
 pub use context::{AccountError, Context};
 pub use disco::{Disco, DiscoItem, DiscoNodes, Identity};
 pub use event::{
-    AccountRemoved, Activity, InboundMessage, InboundSubscription, IqRequest, IqResponse, MessageDelivered,
-    MessageSent, OutboundMessage, OutboundPresence, SessionActivity, SessionAvailable, SessionEnded,
+    AccessEnded, AccountRemoved, Activity, GranteeRemoved, InboundMessage, InboundSubscription, IqRequest, IqResponse,
+    MessageDelivered, MessageSent, OutboundMessage, OutboundPresence, SessionActivity, SessionAvailable, SessionEnded,
     SessionUnavailable, Signal, Timer, UndeliverableMessage,
 };
 pub(crate) use filter::RuleSet;
@@ -160,6 +161,21 @@ pub enum Scope {
     OtherAccount,
 }
 
+/// The rights that a module's configuration gives an account at its host, by the administrative role that has as many.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Privilege {
+    /// It can create accounts, or read reports of abuse.
+    UserManager,
+    /// It can read or change other users' rooms and nodes.
+    Operator,
+    /// It can do more than that.
+    Administrator,
+}
+
+/// Says whether a stored value is a ban.
+type IsBan = fn(&[u8]) -> bool;
+
 /// The handlers of one kind of event.
 pub(crate) struct Point<E> {
     handlers: Vec<(Order, Arc<dyn Hook<E>>)>,
@@ -244,6 +260,10 @@ pub struct Hooks {
     pub(crate) session_unavailable: Point<SessionUnavailable>,
     pub(crate) session_ended: Point<SessionEnded>,
     pub(crate) account_removed: Point<AccountRemoved>,
+    pub(crate) access_ended: Point<AccessEnded>,
+    pub(crate) grantee_removed: Point<GranteeRemoved>,
+    pub(crate) bans: Vec<(&'static str, IsBan)>,
+    pub(crate) privileges: Vec<(BareJid, Privilege)>,
     pub(crate) log_retention: Option<u64>,
 }
 
@@ -333,8 +353,8 @@ impl Hooks {
         self.registration = Some(handler);
     }
 
-    /// Serves a domain beside the virtual host's own: stanzas to it and to what lives there ([`crate::service`]). A domain that is
-    /// a virtual host's already stays that.
+    /// Serves a domain beside the virtual host's own: stanzas to it and to what lives there ([`crate::service`]). A domain that has
+    /// another owner is a [collision](crate::host::Collision).
     pub fn service(&mut self, domain: String, service: Arc<dyn Service>) {
         self.services.push((domain, service));
     }
@@ -408,6 +428,29 @@ impl Hooks {
     /// closed.
     pub fn account_removed(&mut self, order: Order, handler: Arc<dyn Hook<AccountRemoved>>) {
         self.account_removed.add(order, handler);
+    }
+
+    /// The account's credential generation has risen, or one of its devices is revoked. A module ends what it has issued to earlier
+    /// logins. The event's own session, if it has one, stays. [`Flow::Reject`] reports a failure to whoever asked.
+    pub fn access_ended(&mut self, order: Order, handler: Arc<dyn Hook<AccessEnded>>) {
+        self.access_ended.add(order, handler);
+    }
+
+    /// An account was removed to which the context's account or entity has [granted](crate::grants) something. The engine deletes
+    /// those values afterwards, so only a module with more to update needs this. [`Flow::Reject`] has the event repeated later.
+    pub fn grantee_removed(&mut self, order: Order, handler: Arc<dyn Hook<GranteeRemoved>>) {
+        self.grantee_removed.add(order, handler);
+    }
+
+    /// Of the values whose keys begin with `prefix`, those that `is_ban` selects grant nothing, and outlive the account that they name.
+    pub fn bans(&mut self, prefix: &'static str, is_ban: fn(&[u8]) -> bool) {
+        self.bans.push((prefix, is_ban));
+    }
+
+    /// Declares that the configuration gives an account special rights at this host. Nobody with fewer rights can then change the
+    /// account, no login takes it over, and nobody can register its name.
+    pub fn privilege(&mut self, account: BareJid, privilege: Privilege) {
+        self.privileges.push((account, privilege));
     }
 
     pub(crate) fn iq_handler(

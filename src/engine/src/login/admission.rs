@@ -5,43 +5,49 @@ use std::collections::BTreeMap;
 use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::login::{Credential, Grant, Upgrade, Verdict};
 use vesta_xmpp::sasl::scram::Keys;
-use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
+use vesta_xmpp::sasl::{Hash, Question, SaslCondition};
 
-use super::{Outcome, Verified, devices, identity, internal};
+use super::access::{ANONYMOUS, INTERNAL};
+use super::identity::Refusal;
+use super::{Denial, Identity, Lookup, Outcome, Verified, devices, identity, internal, ownership};
 use crate::hooks::{AccountError, Context};
 use crate::store::{Credentials, Verifier};
 use crate::{Engine, accounts};
 
 pub(crate) async fn admit(engine: &Engine, context: &mut Context<'_>, verified: Verified) -> Verdict {
     try_admit(engine, context, verified).await.unwrap_or_else(|error| {
-        tracing::warn!(account = %context.account.jid, %error, "a login fails temporarily; check the database");
+        tracing::warn!(account = %context.account.jid, %error, "a login fails temporarily; check the database and the directory");
         Verdict::Denied(SaslCondition::TemporaryAuthFailure)
     })
 }
 
 async fn try_admit(engine: &Engine, context: &mut Context<'_>, verified: Verified) -> Result<Verdict, AccountError> {
-    let Verified { attempt, identity, signature, moment } = verified;
+    let Verified { attempt, identity, signature, generation, lookup, is_internal } = verified;
     let mut grant = Grant::new(attempt.account.clone(), signature);
-    match (&attempt.credential, &identity) {
-        (Credential::Token(proof), _) => return Ok(devices::log_in(context, &attempt, proof).await?),
-        (Credential::Upgrade { task, salted_password }, _) => {
+    match &attempt.credential {
+        Credential::Token(proof) => return Ok(devices::log_in(context, &attempt, proof).await?),
+        Credential::Upgrade { task, salted_password } => {
             add_verifier(context, task, salted_password).await?;
             return Ok(Verdict::Granted(grant));
         }
-        (_, Some(identity)) => {
-            if context.store().is_locked(&attempt.account).await? {
-                return Ok(Verdict::Denied(SaslCondition::AccountDisabled));
-            }
-            if !identity::provision(context, identity).await? {
-                return Ok(Verdict::Denied(SaslCondition::NotAuthorized));
-            }
+        _ => {}
+    }
+    if let Some(identity) = &identity
+        && let Some(condition) = open(context, identity, lookup.as_ref()).await?
+    {
+        return Ok(Verdict::Denied(condition));
+    }
+    // The password may have been replaced, or the account locked, since the first step (T20).
+    let Some(access) = context.reload_access().await? else { return Ok(Verdict::Denied(SaslCondition::NotAuthorized)) };
+    match access.check(generation) {
+        Ok(()) => {}
+        Err(Denial::Locked | Denial::Disabled) if identity.is_some() => {
+            return Ok(Verdict::Denied(SaslCondition::AccountDisabled));
         }
-        // A password that was replaced or locked meanwhile must not get a token (T20).
-        (Credential::Question(question), None)
-            if engine.logins.moment() != moment && !is_still_valid(engine, context, question).await =>
-        {
-            return Ok(Verdict::Denied(SaslCondition::NotAuthorized));
-        }
+        Err(_) => return Ok(Verdict::Denied(SaslCondition::NotAuthorized)),
+    }
+    match (&attempt.credential, &identity) {
+        (_, Some(_)) => {}
         (Credential::Question(Question::Password { account, password }), None)
             if internal::has_partial_verifiers(engine, account) =>
         {
@@ -49,20 +55,39 @@ async fn try_admit(engine: &Engine, context: &mut Context<'_>, verified: Verifie
         }
         (_, None) => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
     }
-    let provider = identity.as_ref().map_or("internal", |identity| identity.provider.as_str());
-    if let Some(agent) = attempt.agent.as_ref().filter(|_| provider != "anonymous") {
-        grant.token = devices::record(context, agent, provider, attempt.token_request).await?;
+    if is_internal && access.owner().is_none() {
+        ownership::keep_internal(context).await?;
     }
+    let provider = identity.as_ref().map_or(INTERNAL, |identity| identity.provider.as_str());
+    if let Some(agent) = attempt.agent.as_ref().filter(|_| provider != ANONYMOUS) {
+        grant.token = devices::record(context, agent, provider, attempt.token_request, access.generation).await?;
+    }
+    context.note_login(access.generation);
     Ok(Verdict::Granted(grant))
 }
 
-async fn is_still_valid(engine: &Engine, context: &Context<'_>, question: &Question) -> bool {
-    match question {
-        Question::Password { account, password } => {
-            matches!(internal::check_password(engine, account, password, context.ports).await, Outcome::Accepted(_))
-        }
-        question => matches!(internal::answer(engine, question.clone(), context.ports).await, Answer::Accepted { .. }),
+/// Creates, updates or takes over the account of a provider's user. Returns why the login fails, if it does.
+async fn open(
+    context: &mut Context<'_>,
+    identity: &Identity,
+    lookup: Option<&Lookup>,
+) -> Result<Option<SaslCondition>, AccountError> {
+    if context.store().is_locked(&identity.account).await? {
+        return Ok(Some(SaslCondition::AccountDisabled));
     }
+    // If the account is not the directory's, the login's own provider may still open it.
+    if let Some(Lookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
+        identity::provision(context, listed, None).await?.ok();
+    }
+    Ok(match identity::provision(context, identity, lookup).await? {
+        Ok(()) => None,
+        Err(Refusal::Disabled) => Some(SaslCondition::AccountDisabled),
+        Err(Refusal::Foreign(reason)) => {
+            tracing::warn!(account = %identity.account, provider = identity.provider, reason, "refused a login, because the account is not this user's; if it is, run `vesta ctl user set-provider`");
+            context.count("login", "foreign_account", 1);
+            Some(SaslCondition::NotAuthorized)
+        }
+    })
 }
 
 async fn missing_verifiers(context: &Context<'_>, offered: &[Hash]) -> Result<Vec<Upgrade>, AccountError> {

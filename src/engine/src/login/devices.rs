@@ -13,6 +13,8 @@ use vesta_xmpp::sasl::{ChannelBindingType, SaslCondition, encode_base64};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Element, Secret, StreamError};
 
+use super::access::INTERNAL;
+use super::{Generation, revocation};
 use crate::hooks::Context;
 use crate::store::Change;
 use crate::{Session, Slot, StoreError, Timestamp, accounts};
@@ -38,8 +40,12 @@ pub struct SessionLogin<'a> {
 impl<'a> SessionLogin<'a> {
     /// Reads [`Slot::LOGIN`].
     pub fn of(session: &'a Session) -> Self {
-        let text = session.slots.get(Slot::LOGIN).and_then(|value| std::str::from_utf8(value).ok());
-        let mut fields = text.unwrap_or_default().split(' ');
+        Self::parse(session.slots.get(Slot::LOGIN).map_or(&[], |value| value))
+    }
+
+    /// Reads that slot's value.
+    pub fn parse(value: &'a [u8]) -> Self {
+        let mut fields = std::str::from_utf8(value).unwrap_or_default().split(' ');
         let [mechanism, tls, key_exchange, device] = std::array::from_fn(|_| fields.next().unwrap_or_default());
         Self { mechanism, tls, key_exchange, device }
     }
@@ -72,6 +78,8 @@ struct StoredToken {
     expires: u64,
     /// The highest count that it was used with, or 0.
     count: u64,
+    /// The generation of the login that it descends from.
+    generation: Option<Generation>,
 }
 
 impl Device {
@@ -91,6 +99,7 @@ impl Device {
                 issued,
                 expires,
                 count,
+                generation: Generation::parse(it.attribute("generation")),
             })
         };
         let [id, software, name, provider] = ["id", "software", "name", "provider"].map(|name| text(element, name));
@@ -122,6 +131,7 @@ impl Device {
                 .with("issued", it.issued.to_string())
                 .with("expires", it.expires.to_string())
                 .with("count", it.count.to_string())
+                .with_optional("generation", it.generation.map(|it| it.0.to_string()))
         };
         self.describe("").with_children(self.tokens.iter().map(token))
     }
@@ -143,12 +153,15 @@ impl Context<'_> {
         Ok(devices)
     }
 
-    /// Forgets a device with its tokens, and ends its sessions. `false`: there is no such device.
+    /// Forgets a device with its tokens and push registrations, and ends its sessions. `false`: there is no such device.
     pub async fn revoke_device(&mut self, id: &str) -> Result<bool, StoreError> {
         let mut devices = self.devices().await?;
         if devices.extract_if(.., |device| device.id == id).count() == 0 {
             return Ok(false);
         }
+        // First, because a second attempt would not find the device.
+        let notified = revocation::notify_modules(self, Some(id.into())).await;
+        notified.map_err(|error| StoreError::Unavailable(error.to_string()))?;
         save(self, devices).await?;
         for session in self.sessions().iter().filter(|session| SessionLogin::of(session).device == id) {
             let error =
@@ -192,13 +205,21 @@ fn secret(key: &Secret, token: &StoredToken) -> Secret {
 }
 
 /// Adds a token to a device.
-fn issue(context: &Context<'_>, key: &Secret, device: &mut Device, mechanism: HashedToken, expires: u64) -> Token {
+fn issue(
+    context: &Context<'_>,
+    key: &Secret,
+    device: &mut Device,
+    mechanism: HashedToken,
+    expires: u64,
+    generation: Generation,
+) -> Token {
     let token = device.tokens.push_mut(StoredToken {
         seed: context.random_id(),
         mechanism,
         issued: context.now().0,
         expires,
         count: 0,
+        generation: Some(generation),
     });
     Token { secret: secret(key, token), expiry: DateTime::from_unix_ms(expires) }
 }
@@ -213,6 +234,7 @@ pub(super) async fn record(
     agent: &UserAgent,
     provider: &str,
     request: Option<HashedToken>,
+    generation: Generation,
 ) -> Result<Option<Token>, StoreError> {
     let (mut devices, id, now, policy) =
         (context.devices().await?, agent.public_id(&context.account.jid), context.now(), context.login_policy());
@@ -220,7 +242,7 @@ pub(super) async fn record(
     let (first_seen, tokens) = known.map_or((now, Vec::new()), |known| (known.first_seen, known.tokens));
     let (software, name) = (agent.software.clone(), agent.device.clone());
     let mut device = Device { id, software, name, provider: provider.into(), first_seen, last_seen: now, tokens };
-    let lifetime = if provider == "internal" {
+    let lifetime = if provider == INTERNAL {
         policy.token_lifetime
     } else {
         policy.token_lifetime.min(policy.external_token_lifetime)
@@ -228,7 +250,8 @@ pub(super) async fn record(
     let mut token = None;
     if let Some(mechanism) = request.filter(|_| !lifetime.is_zero()) {
         device.tokens.clear();
-        token = Some(issue(context, &key(context).await?, &mut device, mechanism, after(context, lifetime)));
+        token =
+            Some(issue(context, &key(context).await?, &mut device, mechanism, after(context, lifetime), generation));
     }
     devices.sort_by_key(|device| std::cmp::Reverse(device.last_seen));
     devices.truncate(DEVICES_MAX - 1);
@@ -258,6 +281,11 @@ pub(super) async fn log_in(
     };
     let Some(index) = device.tokens.iter().position(is_proven) else { return refused };
     let mut used = device.tokens[index].clone();
+    let Some(access) = context.access().await? else { return refused };
+    // An earlier release left the tokens of a stored password valid when a provider took the account over.
+    if access.check(used.generation).is_err() || (device.provider == INTERNAL && access.is_external()) {
+        return refused;
+    }
     if used.expires <= now.0 || policy.token_lifetime.is_zero() {
         return Ok(Verdict::Denied(SaslCondition::CredentialsExpired));
     }
@@ -273,12 +301,13 @@ pub(super) async fn log_in(
     let rotation = attempt.token_request.or((!is_fresh && !proof.invalidate).then_some(used.mechanism));
     let must_save = rotation.is_some() || proof.invalidate || device.tokens.len() > 1;
     // An external provider must confirm the user from time to time, so rotation does not extend its tokens.
-    let expires = if device.provider == "internal" { after(context, policy.token_lifetime) } else { used.expires };
+    let expires = if device.provider == INTERNAL { after(context, policy.token_lifetime) } else { used.expires };
     (device.tokens, device.last_seen) = (Vec::from_iter((!proof.invalidate).then_some(used)), now);
-    grant.token = rotation.map(|mechanism| issue(context, &key, device, mechanism, expires));
+    grant.token = rotation.map(|mechanism| issue(context, &key, device, mechanism, expires, access.generation));
     match must_save {
         true => save(context, devices).await?,
         false => context.account.cache(Devices(devices)),
     }
+    context.note_login(access.generation);
     Ok(Verdict::Granted(grant))
 }

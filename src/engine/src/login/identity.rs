@@ -1,14 +1,20 @@
-//! An account's link to an external provider. It is the value `identity:PROVIDER`.
+//! An account's link to a provider. It is the value `identity:PROVIDER`.
 
 use bytes::Bytes;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::devices;
+use super::access::{CERTIFICATE, INTERNAL};
+use super::ownership::{self, Claim, Surroundings};
+use super::revocation::{self, Cause};
+use super::{Access, Outcome};
 use crate::admin_requests::{self, NAMESPACE};
 use crate::hooks::{AccountError, Context};
-use crate::store::Change;
+use crate::ports::Undecided;
+use crate::store::{AccessChange, Change};
 use crate::{StoreError, accounts};
+
+pub(super) const LINK_PREFIX: &str = "identity:";
 
 /// A user, as an external provider describes them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +33,7 @@ pub struct Identity {
 
 /// The key of an account's link to a provider.
 pub fn identity_key(provider: &str) -> String {
-    format!("identity:{provider}")
+    [LINK_PREFIX, provider].concat()
 }
 
 impl Identity {
@@ -77,50 +83,136 @@ impl Identity {
     }
 }
 
-async fn stored(context: &mut Context<'_>, provider: &str) -> Result<Option<Element>, StoreError> {
-    let value = context.data(&identity_key(provider)).await?;
-    value
-        .map(|value| {
-            Element::parse(&value).map_err(|error| StoreError::Broken(format!("an identity is corrupt: {error}")))
-        })
-        .transpose()
+/// What a host's directory has said about a user who logs in without its password.
+#[derive(Clone, Debug)]
+pub struct Lookup {
+    /// The directory's name.
+    pub provider: String,
+    /// `Rejected` stands for a disabled user.
+    pub outcome: Outcome,
 }
 
-/// Creates or updates the account. `false`: it belongs to another user of that provider.
-pub(crate) async fn provision(context: &mut Context<'_>, identity: &Identity) -> Result<bool, AccountError> {
-    if !context.account_exists().await? {
+impl Lookup {
+    /// Adds the answer to a request from [`Identity::to_request`]. An accepted user needs a request of their own before it.
+    pub fn add_to(&self, request: Element) -> Element {
+        let status = match self.outcome {
+            Outcome::Accepted(_) => "enabled",
+            Outcome::Rejected => "disabled",
+            Outcome::Unknown => "unknown",
+            Outcome::Unavailable => "unavailable",
+        };
+        request.with("directory", &self.provider).with("status", status)
+    }
+
+    pub(crate) fn from_request(request: &Element) -> Option<Self> {
+        let outcome = match request.attribute("status")? {
+            "enabled" => Outcome::Accepted(None),
+            "disabled" => Outcome::Rejected,
+            "unknown" => Outcome::Unknown,
+            _ => Outcome::Unavailable,
+        };
+        Some(Self { provider: request.attribute("directory")?.into(), outcome })
+    }
+
+    /// Whether the directory lets `provider` open the account.
+    fn allows(&self, provider: &str, access: Option<&Access>) -> Result<bool, Undecided> {
+        let owner = access.and_then(Access::owner);
+        Ok(match self.outcome {
+            Outcome::Accepted(_) => true,
+            Outcome::Rejected => owner == Some(INTERNAL),
+            Outcome::Unknown => owner != Some(&self.provider),
+            // The last synchronization decides for an account that has an owner. Otherwise it may be the directory's.
+            Outcome::Unavailable if owner.is_some() || (access.is_some() && provider == CERTIFICATE) => true,
+            Outcome::Unavailable => return Err(Undecided),
+        })
+    }
+}
+
+/// Why a provider's user does not get the account of their name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// The directory has disabled or removed them.
+    Disabled,
+    /// The account is not theirs, for this reason.
+    Foreign(&'static str),
+}
+
+fn stored(access: &Access, provider: &str) -> Result<Option<Element>, StoreError> {
+    let link = access.link(provider).map(|link| Element::parse(link)).transpose();
+    link.map_err(|error| StoreError::Broken(format!("an identity is corrupt: {error}")))
+}
+
+/// Applies the rules of [`ownership::claim`], and returns the account's access after that.
+async fn claim(
+    context: &mut Context<'_>,
+    access: Access,
+    provider: &str,
+) -> Result<Result<Access, Refusal>, AccountError> {
+    match ownership::claim(provider, &access, Surroundings::of(context)) {
+        Claim::Refuse(reason) => return Ok(Err(Refusal::Foreign(reason))),
+        Claim::Open => return Ok(Ok(access)),
+        Claim::Share => ownership::keep_internal(context).await?,
+        Claim::TakeOver => ownership::take_over(context, &access, provider).await?,
+    }
+    Ok(Ok(context.access().await?.ok_or(AccountError::NotFound)?))
+}
+
+/// Creates or updates the account of a provider's user.
+pub(crate) async fn provision(
+    context: &mut Context<'_>,
+    identity: &Identity,
+    lookup: Option<&Lookup>,
+) -> Result<Result<(), Refusal>, AccountError> {
+    let (access, provider, now) = (context.reload_access().await?, &identity.provider, identity.record_element());
+    if !lookup.map_or(Ok(true), |lookup| lookup.allows(provider, access.as_ref()))? {
+        return Ok(Err(Refusal::Disabled));
+    }
+    let mut before = None;
+    if let Some(access) = access {
+        let link = stored(&access, provider)?;
+        let subject = link.as_ref().and_then(|link| link.attribute("subject")).unwrap_or_default();
+        if !subject.is_empty() && subject != identity.subject {
+            return Ok(Err(Refusal::Foreign("it belongs to another subject of this provider")));
+        }
+        match claim(context, access, provider).await? {
+            Ok(access) => before = stored(&access, provider)?,
+            Err(refusal) => return Ok(Err(refusal)),
+        }
+    } else {
         accounts::create_without_password(context).await?;
     }
-    let (before, now) = (stored(context, &identity.provider).await?, identity.record_element());
-    let differs = |name| before.as_ref().is_some_and(|before| before.attribute(name) != now.attribute(name));
-    if differs("subject") {
-        tracing::warn!(account = %identity.account, provider = identity.provider, "refused a login, because the account belongs to another subject of the provider; remove the account to free its name");
-        return Ok(false);
-    }
     if before.as_ref() == Some(&now) {
-        return Ok(true);
+        return Ok(Ok(()));
     }
-    if differs("password") {
-        accounts::end_access(context, "the password has been changed").await?;
-    }
+    let differs = |name| before.as_ref().is_some_and(|before| before.attribute(name) != now.attribute(name));
     if !identity.profile.is_empty() && (before.is_none() || differs("profile")) {
         fill_vcard(context, &identity.profile).await?;
     }
-    context.write(vec![Change::DataPut { key: identity_key(&identity.provider), value: now.to_bytes("") }]).await?;
-    Ok(true)
+    let is_first = before == Some(Identity::new(provider, identity.account.clone()).record_element());
+    if differs("password") && !is_first {
+        revocation::raise(context, Cause::Password, AccessChange::default()).await?;
+    }
+    save(context, provider, &now).await.map(Ok)
 }
 
-/// Ends the sessions and tokens of a user whom the provider no longer admits.
-pub(crate) async fn disable(context: &mut Context<'_>, provider: &str) -> Result<(), StoreError> {
-    devices::revoke_all(context).await?;
-    accounts::end_sessions(context, "the account has been disabled").await;
-    let Some(record) = stored(context, provider).await? else { return Ok(()) };
-    context
-        .write(vec![Change::DataPut {
-            key: identity_key(provider),
-            value: record.with("disabled", "true").to_bytes(""),
-        }])
-        .await
+/// A link is written after the revocation that it causes, so that the next synchronization repeats one that has failed.
+async fn save(context: &mut Context<'_>, provider: &str, link: &Element) -> Result<(), AccountError> {
+    let written = context.write(vec![Change::DataPut { key: identity_key(provider), value: link.to_bytes("") }]).await;
+    context.forget_access();
+    Ok(written?)
+}
+
+/// Ends the access of a user whom the provider no longer admits. An account without an owner becomes the provider's, so that its
+/// stored password ends too.
+pub(crate) async fn disable(context: &mut Context<'_>, provider: &str) -> Result<Result<(), Refusal>, AccountError> {
+    let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
+    let link = match claim(context, access, provider).await? {
+        Ok(access) => stored(&access, provider)?,
+        Err(refusal) => return Ok(Err(refusal)),
+    };
+    let link = link.unwrap_or_else(|| Identity::new(provider, context.account.jid.clone()).record_element());
+    revocation::raise(context, Cause::Disabled, AccessChange::default()).await?;
+    save(context, provider, &link.with("disabled", "true")).await.map(Ok)
 }
 
 /// Replaces the provider's fields, and keeps the others. An empty value removes its field.
@@ -128,7 +220,7 @@ async fn fill_vcard(context: &mut Context<'_>, profile: &[(String, String)]) -> 
     let empty = Element::new(ns::VCARD, "vCard");
     let mut card = match admin_requests::as_owner(context, false, &empty).await {
         Err(error) if error.kind == vesta_xmpp::stanza_error::ErrorType::Wait => {
-            return Err(crate::ports::Undecided.into());
+            return Err(Undecided.into());
         }
         card => card.ok().flatten().unwrap_or(empty),
     };

@@ -7,7 +7,7 @@ use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::{BareJid, Secret};
 
-use super::Outcome;
+use super::{Generation, Outcome};
 use crate::accounts::{SALT_BYTES, deployment_secret, hmac, run_blocking};
 use crate::logins::Found;
 use crate::store::{StoreError, Verifier};
@@ -16,67 +16,74 @@ use crate::{Engine, Ports, passwords};
 /// The preferred verifier for a PLAIN password.
 const PLAIN_HASH: Hash = Hash::Sha256;
 
-pub(crate) async fn answer(engine: &Engine, question: Question, ports: &dyn Ports) -> Answer {
+/// An accepted answer comes with the account's generation.
+pub(crate) async fn answer(engine: &Engine, question: Question, ports: &dyn Ports) -> (Answer, Option<Generation>) {
     if engine.login_policy(question.account().domain()).is_some_and(|policy| !policy.allows_scram()) {
-        return Answer::Denied(SaslCondition::NotAuthorized);
+        return (Answer::Denied(SaslCondition::NotAuthorized), None);
     }
-    try_answer(engine, question, ports).await.unwrap_or_else(|error| {
+    let (account, moment) = (question.account().clone(), engine.logins.moment());
+    let (answer, generation) = try_answer(engine, question, ports).await.unwrap_or_else(|error| {
         report(&error);
-        Answer::Denied(SaslCondition::TemporaryAuthFailure)
-    })
+        (Answer::Denied(SaslCondition::TemporaryAuthFailure), None)
+    });
+    generation.inspect(|generation| engine.logins.accept(moment, ports.fence(), &account, *generation));
+    (answer, generation)
 }
 
-fn report(error: &StoreError) {
+pub(super) fn report(error: &StoreError) {
     tracing::warn!(%error, "credential lookup failed, so the login fails temporarily; check the database");
 }
 
-/// The stored verifiers' answer about a password.
+/// The stored verifiers' answer about a password, and the account's generation if they accept it.
 pub(super) async fn check_password(
     engine: &Engine,
     account: &BareJid,
     password: &Secret,
     ports: &dyn Ports,
-) -> Outcome {
-    let Ok((hash, Found { verifier, genuine })) = find_any(engine, account, ports).await.inspect_err(report) else {
-        return Outcome::Unavailable;
+) -> (Outcome, Option<Generation>) {
+    let Ok((hash, Found { verifier, generation })) = find_any(engine, account, ports).await.inspect_err(report) else {
+        return (Outcome::Unavailable, None);
     };
     let password = password.clone();
     match run_blocking(ports, move || verify_password(hash, verifier, password)).await {
-        Ok(_) if !genuine => Outcome::Unknown,
-        Ok(true) => Outcome::Accepted(None),
-        Ok(false) => Outcome::Rejected,
-        Err(_) => Outcome::Unavailable,
+        Ok(_) if generation.is_none() => (Outcome::Unknown, None),
+        Ok(true) => (Outcome::Accepted(None), generation),
+        Ok(false) => (Outcome::Rejected, None),
+        Err(_) => (Outcome::Unavailable, None),
     }
 }
 
-async fn try_answer(engine: &Engine, question: Question, ports: &dyn Ports) -> Result<Answer, StoreError> {
+async fn try_answer(
+    engine: &Engine,
+    question: Question,
+    ports: &dyn Ports,
+) -> Result<(Answer, Option<Generation>), StoreError> {
     Ok(match question {
         Question::Salt { account, hash } => {
             let moment = engine.logins.moment();
             let found = find(engine, &account, hash, ports).await?;
             // The client may then try its next mechanism.
             if has_partial_verifiers(engine, &account)
-                && find_any(engine, &account, ports).await?.1.genuine
-                && !found.genuine
+                && find_any(engine, &account, ports).await?.1.is_genuine()
+                && !found.is_genuine()
             {
-                return Ok(Answer::Denied(SaslCondition::InvalidMechanism));
+                return Ok((Answer::Denied(SaslCondition::InvalidMechanism), None));
             }
             let Verifier { salt, iterations, .. } = found.verifier.clone();
             engine.logins.keep(moment, ports.fence(), &account, hash, found);
-            Answer::Salt { salt, iterations }
+            (Answer::Salt { salt, iterations }, None)
         }
         Question::Proof { account, hash, auth_message, proof } => {
-            let Found { verifier, genuine } = match engine.logins.take(ports.fence(), &account, hash) {
+            let Found { verifier, generation } = match engine.logins.take(ports.fence(), &account, hash) {
                 Some(found) => found,
                 None => find(engine, &account, hash, ports).await?,
             };
             let signature = verifier.into_keys().iter().find_map(|keys| keys.verify_proof(hash, &auth_message, &proof));
-            verdict(signature.filter(|_| genuine))
+            verdict(signature.zip(generation))
         }
         Question::Password { account, password } => match check_password(engine, &account, &password, ports).await {
-            Outcome::Accepted(_) => verdict(Some(Vec::new())),
-            Outcome::Rejected | Outcome::Unknown => verdict(None),
-            Outcome::Unavailable => Answer::Denied(SaslCondition::TemporaryAuthFailure),
+            (Outcome::Unavailable, _) => (Answer::Denied(SaslCondition::TemporaryAuthFailure), None),
+            (_, generation) => verdict(generation.map(|generation| (Vec::new(), generation))),
         },
     })
 }
@@ -89,10 +96,10 @@ pub fn verify_password(hash: Hash, verifier: Verifier, password: Secret) -> bool
     verifier.into_keys().iter().any(|keys| derived.iter().any(|it| keys.stored_key.matches(it.stored_key.expose())))
 }
 
-fn verdict(server_signature: Option<Vec<u8>>) -> Answer {
-    match server_signature {
-        Some(server_signature) => Answer::Accepted { server_signature },
-        None => Answer::Denied(SaslCondition::NotAuthorized),
+fn verdict(accepted: Option<(Vec<u8>, Generation)>) -> (Answer, Option<Generation>) {
+    match accepted {
+        Some((server_signature, generation)) => (Answer::Accepted { server_signature }, Some(generation)),
+        None => (Answer::Denied(SaslCondition::NotAuthorized), None),
     }
 }
 
@@ -106,7 +113,7 @@ async fn find_any(engine: &Engine, account: &BareJid, ports: &dyn Ports) -> Resu
     if has_partial_verifiers(engine, account) {
         for hash in [Hash::Sha512, Hash::Sha1] {
             let found = find(engine, account, hash, ports).await?;
-            if found.genuine && !best.1.genuine {
+            if found.is_genuine() && !best.1.is_genuine() {
                 best = (hash, found);
             }
         }
@@ -117,11 +124,11 @@ async fn find_any(engine: &Engine, account: &BareJid, ports: &dyn Ports) -> Resu
 async fn find(engine: &Engine, account: &BareJid, hash: Hash, ports: &dyn Ports) -> Result<Found, StoreError> {
     // Made for every account, so that it takes its time for every account.
     let decoy = decoy(&secret(engine, ports).await?, account, hash, engine.settings().scram_iterations);
-    let verifier = ports.store().verifier(account, hash).await?;
+    let verifier = ports.store().login_verifier(account, hash).await?;
     let served = engine.hooks(account.domain()).is_some();
     Ok(match verifier.filter(|_| served) {
-        Some(verifier) => Found { verifier, genuine: true },
-        None => Found { verifier: decoy, genuine: false },
+        Some((verifier, generation)) => Found { verifier, generation: Some(generation) },
+        None => Found { verifier: decoy, generation: None },
     })
 }
 

@@ -8,7 +8,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::Identity;
+use super::access::{ANONYMOUS, CERTIFICATE, INTERNAL};
+use super::{Access, Identity, Lookup};
 
 /// An external provider, such as a directory. It logs the cause when it is unavailable.
 #[async_trait]
@@ -24,6 +25,11 @@ pub trait Authenticator: Debug + Send + Sync {
     /// Checks a password. Known and unknown users must take the same work (T14).
     async fn check_password(&self, _account: &BareJid, _password: &Secret) -> Outcome {
         Outcome::Unknown
+    }
+
+    /// Whether it admits a user who has logged in by other means. `None`: it cannot tell without their credential.
+    async fn look_up(&self, _account: &BareJid) -> Option<Outcome> {
+        None
     }
 
     /// Checks an OAuth access token.
@@ -62,9 +68,9 @@ impl Provider {
     /// Its name in the configuration.
     pub fn name(&self) -> &'static str {
         match self {
-            Provider::Internal => "internal",
-            Provider::Certificate => "certificate",
-            Provider::Anonymous => "anonymous",
+            Provider::Internal => INTERNAL,
+            Provider::Certificate => CERTIFICATE,
+            Provider::Anonymous => ANONYMOUS,
             Provider::External(authenticator) => authenticator.name(),
         }
     }
@@ -132,7 +138,7 @@ impl Policy {
 
     /// Whether the stored verifiers alone decide on passwords.
     pub fn allows_scram(&self) -> bool {
-        self.has("internal") && !self.providers.iter().any(Provider::checks_passwords_externally)
+        self.has(INTERNAL) && !self.providers.iter().any(Provider::checks_passwords_externally)
     }
 
     /// The external providers that check passwords.
@@ -140,45 +146,85 @@ impl Policy {
         self.providers.iter().filter(|provider| provider.checks_passwords_externally()).map(Provider::name)
     }
 
-    /// Asks the providers in order. `internal` is the stored verifiers' answer, which the caller always computes, so that the time
-    /// does not show who has decided.
+    /// Whether `first` is in the list, and `second` does not come before it.
+    pub(crate) fn precedes(&self, first: &str, second: &str) -> bool {
+        self.providers.iter().map(Provider::name).find(|name| [first, second].contains(name)) == Some(first)
+    }
+
+    /// The only provider whose password opens an account. `None`: the first one that knows the user decides.
+    pub fn password_owner<'a>(&self, access: &'a Access, is_privileged: bool) -> Option<&'a str> {
+        match access.owner() {
+            Some(owner) => Some(owner).filter(|owner| self.has(owner)),
+            None => (access.has_role || is_privileged).then_some(INTERNAL),
+        }
+    }
+
+    /// [`Policy::check_owned_password`] for an account without an owner.
     pub async fn check_password(&self, account: &BareJid, password: &Secret, internal: Outcome) -> Outcome {
+        self.check_owned_password(None, account, password, internal).await.0
+    }
+
+    /// Asks the providers in order, and heeds only the [`Policy::password_owner`] if there is one. The others are still asked, and the
+    /// caller always computes the stored verifiers' answer `internal`, so that the time does not show who has decided (T14).
+    ///
+    /// Also returns whether every provider that was asked has answered.
+    pub async fn check_owned_password(
+        &self,
+        owner: Option<&str>,
+        account: &BareJid,
+        password: &Secret,
+        internal: Outcome,
+    ) -> (Outcome, bool) {
         // A directory takes an empty password for an anonymous bind (T52).
         if password.expose().is_empty() {
-            return Outcome::Rejected;
+            return (Outcome::Rejected, true);
         }
         let internal = &internal;
         self.first_decision(|provider| async move {
-            match provider {
+            let outcome = match &provider {
                 Provider::Internal => internal.clone(),
                 Provider::External(authenticator) => authenticator.check_password(account, password).await,
                 Provider::Certificate | Provider::Anonymous => Outcome::Unknown,
-            }
+            };
+            let is_heeded = owner.is_none_or(|owner| owner == provider.name());
+            if is_heeded || matches!(outcome, Outcome::Unavailable) { outcome } else { Outcome::Unknown }
         })
         .await
     }
 
+    /// Asks the host's directory, if it has one, about a user who has logged in with a certificate or by single sign-on.
+    pub async fn look_up(&self, account: &BareJid) -> Option<Lookup> {
+        for provider in &self.providers {
+            if let Provider::External(authenticator) = provider
+                && let Some(outcome) = authenticator.look_up(account).await
+            {
+                return Some(Lookup { provider: provider.name().into(), outcome });
+            }
+        }
+        None
+    }
+
     pub(super) async fn check_token(&self, token: &Secret) -> Outcome {
-        self.first_decision(|provider| async move {
+        let ask = |provider| async move {
             match provider {
                 Provider::External(authenticator) => authenticator.check_token(token).await,
                 _ => Outcome::Unknown,
             }
-        })
-        .await
+        };
+        self.first_decision(ask).await.0
     }
 
     /// After an unavailable provider, a later one can still accept, but its refusal is not final.
-    async fn first_decision<F: Future<Output = Outcome>>(&self, ask: impl Fn(Provider) -> F) -> Outcome {
-        let mut refusal = Outcome::Rejected;
+    async fn first_decision<F: Future<Output = Outcome>>(&self, ask: impl Fn(Provider) -> F) -> (Outcome, bool) {
+        let mut is_complete = true;
         for provider in self.providers.clone() {
             match ask(provider).await {
-                accepted @ Outcome::Accepted(_) => return accepted,
+                accepted @ Outcome::Accepted(_) => return (accepted, is_complete),
                 Outcome::Rejected => break,
                 Outcome::Unknown => {}
-                Outcome::Unavailable => refusal = Outcome::Unavailable,
+                Outcome::Unavailable => is_complete = false,
             }
         }
-        refusal
+        (if is_complete { Outcome::Rejected } else { Outcome::Unavailable }, is_complete)
     }
 }

@@ -1,11 +1,11 @@
 //! The first step of a login: finds out who the client is, and changes nothing.
 
-use vesta_xmpp::sasl::login::{Attempt, Credential, Grant, Verdict};
+use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
 use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
 use vesta_xmpp::{BareJid, Secret};
 
-use super::{Identity, Outcome, Policy, internal};
-use crate::logins::Moment;
+use super::access::{ANONYMOUS, CERTIFICATE, INTERNAL};
+use super::{Generation, Identity, Lookup, Outcome, Policy, internal};
 use crate::{Engine, Ports};
 
 /// The result of the first step.
@@ -23,8 +23,12 @@ pub struct Verified {
     pub(super) attempt: Attempt,
     pub(super) identity: Option<Identity>,
     pub(super) signature: Vec<u8>,
-    /// When the verification began.
-    pub(super) moment: Moment,
+    /// The generation of the stored password that was accepted.
+    pub(super) generation: Option<Generation>,
+    /// What the directory says about a user who has not logged in with its password.
+    pub(super) lookup: Option<Lookup>,
+    /// Whether the host's other providers have left the account to its stored password.
+    pub(super) is_internal: bool,
 }
 
 impl Verified {
@@ -36,43 +40,42 @@ impl Verified {
 
 pub(crate) async fn verify(engine: &Engine, attempt: Attempt, ports: &dyn Ports) -> Verification {
     let denied = |condition| Verification::Decided(Verdict::Denied(condition));
-    let (account, moment, mut signature) = (&attempt.account, engine.logins.moment(), Vec::new());
+    let account = &attempt.account.clone();
     let Some(policy) = engine.login_policy(account.domain()) else { return denied(SaslCondition::NotAuthorized) };
+    let (identity, signature, generation, lookup) = Default::default();
+    let mut verified = Box::new(Verified { attempt, identity, signature, generation, lookup, is_internal: false });
     let vouched = |provider| match policy.has(provider) {
         true => Outcome::Accepted(Some(Identity::new(provider, account.clone()))),
         false => Outcome::Rejected,
     };
-    let outcome = match &attempt.credential {
+    let outcome = match verified.attempt.credential.clone() {
         Credential::Question(Question::Password { password, .. }) => {
-            check_password(engine, policy, account, password, ports).await
+            check_password(engine, policy, &mut verified, &password, ports).await
         }
-        Credential::Question(question) => match internal::answer(engine, question.clone(), ports).await {
-            Answer::Accepted { server_signature } => {
-                signature = server_signature;
+        Credential::Question(question) => match internal::answer(engine, question, ports).await {
+            (Answer::Accepted { server_signature }, generation) => {
+                (verified.signature, verified.generation) = (server_signature, generation);
                 Outcome::Accepted(None)
             }
-            answer => return Verification::Decided(Verdict::from_answer(account, answer)),
+            (answer, _) => return Verification::Decided(Verdict::from_answer(account, answer)),
         },
-        Credential::Bearer(token) => policy.check_token(token).await,
-        Credential::Certificate => vouched("certificate"),
-        Credential::Anonymous => vouched("anonymous"),
+        Credential::Bearer(token) => policy.check_token(&token).await,
+        Credential::Certificate => vouched(CERTIFICATE),
+        Credential::Anonymous => vouched(ANONYMOUS),
         // The account's event checks these.
-        Credential::Token(_) | Credential::Upgrade { .. } => {
-            return Verification::Pending(Box::new(Verified { attempt, identity: None, signature, moment }));
-        }
+        Credential::Token(_) | Credential::Upgrade { .. } => return Verification::Pending(verified),
     };
-    let may_add_verifiers =
-        policy.partial_verifiers && matches!(attempt.credential, Credential::Question(Question::Password { .. }));
     match outcome {
         Outcome::Accepted(Some(identity)) if identity.account != *account => match account.local() {
             None => Verification::Decided(Verdict::Redirect(identity.account)),
             Some(_) => denied(SaslCondition::InvalidAuthzid),
         },
-        Outcome::Accepted(None) if attempt.agent.is_none() && attempt.upgrades.is_empty() && !may_add_verifiers => {
-            Verification::Decided(Verdict::Granted(Grant::new(attempt.account, signature)))
-        }
         Outcome::Accepted(identity) => {
-            Verification::Pending(Box::new(Verified { attempt, identity, signature, moment }))
+            if matches!(verified.attempt.credential, Credential::Bearer(_) | Credential::Certificate) {
+                verified.lookup = policy.look_up(account).await;
+            }
+            verified.identity = identity;
+            Verification::Pending(verified)
         }
         Outcome::Rejected | Outcome::Unknown => denied(SaslCondition::NotAuthorized),
         Outcome::Unavailable => denied(SaslCondition::TemporaryAuthFailure),
@@ -82,13 +85,21 @@ pub(crate) async fn verify(engine: &Engine, attempt: Attempt, ports: &dyn Ports)
 async fn check_password(
     engine: &Engine,
     policy: &Policy,
-    account: &BareJid,
+    verified: &mut Verified,
     password: &Secret,
     ports: &dyn Ports,
 ) -> Outcome {
-    let internal = match policy.has("internal") {
+    let (account, has_rivals) = (&verified.attempt.account, policy.password_providers().next().is_some());
+    let (internal, generation) = match policy.has(INTERNAL) {
         true => internal::check_password(engine, account, password, ports).await,
-        false => Outcome::Unknown,
+        false => (Outcome::Unknown, None),
     };
-    policy.check_password(account, password, internal).await
+    let access = if has_rivals { ports.store().access(account).await } else { Ok(None) };
+    let Ok(access) = access.inspect_err(internal::report) else { return Outcome::Unavailable };
+    let owner = access.as_ref().and_then(|access| policy.password_owner(access, engine.is_privileged(account)));
+    let (outcome, is_complete) = policy.check_owned_password(owner, account, password, internal).await;
+    if matches!(outcome, Outcome::Accepted(None)) {
+        (verified.generation, verified.is_internal) = (generation, has_rivals && is_complete);
+    }
+    outcome
 }

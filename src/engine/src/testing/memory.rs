@@ -10,11 +10,14 @@ use bytes::Bytes;
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
+use crate::Timestamp;
 use crate::log::{LogEntry, LogId, LogQuery, LogState, LoggedMessage, View};
+use crate::login::{Access, Generation};
+use crate::roster::RosterItem;
 use crate::store::{
-    ALL_POSITIONS, AccountRecord, Change, Credentials, Fence, ItemEntry, Store, StoreError, StoredRoster, Verifier,
+    ALL_POSITIONS, AccessChange, AccountRecord, Change, Credentials, Fence, Grant, ItemEntry, Store, StoreError,
+    StoredRoster, Verifier,
 };
-use crate::{Timestamp, roster::RosterItem};
 
 /// Durable data in memory.
 #[derive(Default)]
@@ -67,6 +70,7 @@ struct Held {
 struct Row {
     credentials: Option<Credentials>,
     created_at: Timestamp,
+    generation: Generation,
     roster: StoredRoster,
     log: BTreeMap<LogId, LogEntry>,
     log_last: LogId,
@@ -277,12 +281,75 @@ impl Row {
     }
 }
 
+impl Row {
+    fn access(&self) -> Access {
+        let links = self.values.iter().filter(|(key, _)| key.starts_with("identity:"));
+        Access {
+            generation: self.generation,
+            has_password: self.credentials.as_ref().is_some_and(|it| !it.verifiers.is_empty()),
+            links: links.map(|(key, value)| (key.clone(), value.clone())).collect(),
+            ..Access::default()
+        }
+    }
+}
+
 #[async_trait]
 impl Store for MemoryStore {
     async fn verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
         let data = self.open("verifier")?;
         let credentials = data.accounts.get(account).and_then(|row| row.credentials.as_ref());
         Ok(credentials.and_then(|credentials| credentials.verifiers.get(&hash)).cloned())
+    }
+
+    async fn login_verifier(
+        &self,
+        account: &BareJid,
+        hash: Hash,
+    ) -> Result<Option<(Verifier, Generation)>, StoreError> {
+        let data = self.open("verifier")?;
+        let row = data.accounts.get(account).filter(|row| !row.access().is_external());
+        Ok(row.and_then(|row| Some((row.credentials.as_ref()?.verifiers.get(&hash)?.clone(), row.generation))))
+    }
+
+    async fn access(&self, account: &BareJid) -> Result<Option<Access>, StoreError> {
+        Ok(self.open("access")?.accounts.get(account).map(Row::access))
+    }
+
+    async fn raise_generation(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        change: AccessChange,
+    ) -> Result<bool, StoreError> {
+        {
+            let mut data = self.open("raise_generation")?;
+            let Some(row) = data.accounts.get_mut(account) else { return Ok(false) };
+            row.generation.0 += 1;
+            row.credentials = change.credentials.or(row.credentials.take());
+        }
+        self.write(fence, account, change.values).await.map(|()| true)
+    }
+
+    async fn grants_to(
+        &self,
+        account: &BareJid,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<Grant>, StoreError> {
+        let of_holder = |(holder, row): (&BareJid, &Row)| {
+            let values = row.values.iter().filter(|(key, _)| crate::grants::is_granted_to(key, account));
+            let only_named = |it: &RosterItem| RosterItem {
+                name: it.name.clone(),
+                listed: true,
+                ..RosterItem::new(account.clone())
+            };
+            let items = row.roster.items.iter().filter(|it| it.contact == **account && **it != only_named(it));
+            let all = values.map(|(key, value)| Some((key.clone(), value.clone()))).chain(items.map(|_| None));
+            Some(Vec::from_iter(all.map(|value| Grant { holder: holder.clone(), value }))).filter(|all| !all.is_empty())
+        };
+        let data = self.open("grants_to")?;
+        let holders = data.accounts.iter().filter(|(holder, _)| after.is_none_or(|after| *holder > after));
+        Ok(holders.filter_map(of_holder).take(limit as usize).flatten().collect())
     }
 
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError> {
@@ -300,7 +367,12 @@ impl Store for MemoryStore {
         if data.accounts.contains_key(account) {
             return Ok(false);
         }
-        let row = Row { credentials: Some(credentials.clone()), created_at: now, ..Row::default() };
+        let row = Row {
+            credentials: Some(credentials.clone()),
+            created_at: now,
+            generation: Generation::first(now),
+            ..Row::default()
+        };
         data.accounts.insert(account.clone(), row);
         Ok(true)
     }

@@ -4,6 +4,7 @@
 //! schema of its own there. Without the variable, those tests fail.
 
 mod absence;
+mod access;
 mod collections;
 mod kill;
 mod log;
@@ -50,6 +51,8 @@ promises! {
     promises::everything_is_there_after_a_restart,
     promises::stores_may_be_opened_at_once,
     promises::the_durability_is_told,
+    access::a_verifier_comes_with_its_generation_unless_another_provider_owns_the_account,
+    access::grants_are_found_by_their_grantee_page_by_page,
     collections::items_are_ordered_replaced_by_key_and_removed_by_position,
     collections::values_are_found_by_prefix_and_counted_by_host,
     log::an_entry_comes_back_as_it_was_appended,

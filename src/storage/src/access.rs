@@ -1,0 +1,111 @@
+//! Who may use an account: its credential generation, its lock, its links to providers and its roles.
+
+use vesta_engine::StoreError;
+use vesta_engine::login::{Access, Generation};
+use vesta_engine::store::AccessChange;
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::{Connection, Row, Value};
+use crate::fault::Fault;
+use crate::reader::Reader;
+use crate::store::read_owner;
+
+/// One row for each link of the accounts `a`, or one without a link.
+macro_rules! select_access {
+    ($accounts:literal, $end:literal) => {
+        concat!(
+            "SELECT a.account, a.generation, d.key, d.value, ",
+            "EXISTS (SELECT 1 FROM account_locks l WHERE l.account = a.account) AS is_locked, ",
+            "EXISTS (SELECT 1 FROM credentials c WHERE c.account = a.account) AS has_password, ",
+            "(EXISTS (SELECT 1 FROM admin_roles r WHERE r.account = a.account) ",
+            "OR EXISTS (SELECT 1 FROM sso_roles r WHERE r.account = a.account)) AS has_role FROM ",
+            $accounts,
+            " a LEFT JOIN account_data d ON d.account = a.account AND d.key >= 'identity:' AND d.key < 'identity;' ",
+            $end
+        )
+    };
+}
+
+const RAISE: &str = "UPDATE accounts SET generation = generation + 1 WHERE account = $1";
+const DELETE_TOKENS: &str = "DELETE FROM admin_tokens WHERE account = $1";
+
+fn read_all(rows: &[Row]) -> Result<Vec<(BareJid, Access)>, Fault> {
+    let mut all: Vec<(BareJid, Access)> = Vec::new();
+    for row in rows {
+        let account = read_owner(row)?;
+        let access = match all.last_mut().filter(|(last, _)| *last == account) {
+            Some((_, access)) => access,
+            None => &mut all.push_mut((account, Access::default())).1,
+        };
+        access.generation = Generation(row.number("generation")?);
+        (access.is_locked, access.has_password) = (row.get("is_locked")?, row.get("has_password")?);
+        access.has_role = row.get("has_role")?;
+        if let Some(key) = row.get::<Option<String>>("key")? {
+            access.links.push((key, row.get::<Vec<u8>>("value")?.into()));
+        }
+    }
+    Ok(all)
+}
+
+pub(crate) async fn of(reader: &Reader, account: &BareJid) -> Result<Option<Access>, StoreError> {
+    let rows = reader.rows(select_access!("accounts", "WHERE a.account = $1"), &[Value::Jid(account)]).await?;
+    Ok(read_all(&rows)?.pop().map(|(_, access)| access))
+}
+
+/// The part of an [`AccessChange`] that is neither verifiers nor values. `false`: there is no such account.
+pub(crate) async fn raise(
+    connection: &mut Connection,
+    account: &BareJid,
+    change: &AccessChange,
+) -> Result<bool, Fault> {
+    let key = [Value::Text(account.as_str())];
+    if connection.execute(RAISE, &key).await? == 0 {
+        return Ok(false);
+    }
+    connection.execute(DELETE_TOKENS, &key).await?;
+    if let Some((provider, now)) = &change.audit {
+        let sql = "INSERT INTO audit_log (at, actor, via, command, domain, input, outcome) \
+                   VALUES ($1, $2, 'server', 'user.set-provider', $3, $4, 'done')";
+        let actor = format!("provider {provider}");
+        let input = serde_json::json!({ "account": account.as_str(), "provider": provider }).to_string();
+        let values = [Value::number(now.0), Value::Text(&actor), Value::Text(account.domain()), Value::Text(&input)];
+        connection.execute(sql, &values).await?;
+    }
+    Ok(true)
+}
+
+impl SqlStore {
+    /// The access of at most `limit` accounts of a host, in the order of their JIDs, after `after`.
+    pub async fn access_by_account(
+        &self,
+        host: &str,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<(BareJid, Access)>, StoreError> {
+        let sql = select_access!(
+            "(SELECT account, generation FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3)",
+            "ORDER BY a.account"
+        );
+        let values = [Value::Text(host), Value::Text(after.map_or("", |it| it.as_str())), Value::Integer(limit.into())];
+        Ok(read_all(&self.reader.rows(sql, &values).await?)?)
+    }
+
+    /// Raises an account's generation from any router, and deletes its console sessions and API tokens. The caller must then tell the
+    /// account's leader.
+    pub async fn end_generation(&self, account: &BareJid) -> Result<(), StoreError> {
+        for sql in [RAISE, DELETE_TOKENS] {
+            self.reader.rows(sql, &[Value::Jid(account)]).await?;
+        }
+        Ok(())
+    }
+
+    /// Locks or unlocks an account.
+    pub async fn set_locked(&self, account: &BareJid, is_locked: bool) -> Result<(), StoreError> {
+        let sql = match is_locked {
+            true => "INSERT INTO account_locks (account) VALUES ($1) ON CONFLICT DO NOTHING",
+            false => "DELETE FROM account_locks WHERE account = $1",
+        };
+        self.reader.rows(sql, &[Value::Jid(account)]).await.map(drop)
+    }
+}

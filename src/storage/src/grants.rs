@@ -1,0 +1,71 @@
+//! Finds the [grants](vesta_engine::grants) to an account.
+
+use vesta_engine::StoreError;
+use vesta_engine::grants::is_granted_to;
+use vesta_engine::store::Grant;
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::Value;
+use crate::reader::Reader;
+use crate::store::read_owner;
+
+/// The rows in the index `account_data_by_grantee` for `$1`.
+macro_rules! granted_values {
+    () => {
+        "FROM account_data WHERE key LIKE '%:%@%' AND substr(key, length(rtrim(key, replace(key, ':', ''))) + 1) = $1"
+    };
+}
+
+const VALUE_HOLDERS: &str =
+    concat!("SELECT account ", granted_values!(), " AND account > $2 ORDER BY account LIMIT $3");
+const VALUES: &str = concat!("SELECT account, key, value ", granted_values!(), " AND account > $2 AND account <= $3");
+const ROSTER_HOLDERS: &str = "SELECT account FROM roster_items WHERE contact = $1 AND account > $2 \
+    AND (subscription <> 'none' OR pending_out OR pending_in IS NOT NULL OR approved OR item_groups <> '[]') \
+    ORDER BY account LIMIT $3";
+
+pub(crate) async fn to(
+    reader: &Reader,
+    account: &BareJid,
+    after: Option<&BareJid>,
+    limit: u32,
+) -> Result<Vec<Grant>, StoreError> {
+    // Only a domain that is an IPv6 address has colons.
+    let suffix = Value::Text(account.as_str().rsplit(':').next().unwrap_or_default());
+    let (mut after, limit) = (after.map_or_else(String::new, BareJid::to_string), limit as usize);
+    loop {
+        let (from, count) = (Value::Text(&after), Value::number(limit as u64));
+        let rosters = holders(reader, ROSTER_HOLDERS, &[Value::Text(account.as_str()), from, count]).await?;
+        let values = holders(reader, VALUE_HOLDERS, &[suffix, from, count]).await?;
+        // The page ends where the first of the two lists is cut off.
+        let ends = [&rosters, &values].into_iter().filter(|list| list.len() == limit).filter_map(|list| list.last());
+        let last = || rosters.iter().chain(&values).map(|holder| holder.as_str()).max();
+        let Some(end) = ends.map(|holder| holder.as_str()).min().or_else(last) else { return Ok(Vec::new()) };
+        let in_page = rosters.iter().filter(|holder| holder.as_str() <= end);
+        let mut grants = Vec::from_iter(in_page.map(|holder| Grant { holder: holder.clone(), value: None }));
+        for row in reader.rows(VALUES, &[suffix, from, Value::Text(end)]).await? {
+            let (key, value) = (row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into());
+            if is_granted_to(&key, account) {
+                grants.push(Grant { holder: read_owner(&row)?, value: Some((key, value)) });
+            }
+        }
+        if !grants.is_empty() {
+            grants.sort_by(|one, other| one.holder.as_str().cmp(other.holder.as_str()));
+            return Ok(grants);
+        }
+        after = end.to_owned();
+    }
+}
+
+async fn holders(reader: &Reader, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<BareJid>, StoreError> {
+    Ok(reader.rows(sql, values).await?.iter().map(read_owner).collect::<Result<_, _>>()?)
+}
+
+impl SqlStore {
+    /// Records a removal as pending for a name without an account, so that the grants to that name are revoked.
+    pub async fn reopen_removal(&self, account: &BareJid) -> Result<(), StoreError> {
+        let sql = "INSERT INTO pending_removals (account) SELECT $1 \
+                   WHERE NOT EXISTS (SELECT 1 FROM accounts WHERE account = $1) ON CONFLICT DO NOTHING";
+        self.reader.rows(sql, &[Value::Jid(account)]).await.map(drop)
+    }
+}

@@ -1,0 +1,77 @@
+//! Administrators' roles.
+
+use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::{Row, Value};
+use crate::fault::Fault;
+use crate::store::read_owner;
+
+/// A role, and the domain that it is limited to. An empty domain means all.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoredRole {
+    /// The role's name.
+    pub role: String,
+    /// The domain.
+    pub domain: String,
+}
+
+impl StoredRole {
+    pub(crate) fn read(row: &Row) -> Result<Self, Fault> {
+        Ok(Self { role: row.get("role")?, domain: row.get("domain")? })
+    }
+}
+
+impl SqlStore {
+    async fn role_by(&self, sql: &'static str, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
+        Ok(self.reader.ready()?.rows(sql, &[Value::Jid(account)]).await?.first().map(StoredRole::read).transpose()?)
+    }
+
+    /// The role that an administrator or the directory has granted.
+    pub async fn role(&self, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
+        self.role_by("SELECT role, domain FROM admin_roles WHERE account = $1", account).await
+    }
+
+    /// Replaces or revokes that role. `source` is the provider that manages it, or empty.
+    pub async fn set_role(&self, account: &BareJid, role: Option<&StoredRole>, source: &str) -> Result<(), StoreError> {
+        let Some(StoredRole { role, domain }) = role else {
+            return self
+                .reader
+                .rows("DELETE FROM admin_roles WHERE account = $1", &[Value::Jid(account)])
+                .await
+                .map(drop);
+        };
+        let sql = "INSERT INTO admin_roles (account, role, domain, source) VALUES ($1, $2, $3, $4) \
+                   ON CONFLICT (account) DO UPDATE SET role = excluded.role, domain = excluded.domain, source = excluded.source";
+        let values = [Value::Jid(account), Value::Text(role), Value::Text(domain), Value::Text(source)];
+        self.reader.rows(sql, &values).await.map(drop)
+    }
+
+    /// The roles of a host's accounts, each with its source.
+    pub async fn roles_of_host(&self, host: &str) -> Result<Vec<(BareJid, StoredRole, String)>, StoreError> {
+        let sql = "SELECT r.account, r.role, r.domain, r.source FROM admin_roles r CROSS JOIN accounts a \
+                   WHERE a.account = r.account AND a.domain = $1";
+        let read = |row: &Row| Ok((read_owner(row)?, StoredRole::read(row)?, row.get("source")?));
+        Ok(self.reader.rows(sql, &[Value::Text(host)]).await?.iter().map(read).collect::<Result<_, Fault>>()?)
+    }
+
+    /// The role that the account's groups at the OpenID provider gave it at its last console login.
+    pub async fn sso_role(&self, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
+        self.role_by("SELECT role, domain FROM sso_roles WHERE account = $1", account).await
+    }
+
+    /// Replaces or deletes that role.
+    pub async fn set_sso_role(&self, account: &BareJid, role: Option<&StoredRole>) -> Result<(), StoreError> {
+        let Some(StoredRole { role, domain }) = role else {
+            return self
+                .reader
+                .rows("DELETE FROM sso_roles WHERE account = $1", &[Value::Jid(account)])
+                .await
+                .map(drop);
+        };
+        let sql = "INSERT INTO sso_roles (account, role, domain) VALUES ($1, $2, $3) \
+                   ON CONFLICT (account) DO UPDATE SET role = excluded.role, domain = excluded.domain";
+        self.reader.rows(sql, &[Value::Jid(account), Value::Text(role), Value::Text(domain)]).await.map(drop)
+    }
+}

@@ -1,0 +1,85 @@
+//! API tokens, console sessions and set-up links, by the hashes of their secrets.
+
+use vesta_engine::StoreError;
+use vesta_engine::login::Generation;
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::{Row, Value};
+use crate::fault::Fault;
+use crate::roles::StoredRole;
+use crate::store::read_owner;
+
+/// One of them. Times are milliseconds since 1970.
+#[derive(Clone, Debug)]
+pub struct StoredToken {
+    /// The hash of its secret.
+    pub hash: String,
+    /// `api`, `session` or `setup`.
+    pub kind: String,
+    /// Its name.
+    pub name: String,
+    /// The account whose login it descends from.
+    pub account: Option<BareJid>,
+    /// That account's generation at the login. Earlier releases recorded none.
+    pub generation: Option<Generation>,
+    /// The hash of the token that has created it.
+    pub parent: Option<String>,
+    /// Its role.
+    pub role: StoredRole,
+    /// When it expires.
+    pub expires_at: u64,
+    /// When it was last used, or 0.
+    pub used_at: u64,
+}
+
+fn read(row: &Row) -> Result<StoredToken, Fault> {
+    Ok(StoredToken {
+        hash: row.get("hash")?,
+        kind: row.get("kind")?,
+        name: row.get("name")?,
+        account: row.get::<Option<String>>("account")?.map(|_| read_owner(row)).transpose()?,
+        generation: row.get::<Option<i64>>("generation")?.map(|number| Generation(number.unsigned_abs())),
+        parent: row.get("parent")?,
+        role: StoredRole::read(row)?,
+        expires_at: row.number("expires_at")?,
+        used_at: row.number("used_at")?,
+    })
+}
+
+impl SqlStore {
+    /// Stores a new token.
+    pub async fn insert_token(&self, token: &StoredToken) -> Result<(), StoreError> {
+        let sql = "INSERT INTO admin_tokens (hash, kind, name, account, generation, parent, role, domain, expires_at, used_at) \
+                   VALUES ($1, $2, $3, $4, NULLIF($5, -1), $6, $7, $8, $9, $10)";
+        let values = [
+            Value::Text(&token.hash),
+            Value::Text(&token.kind),
+            Value::Text(&token.name),
+            Value::OptionalText(token.account.as_ref().map(|account| account.as_str())),
+            token.generation.map_or(Value::Integer(-1), |generation| Value::number(generation.0)),
+            Value::OptionalText(token.parent.as_deref()),
+            Value::Text(&token.role.role),
+            Value::Text(&token.role.domain),
+            Value::number(token.expires_at),
+            Value::number(token.used_at),
+        ];
+        self.reader.ready()?.rows(sql, &values).await?;
+        Ok(())
+    }
+
+    /// The token with this hash, even if it has expired.
+    pub async fn token(&self, hash: &str) -> Result<Option<StoredToken>, StoreError> {
+        let sql = "SELECT hash, kind, name, account, generation, parent, role, domain, expires_at, used_at \
+                   FROM admin_tokens WHERE hash = $1";
+        Ok(self.reader.ready()?.rows(sql, &[Value::Text(hash)]).await?.first().map(read).transpose()?)
+    }
+
+    /// Deletes the tokens whose parents are gone, and so on downwards.
+    pub async fn delete_orphaned_tokens(&self) -> Result<(), StoreError> {
+        let sql = "DELETE FROM admin_tokens WHERE parent IS NOT NULL \
+                   AND NOT EXISTS (SELECT 1 FROM admin_tokens p WHERE p.hash = admin_tokens.parent) RETURNING hash";
+        while !self.reader.rows(sql, &[]).await?.is_empty() {}
+        Ok(())
+    }
+}
