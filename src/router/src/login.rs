@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_engine::Slot;
-use vesta_engine::login::Verification;
+use vesta_engine::login::{Generation, Verification};
 use vesta_telemetry::{Span, Trace, Value};
 use vesta_wire::attach::{LOGIN_VERSION, RequestId, ToManager};
 use vesta_xmpp::sasl::SaslCondition;
@@ -29,7 +29,7 @@ impl Router {
     ) {
         let Ok(permit) = self.asked.clone().try_acquire_owned() else {
             queues::AUTHENTICATION.overflowed();
-            return self.send_verdict(&manager, request, UNAVAILABLE);
+            return self.send_verdict(&manager, request, UNAVAILABLE, None);
         };
         let (router, span) = (self.clone(), Span::child_of(trace));
         let work = Box::pin(async move {
@@ -42,7 +42,7 @@ impl Router {
             };
             span.end("authenticate", error, &[("xmpp.sasl.step", Value::Text("login"))]);
             match verification {
-                Verification::Decided(verdict) => router.send_verdict(&manager, request, verdict),
+                Verification::Decided(verdict) => router.send_verdict(&manager, request, verdict, None),
                 Verification::Pending(verified) => {
                     leader.submit_or_refuse(&verified.account().clone(), Work::Admit { manager, request, verified })
                 }
@@ -54,14 +54,20 @@ impl Router {
         }
     }
 
-    pub(crate) fn send_verdict(&self, manager: &ManagerHandle, request: RequestId, verdict: Verdict) {
+    pub(crate) fn send_verdict(
+        &self,
+        manager: &ManagerHandle,
+        request: RequestId,
+        verdict: Verdict,
+        generation: Option<Generation>,
+    ) {
         self.metrics.authentication(match &verdict {
             Verdict::Salt { .. } => "salt",
             Verdict::Granted(_) => "accepted",
             Verdict::Denied(condition) => condition.name(),
             Verdict::Redirect(_) => "redirected",
         });
-        manager.send(ToManager::Verdict { request, verdict: Box::new(verdict) });
+        manager.send(ToManager::Verdict { request, verdict: Box::new(verdict), generation: generation.map(|it| it.0) });
     }
 
     /// A session's login slot, or nothing while a router cannot replicate it.

@@ -434,15 +434,15 @@ impl Router {
             self.metrics.authentication("overloaded");
             queues::AUTHENTICATION.overflowed();
             let answer = Answer::Denied(SaslCondition::TemporaryAuthFailure);
-            return manager.send(ToManager::Answered { request, answer });
+            return manager.send(ToManager::Answered { request, answer, generation: None });
         };
         let (router, span, step) = (self.clone(), Span::child_of(trace), question.name());
         let work = Box::pin(async move {
             // The semaphore is never closed.
             let _turn = router.asking.acquire().await;
             let ports = ShardPorts::new(&leading);
-            let answer = contain("a step of SASL", router.engine().authenticate(question, &ports)).await;
-            let answer = answer.unwrap_or(Answer::Denied(SaslCondition::TemporaryAuthFailure));
+            let answer = contain("a step of SASL", router.engine().authenticate_stream(question, &ports)).await;
+            let (answer, generation) = answer.unwrap_or((Answer::Denied(SaslCondition::TemporaryAuthFailure), None));
             router.metrics.authentication(match &answer {
                 Answer::Salt { .. } => "salt",
                 Answer::Accepted { .. } => "accepted",
@@ -450,7 +450,7 @@ impl Router {
             });
             let error = if let Answer::Denied(condition) = &answer { Some(condition.name()) } else { None };
             span.end("authenticate", error, &[("xmpp.sasl.step", Value::Text(step))]);
-            manager.send(ToManager::Answered { request, answer });
+            manager.send(ToManager::Answered { request, answer, generation: generation.map(|it| it.0) });
             drop(asked);
         });
         if let Some(rest) = run_inline(work) {

@@ -62,6 +62,8 @@ pub struct StreamDetails {
     pub login: bytes::Bytes,
     /// The slots to set, for the features that the client has enabled inline.
     pub flags: Vec<u16>,
+    /// The credential generation in which the stream has authenticated. Nodes before release 0.1.2 send none.
+    pub generation: Option<u64>,
 }
 
 /// Number of a request within its link, chosen by the manager.
@@ -128,6 +130,8 @@ pub enum ToRouter {
         stream: StreamId,
         /// As [`StreamDetails::login`].
         login: bytes::Bytes,
+        /// As [`StreamDetails::generation`].
+        generation: Option<u64>,
     },
     /// In-band registration before authentication (XEP-0077), or the manager's own request to a service's entity. Answered by
     /// [`ToManager::Registered`].
@@ -379,6 +383,8 @@ pub enum ToManager {
         request: RequestId,
         /// The answer.
         answer: Answer,
+        /// For [`StreamDetails::generation`], if the answer accepts.
+        generation: Option<u64>,
     },
     /// To [`ToRouter::Login`].
     Verdict {
@@ -386,6 +392,8 @@ pub enum ToManager {
         request: RequestId,
         /// The verdict.
         verdict: Box<Verdict>,
+        /// For [`StreamDetails::generation`], if the verdict grants.
+        generation: Option<u64>,
     },
     /// To [`ToRouter::Bind`].
     Bound {

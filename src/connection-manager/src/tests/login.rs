@@ -100,7 +100,7 @@ fn wrong_credentials_may_be_corrected_four_times_and_are_counted() {
             client.send(PLAIN).await;
             let ToRouter::Ask { request, .. } = router.next().await else { panic!("no question") };
             let answer = Answer::Denied(SaslCondition::NotAuthorized);
-            router.send(ToManager::Answered { request, answer }).await;
+            router.send(ToManager::Answered { request, answer, generation: None }).await;
             client.expect("<not-authorized/>").await;
             client.expect("</failure>").await;
         }
@@ -171,7 +171,7 @@ fn a_bind_that_is_refused_is_answered_and_may_be_repeated() {
         client.send(PLAIN).await;
         let ToRouter::Ask { request, .. } = router.next().await else { panic!("no question") };
         let answer = Answer::Accepted { server_signature: Vec::new() };
-        router.send(ToManager::Answered { request, answer }).await;
+        router.send(ToManager::Answered { request, answer, generation: None }).await;
         client.expect("<success").await;
         client.open(HOSTS[0]).await;
         client.send(&bind("balcony")).await;
@@ -196,7 +196,7 @@ fn a_session_whose_client_went_away_while_it_was_bound_ends_at_once() {
         client.send(PLAIN).await;
         let ToRouter::Ask { request, .. } = router.next().await else { panic!("no question") };
         let answer = Answer::Accepted { server_signature: Vec::new() };
-        router.send(ToManager::Answered { request, answer }).await;
+        router.send(ToManager::Answered { request, answer, generation: None }).await;
         client.expect("<success").await;
         client.open(HOSTS[0]).await;
         client.send(&bind("balcony")).await;

@@ -115,7 +115,7 @@ impl Router {
         };
         assert!(password.matches(b"r0m30"));
         let answer = Answer::Accepted { server_signature: Vec::new() };
-        self.send(ToManager::Answered { request, answer }).await;
+        self.send(ToManager::Answered { request, answer, generation: None }).await;
     }
 
     /// Accepts one password and binds what is asked for as session `number`, epoch 1.

@@ -174,7 +174,7 @@ fn rfc9266_the_exporter_of_client_and_server_agree() {
             panic!("no salt asked for")
         };
         let answer = vesta_xmpp::sasl::Answer::Salt { salt: b"salt".to_vec(), iterations: 10_000 };
-        router.send(vesta_wire::attach::ToManager::Answered { request, answer }).await;
+        router.send(vesta_wire::attach::ToManager::Answered { request, answer, generation: None }).await;
         client.expect("<challenge xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>").await;
         let challenge = client.expect("</challenge>").await;
         let challenge = from_base64(challenge.trim_end_matches("</challenge>"));

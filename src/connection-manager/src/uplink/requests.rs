@@ -29,10 +29,15 @@ const GIVEN_UP_PATIENCE: Duration = Duration::from_secs(2);
 
 impl Uplink {
     /// Has an attempt verified. If no router answers in time, the verdict is `temporary-auth-failure` (RFC 6120 §6.5.11).
-    /// `is_internal` says that the host's passwords are all stored ones.
-    pub(crate) async fn verify(&self, mut attempt: Box<Attempt>, is_internal: bool, trace: Trace) -> Verdict {
+    /// `is_internal` says that the host's passwords are all stored ones. A grant comes with its credential generation.
+    pub(crate) async fn verify(
+        &self,
+        mut attempt: Box<Attempt>,
+        is_internal: bool,
+        trace: Trace,
+    ) -> (Verdict, Option<u64>) {
         match self.verify_once(&attempt, is_internal, trace).await {
-            Verdict::Redirect(account) => {
+            (Verdict::Redirect(account), _) => {
                 attempt.account = account;
                 self.verify_once(&attempt, is_internal, trace).await
             }
@@ -40,8 +45,8 @@ impl Uplink {
         }
     }
 
-    async fn verify_once(&self, attempt: &Attempt, is_internal: bool, trace: Trace) -> Verdict {
-        let (account, unavailable) = (&attempt.account, Verdict::Denied(SaslCondition::TemporaryAuthFailure));
+    async fn verify_once(&self, attempt: &Attempt, is_internal: bool, trace: Trace) -> (Verdict, Option<u64>) {
+        let (account, unavailable) = (&attempt.account, (Verdict::Denied(SaslCondition::TemporaryAuthFailure), None));
         let timeout = if self.is_given_up(account) { GIVEN_UP_PATIENCE } else { self.request_timeout };
         let is_simple = attempt.agent.is_none() && attempt.upgrades.is_empty();
         let reply = match &attempt.credential {
@@ -64,8 +69,8 @@ impl Uplink {
             }
         };
         match reply.map(|reply| reply.frame) {
-            Some(ToManager::Answered { answer, .. }) => Verdict::from_answer(account, answer),
-            Some(ToManager::Verdict { verdict, .. }) => *verdict,
+            Some(ToManager::Answered { answer, generation, .. }) => (Verdict::from_answer(account, answer), generation),
+            Some(ToManager::Verdict { verdict, generation, .. }) => (*verdict, generation),
             _ => unavailable,
         }
     }
@@ -117,7 +122,7 @@ impl Uplink {
         previous: &str,
         handled: u32,
         stream: StreamId,
-        login: bytes::Bytes,
+        details: StreamDetails,
     ) -> Result<(BoundHandle, u32), Refusal> {
         let failed = |condition, reason| {
             self.metrics.resumption_refused(&account, reason);
@@ -132,7 +137,8 @@ impl Uplink {
             digest,
             handled,
             stream,
-            login: login.clone(),
+            login: details.login.clone(),
+            generation: details.generation,
         };
         match self.request(&account, ask).await {
             Some(Reply { bound: Some(handle), frame: ToManager::Resumed { result: Ok(resumed), .. } }) => {

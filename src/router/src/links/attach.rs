@@ -171,10 +171,11 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
                 );
             }
         }
-        ToRouter::Resume { request, account, session, digest, handled, stream, login } => {
+        ToRouter::Resume { request, account, session, digest, handled, stream, login, generation } => {
             if let Some(leading) = leader_of(router, handle, request, &account) {
                 let (manager, attempt) = (handle.clone(), leading.failover.next_attempt());
-                let resume = Resume { attempt, manager, request, number: session, digest, handled, stream, login };
+                let resume =
+                    Resume { attempt, manager, request, number: session, digest, handled, stream, login, generation };
                 leading.failover.resume_when_settled(account, resume);
             }
         }

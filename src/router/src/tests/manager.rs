@@ -361,7 +361,16 @@ impl Manager {
         let account = account.clone();
         let ask = |request| {
             let account = account.clone();
-            ToRouter::Resume { login: Default::default(), request, account, session, digest, handled, stream }
+            ToRouter::Resume {
+                login: Default::default(),
+                generation: None,
+                request,
+                account,
+                session,
+                digest,
+                handled,
+                stream,
+            }
         };
         let reply = self.ask(&account.clone(), ask).await;
         let ToManager::Resumed { result, .. } = reply else { panic!("neither resumed nor refused: {reply:?}") };

@@ -51,6 +51,7 @@ impl From<ToRouter> for proto::ToRouter {
             })),
             ToRouter::Bind { request, account, resource, stream, details, trace } => Frame::Bind(to_router::Bind {
                 login: details.login,
+                generation: details.generation,
                 flags: details.flags.into_iter().map(u32::from).collect(),
                 trace: trace::encode(trace),
                 request: request.0,
@@ -103,8 +104,9 @@ impl From<ToRouter> for proto::ToRouter {
                 epoch: epoch.0,
                 sequence: sequence.0,
             }),
-            ToRouter::Resume { request, account, session, digest, handled, stream, login } => {
+            ToRouter::Resume { request, account, session, digest, handled, stream, login, generation } => {
                 Frame::Resume(to_router::Resume {
+                    generation,
                     login,
                     request: request.0,
                     account: account.to_string(),
@@ -162,6 +164,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
             Frame::Bind(bind) => ToRouter::Bind {
                 details: StreamDetails {
                     login: bind.login,
+                    generation: bind.generation,
                     flags: bind.flags.into_iter().filter_map(|flag| flag.try_into().ok()).collect(),
                 },
                 request: RequestId(bind.request),
@@ -212,6 +215,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 handled: resume.handled,
                 stream: StreamId(resume.stream),
                 login: resume.login,
+                generation: resume.generation,
             },
             Frame::Restore(restore) => ToRouter::Restore {
                 session: required(restore.session, "restore.session")?,
@@ -359,11 +363,11 @@ impl From<ToManager> for proto::ToManager {
             ToManager::Leaders(leaders) => {
                 Frame::Leaders(to_manager::Leaders { leaders: leaders.into_iter().map(Into::into).collect() })
             }
-            ToManager::Verdict { request, verdict } => {
-                Frame::Verdict(Box::new(super::login::verdict_to_proto(request, *verdict)))
+            ToManager::Verdict { request, verdict, generation } => {
+                Frame::Verdict(Box::new(super::login::verdict_to_proto(request, *verdict, generation)))
             }
-            ToManager::Answered { request, answer } => {
-                Frame::Answered(to_manager::Answered { request: request.0, answer: Some(answer.into()) })
+            ToManager::Answered { request, answer, generation } => {
+                Frame::Answered(to_manager::Answered { request: request.0, answer: Some(answer.into()), generation })
             }
             ToManager::Bound { request, result } => Frame::Bound(to_manager::Bound {
                 request: request.0,
@@ -440,6 +444,7 @@ impl TryFrom<proto::ToManager> for ToManager {
             Frame::Answered(answered) => ToManager::Answered {
                 request: RequestId(answered.request),
                 answer: answered.answer.map(Into::into).ok_or(Malformed("answered.answer"))?,
+                generation: answered.generation,
             },
             Frame::Bound(bound) => ToManager::Bound {
                 request: RequestId(bound.request),

@@ -113,7 +113,7 @@ fn what_managers_say_to_routers_is_read_as_it_was_meant() {
         trace: Trace::NONE,
     });
     frames.push(ToRouter::Bind {
-        details: Default::default(),
+        details: crate::attach::StreamDetails { generation: Some(7), ..Default::default() },
         request,
         account: account(),
         resource: None,
@@ -144,6 +144,7 @@ fn what_managers_say_to_routers_is_read_as_it_was_meant() {
         },
         ToRouter::Restore { session: SESSION, epoch, last: Sequence(7), stanzas: vec![Arc::new(message())] },
         ToRouter::Resume {
+            generation: Some(7),
             login: Default::default(),
             request,
             account: account(),
@@ -203,7 +204,7 @@ fn what_routers_say_to_managers_is_read_as_it_was_meant() {
         ToManager::Bound { request, result: Ok(bound) },
         ToManager::Bound { request, result: Err(refused) },
     ];
-    frames.extend(answers.map(|answer| ToManager::Answered { request, answer }));
+    frames.extend(answers.map(|answer| ToManager::Answered { request, answer, generation: Some(7) }));
     frames.extend(resumptions.map(|result| ToManager::Resumed { request, result }));
     frames.extend(announced.map(|outcome| ToManager::Announced { session: SESSION, epoch, outcome }));
     frames.extend([

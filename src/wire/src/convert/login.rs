@@ -110,7 +110,7 @@ pub(super) fn attempt_from_proto(attempt: Option<proto::LoginAttempt>) -> Result
     Ok((RequestId(attempt.request), Box::new(Attempt { account, credential, agent, token_request, upgrades })))
 }
 
-pub(super) fn verdict_to_proto(request: RequestId, verdict: Verdict) -> proto::LoginVerdict {
+pub(super) fn verdict_to_proto(request: RequestId, verdict: Verdict, generation: Option<u64>) -> proto::LoginVerdict {
     use login_verdict::Verdict as Proto;
     let verdict = match verdict {
         Verdict::Salt { salt, iterations } => Proto::Salt(login_verdict::Salt { salt: salt.into(), iterations }),
@@ -124,7 +124,7 @@ pub(super) fn verdict_to_proto(request: RequestId, verdict: Verdict) -> proto::L
         Verdict::Denied(condition) => Proto::Denied(condition.name().into()),
         Verdict::Redirect(account) => Proto::Redirect(account.to_string()),
     };
-    proto::LoginVerdict { request: request.0, verdict: Some(verdict) }
+    proto::LoginVerdict { request: request.0, verdict: Some(verdict), generation }
 }
 
 pub(super) fn verdict_from_proto(message: proto::LoginVerdict) -> Result<ToManager, Malformed> {
@@ -143,5 +143,9 @@ pub(super) fn verdict_from_proto(message: proto::LoginVerdict) -> Result<ToManag
         }
         Proto::Redirect(account) => Verdict::Redirect(bare_jid(&account, "verdict.redirect")?),
     };
-    Ok(ToManager::Verdict { request: RequestId(message.request), verdict: Box::new(verdict) })
+    Ok(ToManager::Verdict {
+        request: RequestId(message.request),
+        verdict: Box::new(verdict),
+        generation: message.generation,
+    })
 }

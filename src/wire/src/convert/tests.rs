@@ -184,7 +184,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
         }),
         (request(), bare(), option::of("[a-z]{1,8}"), any::<u64>()).prop_map(|(request, account, resource, stream)| {
             ToRouter::Bind {
-                details: Default::default(),
+                details: crate::attach::StreamDetails { generation: Some(stream), ..Default::default() },
                 request,
                 account,
                 resource,
@@ -228,6 +228,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
         (request(), bare(), digest(), any::<(u64, u32, u64)>()).prop_map(
             |(request, account, digest, (session, handled, stream))| ToRouter::Resume {
                 login: Default::default(),
+                generation: Some(stream),
                 request,
                 account,
                 session,
@@ -316,7 +317,11 @@ fn to_manager() -> impl Strategy<Value = ToManager> {
             }
         ),
         vec(leader(), 0..4).prop_map(ToManager::Leaders),
-        (request(), answer()).prop_map(|(request, answer)| ToManager::Answered { request, answer }),
+        (request(), answer(), option::of(any::<u64>())).prop_map(|(request, answer, generation)| ToManager::Answered {
+            request,
+            answer,
+            generation
+        }),
         (request(), prop_oneof![bound().prop_map(Ok), stanza_error().prop_map(Err)])
             .prop_map(|(request, result)| ToManager::Bound { request, result }),
         (request(), prop_oneof![resumed().prop_map(Ok), refusal().prop_map(Err)])

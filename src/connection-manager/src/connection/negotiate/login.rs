@@ -20,13 +20,15 @@ use crate::connection::transport::Transport;
 use crate::connection::turns::{Crowded, Step};
 use crate::metrics::ResultLabel;
 
-/// The telemetry of a login, from the client's first SASL element to its session.
+/// A login, from the client's first SASL element to its session.
 #[derive(Debug, Default)]
 pub(super) struct Login {
     trace: Trace,
     /// Why the last authentication failed.
     denied: Option<SaslCondition>,
     is_resumed: bool,
+    /// The credential generation in which the stream has authenticated. The router checks it before it gives a session.
+    generation: Option<u64>,
 }
 
 impl Negotiation {
@@ -38,6 +40,10 @@ impl Negotiation {
         channel.is_post_quantum = matches!(group, Some(NamedGroup::X25519MLKEM768 | NamedGroup::secp256r1MLKEM768));
         channel.certified = certified;
         self.machine.set_channel(channel);
+    }
+
+    fn details(&self, flags: Vec<u16>) -> StreamDetails {
+        StreamDetails { login: self.describe_login(), flags, generation: self.login.generation }
     }
 
     /// [`StreamDetails::login`].
@@ -57,8 +63,8 @@ impl Negotiation {
             let verdict =
                 self.shared.uplink.verify(Box::new(Attempt::new(account.clone(), question)), true, self.login.trace);
             match self.shared.turns.work(Step::Authenticate, verdict).await {
-                Ok(Verdict::Denied(SaslCondition::InvalidMechanism)) => missing.push(hash),
-                Ok(Verdict::Salt { .. }) => {}
+                Ok((Verdict::Denied(SaslCondition::InvalidMechanism), _)) => missing.push(hash),
+                Ok((Verdict::Salt { .. }, _)) => {}
                 _ => return Vec::new(),
             }
         }
@@ -67,7 +73,7 @@ impl Negotiation {
 
     pub(super) async fn verify(&mut self, attempt: Box<Attempt>) -> Result<Verdict, Over> {
         self.flush().await?;
-        let account = attempt.account.clone();
+        let (account, is_upgrade) = (attempt.account.clone(), matches!(attempt.credential, Credential::Upgrade { .. }));
         if !matches!(attempt.credential, Credential::Question(Question::Salt { .. })) {
             // Before the request, so that right and wrong guesses wait alike (T11).
             let delay = self.admitted.delay(&account).await;
@@ -87,7 +93,11 @@ impl Negotiation {
             }
             Err(crowded) => Err(crowded),
         };
-        let verdict = verdict.unwrap_or(Verdict::Denied(SaslCondition::TemporaryAuthFailure));
+        let (verdict, generation) = verdict.unwrap_or((Verdict::Denied(SaslCondition::TemporaryAuthFailure), None));
+        // An upgrade proves no credential.
+        if !is_upgrade {
+            self.login.generation = generation;
+        }
         self.login.denied = if let Verdict::Denied(condition) = verdict { Some(condition) } else { None };
         let result = match &verdict {
             // Neither has tested a password.
@@ -114,11 +124,16 @@ impl Negotiation {
         flags: Vec<u16>,
     ) -> Result<Result<FullJid, StanzaError>, Over> {
         self.flush().await?;
-        let details = StreamDetails { login: self.describe_login(), flags };
-        let bound = self.shared.uplink.bind(account, resource, self.stream, details, self.login.trace);
+        let bound = self.shared.uplink.bind(account, resource, self.stream, self.details(flags), self.login.trace);
         let bound = self.unless_gone(self.shared.turns.work(Step::Bind, bound)).await?;
         let bound = bound.map_err(|Crowded| Over::Failed(crowded()))?;
-        Ok(bound.map(|handle| self.bound.insert(handle).session().jid.clone()))
+        match bound {
+            Err(error) if error.condition == Condition::NotAuthorized => {
+                let reason = error.text.unwrap_or_default();
+                Err(Over::Failed(StreamError::new(StreamCondition::NotAuthorized).with_text(reason)))
+            }
+            bound => Ok(bound.map(|handle| self.bound.insert(handle).session().jid.clone())),
+        }
     }
 
     /// Binds a resource and enables the features that the client has asked for (XEP-0386). Unknown requests are ignored.
@@ -156,7 +171,8 @@ impl Negotiation {
     pub(super) async fn resume(&mut self, account: BareJid, previous: &str, handled: u32) -> Result<Event, Over> {
         self.flush().await?;
         let span = Span::child_of(self.login.trace);
-        let resumed = self.shared.uplink.resume(account.clone(), previous, handled, self.stream, self.describe_login());
+        let resumed =
+            self.shared.uplink.resume(account.clone(), previous, handled, self.stream, self.details(Vec::new()));
         let resumed = self.unless_gone(self.shared.turns.work(Step::Resume, resumed)).await?;
         self.login.is_resumed = matches!(resumed, Ok(Ok(_)));
         span.end("resume", (!self.login.is_resumed).then_some("refused"), &[]);
@@ -198,7 +214,7 @@ impl Negotiation {
     }
 
     pub(super) fn trace_outcome(&self, outcome: &Result<(), Over>) {
-        let Login { trace, denied, is_resumed } = self.login;
+        let Login { trace, denied, is_resumed, .. } = self.login;
         let outcome = match (outcome, denied) {
             (Ok(()), _) if is_resumed => "resumed",
             (Ok(()), _) => "bound",

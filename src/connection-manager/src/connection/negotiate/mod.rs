@@ -408,8 +408,8 @@ impl Negotiation {
 
     async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, Over> {
         self.flush().await?;
-        let host = stanza.to.as_ref().map(|to| to.to_bare().to_domain());
-        let host = host.or_else(|| BareJid::parse(self.shared.offer().hosts.first()?).ok()).ok_or(Over::Lost)?;
+        // The machine has checked that a `to` names the stream's host.
+        let host = self.machine.host().cloned().ok_or(Over::Lost)?;
         let account = named_account(&host, &stanza).unwrap_or(host);
         self.enter(Step::Authenticate).await.map_err(|Crowded| Over::Failed(crowded()))?;
         let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));

@@ -24,7 +24,7 @@ use futures_util::future::BoxFuture;
 use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
 use vesta_engine::recent::Recent;
-use vesta_xmpp::{BareJid, Envelope, StreamError};
+use vesta_xmpp::{BareJid, Envelope, StanzaError, StreamError};
 
 use crate::clock;
 use crate::router::Router;
@@ -65,6 +65,12 @@ pub trait Leader: Send + Sync {
     fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>);
     /// One of the account's sessions is no longer detached.
     fn session_returned(self: Arc<Self>, account: &BareJid);
+    /// Whether a stream that has authenticated in this credential generation may resume a session.
+    fn check_access(
+        self: Arc<Self>,
+        account: BareJid,
+        generation: Option<u64>,
+    ) -> BoxFuture<'static, Result<(), StanzaError>>;
     /// Since when the leader has had a quorum.
     fn active_since(&self) -> Instant;
 }

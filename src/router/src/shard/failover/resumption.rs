@@ -57,6 +57,8 @@ pub struct Resume {
     pub stream: StreamId,
     /// How it has logged in.
     pub login: bytes::Bytes,
+    /// The credential generation of that login.
+    pub generation: Option<u64>,
 }
 
 /// Why a resumption is refused.
@@ -70,6 +72,10 @@ enum Reason {
     StateLost,
     /// The old stream's stanzas are still being processed. The client may try again.
     Unsettled,
+    /// The new stream's access has ended since it authenticated.
+    Revoked,
+    /// The database cannot say whether it has. The client may try again.
+    Unchecked,
     /// A later request has resumed the session.
     Superseded,
     /// The client acknowledged more than was sent.
@@ -87,6 +93,8 @@ impl Reason {
             Reason::Unknown => ("unknown", failed(Condition::ItemNotFound)),
             Reason::StateLost => ("state_lost", failed(Condition::ItemNotFound)),
             Reason::Unsettled => ("unsettled", failed(Condition::ResourceConstraint)),
+            Reason::Revoked => ("revoked", failed(Condition::NotAuthorized)),
+            Reason::Unchecked => ("unchecked", failed(Condition::ResourceConstraint)),
             Reason::Superseded => ("superseded", failed(Condition::Conflict)),
             Reason::TooMany(too_many) => ("handled_count_too_high", Refusal::TooMany(too_many)),
         }
@@ -179,6 +187,11 @@ impl Failover {
 
     /// Waits until the session is settled, then queues the takeover.
     async fn prepare_resumption(self: &Arc<Self>, account: BareJid, resume: Resume) {
+        let Some(leader) = self.leader.upgrade() else { return };
+        if let Err(error) = leader.check_access(account.clone(), resume.generation).await {
+            let reason = if error.condition == Condition::NotAuthorized { Reason::Revoked } else { Reason::Unchecked };
+            return resume.refuse(self, &account, reason);
+        }
         let Some((key, _)) = self.find_resumable(&account, &resume) else {
             return resume.refuse_missing(self, &account);
         };

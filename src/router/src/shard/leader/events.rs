@@ -189,6 +189,17 @@ impl failover::Leader for ShardLeader {
         self.resume_offline_flush(account);
     }
 
+    fn check_access(
+        self: Arc<Self>,
+        account: BareJid,
+        generation: Option<u64>,
+    ) -> BoxFuture<'static, Result<(), vesta_xmpp::StanzaError>> {
+        Box::pin(async move {
+            let issued = generation.map(vesta_engine::login::Generation);
+            self.router.engine().check_resumption(&account, issued, &super::ShardPorts::new(&self)).await
+        })
+    }
+
     fn active_since(&self) -> Instant {
         *self.lifecycle.since.lock()
     }

@@ -75,7 +75,7 @@ impl ShardLeader {
                 "bind"
             }
             Work::Admit { manager, request, .. } => {
-                self.router.send_verdict(&manager, request, crate::login::UNAVAILABLE);
+                self.router.send_verdict(&manager, request, crate::login::UNAVAILABLE, None);
                 "login"
             }
             Work::Register { manager, request, stanza } => {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use vesta_engine::engine::Undelivered;
 use vesta_engine::extension::EventKind;
+use vesta_engine::login::Generation;
 use vesta_engine::ports::{RoutingPorts, SessionPorts, Undecided};
 use vesta_engine::recent::Name;
 use vesta_engine::{Account, DomainKind, Session, SessionChange, SessionKey, Slot};
@@ -11,6 +12,7 @@ use vesta_telemetry::{Span, Value};
 use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, StreamDetails, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
+use vesta_xmpp::sasl::login::Verdict;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError, StanzaType, StreamError};
@@ -49,8 +51,9 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
         Work::Admit { manager, request, verified } => {
             let ports = ShardPorts::new(leader);
             let verdict = engine.admit(account, *verified, &ports).await;
+            let generation = engine.admitted_generation(account).filter(|_| matches!(verdict, Verdict::Granted(_)));
             match ports.finish() {
-                true => leader.router.send_verdict(&manager, request, verdict),
+                true => leader.router.send_verdict(&manager, request, verdict, generation),
                 false => leader.router.redirect(leader.shard, &manager, request),
             }
         }
@@ -241,13 +244,15 @@ fn name(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: Ing
 /// proposal failed.
 async fn bind(
     leader: &Arc<ShardLeader>,
-    account: &Account,
+    account: &mut Account,
     manager: &Arc<ManagerHandle>,
     resource: Option<String>,
     stream: StreamId,
     details: StreamDetails,
 ) -> Result<Option<BoundSession>, StanzaError> {
     let refused = |condition: Condition, text: &str| StanzaError::new(condition).with_text(text);
+    let issued = details.generation.map(Generation);
+    leader.router.engine().check_bind(account, issued, &details.login, &ShardPorts::new(leader)).await?;
     let resource = resource.unwrap_or_else(clock::random_id);
     let jid = account.jid.with_resource(&resource);
     let jid = jid.map_err(|error| refused(Condition::BadRequest, &error.to_string()))?;
