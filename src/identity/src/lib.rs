@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_xmpp::{BareJid, Jid};
 
 /// The groups whose members have each role in the console. The roles apply to all domains if this is the first virtual host, and
 /// otherwise only to this one.
@@ -66,4 +67,28 @@ fn field_text(value: &str) -> String {
 fn describe_profile(profile: &[(String, String)]) -> String {
     let fields: BTreeMap<_, _> = profile.iter().filter(|(_, value)| !value.is_empty()).cloned().collect();
     format!("the profile is {fields:?}")
+}
+
+/// The account of a provider's user name. Only the letter case may differ: preparation would also map `ａdmin`, which is another user
+/// at the provider, to `admin` (T29).
+fn account_named(name: &str, host: &str) -> Option<BareJid> {
+    let account = Jid::from_parts(Some(name), host, None).ok()?.as_bare()?;
+    // The Ohm, Kelvin and Angstrom signs have ordinary letters as their lower case.
+    let is_same = account.local()? == name.to_lowercase() && !name.contains(['\u{2126}', '\u{212a}', '\u{212b}']);
+    is_same.then_some(account)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_user_name_differs_from_its_localpart_only_in_case() {
+        let local = |name| super::account_named(name, "example.com").and_then(|it| it.local().map(str::to_owned));
+        for (name, expected) in [("ann", "ann"), ("Ann.Müller", "ann.müller"), ("ИВАН", "иван"), ("太郎", "太郎")]
+        {
+            assert_eq!(local(name).as_deref(), Some(expected));
+        }
+        for name in ["\u{ff41}dmin", "\u{212a}im", "mu\u{308}ller", "a b", ""] {
+            assert_eq!(local(name), None, "{name}");
+        }
+    }
 }

@@ -2,10 +2,10 @@
 
 use ldap3::SearchEntry;
 use vesta_engine::login::Identity;
-use vesta_xmpp::{BareJid, Jid};
+use vesta_xmpp::BareJid;
 
 use super::Ldap;
-use crate::field_text;
+use crate::{account_named, field_text};
 
 /// Attributes that change with the password: Active Directory's, OpenLDAP's ppolicy, and shadow accounts.
 const PASSWORD_STAMPS: [&str; 3] = ["pwdLastSet", "pwdChangedTime", "shadowLastChange"];
@@ -56,10 +56,7 @@ impl Ldap {
     /// The account that a value of the user name attribute stands for.
     pub(super) fn account_of(&self, value: &str) -> Option<BareJid> {
         let (name, suffix) = value.split_at_checked(value.len().checked_sub(self.suffix.len())?)?;
-        Jid::from_parts(Some(name), &self.host, None)
-            .ok()
-            .filter(|_| suffix.eq_ignore_ascii_case(&self.suffix))?
-            .as_bare()
+        account_named(name, &self.host).filter(|_| suffix.eq_ignore_ascii_case(&self.suffix))
     }
 
     /// One user for each of the entry's names that is a valid localpart.

@@ -21,6 +21,8 @@ pub struct Listing {
     pub users: BTreeMap<BareJid, User>,
     /// Entries that are disabled, have no valid user name, or share one.
     pub skipped: usize,
+    /// The names of disabled entries.
+    pub disabled: BTreeSet<BareJid>,
     groups: Vec<Group>,
     users_by_dn: HashMap<String, BareJid>,
     groups_by_dn: HashMap<String, usize>,
@@ -94,6 +96,7 @@ impl Ldap {
         self.search_all(&mut ldap, &config.base_dn, &config.user_filter, self.user_attributes(), |entry| {
             let users = self.users_in(&entry);
             listing.skipped += usize::from(users.iter().all(|user| user.is_disabled));
+            listing.disabled.extend(users.iter().filter(|it| it.is_disabled).map(|it| it.identity.account.clone()));
             for user in users.into_iter().filter(|user| !user.is_disabled) {
                 listing.users_by_dn.entry(normalize(&user.dn)).or_insert_with(|| user.identity.account.clone());
                 ambiguous.extend(

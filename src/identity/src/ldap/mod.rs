@@ -187,4 +187,16 @@ impl Authenticator for Ldap {
             Outcome::Unavailable
         })
     }
+
+    async fn look_up(&self, account: &BareJid) -> Option<Outcome> {
+        Some(match self.find(account).await.as_deref() {
+            Ok([]) => Outcome::Unknown,
+            Ok([user]) if !user.is_disabled => Outcome::Accepted(Some(user.identity.clone())),
+            Ok(_) => Outcome::Rejected,
+            Err(cause) => {
+                tracing::debug!(%account, cause, "cannot look a user up, because the directory is unavailable");
+                Outcome::Unavailable
+            }
+        })
+    }
 }

@@ -19,10 +19,10 @@ use serde_json::Value;
 use tokio::sync::Semaphore;
 use vesta_common::http::{Allowed, Client};
 use vesta_engine::login::{Authenticator, Identity, Outcome};
-use vesta_xmpp::{Jid, Secret};
+use vesta_xmpp::Secret;
 
 pub use self::config::Config;
-use crate::{Steps, describe_profile, field_text};
+use crate::{Steps, account_named, describe_profile, field_text};
 
 /// The provider's name.
 pub const NAME: &str = "oidc";
@@ -138,7 +138,7 @@ impl Oidc {
         let domain = config.username_domain.as_ref().unwrap_or(&self.host);
         let local =
             name.rsplit_once('@').map_or(Some(name), |(local, its)| its.eq_ignore_ascii_case(domain).then_some(local));
-        let account = local.and_then(|local| Jid::from_parts(Some(local), &self.host, None).ok()?.as_bare());
+        let account = local.and_then(|local| account_named(local, &self.host));
         let account = account.ok_or_else(|| refused(format!("{name:?} is not a user name at {domain}")))?;
         let is_in = |groups: &[String]| {
             texts(claim(&claims, &config.groups_claim)).any(|own| groups.iter().any(|group| group == own))
