@@ -1,7 +1,7 @@
 //! XEP-0175: Best Practices for Use of SASL ANONYMOUS (version 1.2).
 //!
 //! Runs on hosts whose provider is `anonymous`. A guest's account is removed with its session, and exchanges nothing with other
-//! servers.
+//! servers. A module that sends to an address that a user names asks `check_recipient` first.
 
 use std::sync::Arc;
 
@@ -62,6 +62,16 @@ impl Hook<SessionEnded> for Guests {
     }
 }
 
+fn refusal() -> StanzaError {
+    StanzaError::new(Condition::NotAllowed).with_text("Guests cannot reach other servers.")
+}
+
+/// Refuses a guest's request that would make a module send to another server.
+pub(crate) fn check_recipient(context: &Context<'_>, requester: &Jid, recipient: &Jid) -> Result<(), StanzaError> {
+    let is_remote = context.domain_kind(recipient.domain()) == Some(DomainKind::Remote);
+    if is_remote && context.is_guest(requester) { Err(refusal()) } else { Ok(()) }
+}
+
 #[derive(Debug)]
 struct LocalOnly(Arc<RouteTable>);
 
@@ -79,9 +89,8 @@ impl Rules for LocalOnly {
         if self.0.kind(peer.domain()) != Some(DomainKind::Remote) {
             return Ruling::Pass;
         }
-        let error = StanzaError::new(Condition::NotAllowed).with_text("Guests cannot reach other servers.");
         stanza
-            .error(&error)
+            .error(&refusal())
             .filter(|_| direction == Direction::Outbound)
             .map_or(Ruling::Drop, |error| Ruling::Refuse(Box::new(error)))
     }

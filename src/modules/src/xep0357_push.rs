@@ -3,7 +3,8 @@
 //! A registration belongs to the resource that made it. It is notified of a message unless that resource has an active session. That
 //! includes room messages, call proposals (XEP-0353), and messages that were unacknowledged when the connection was lost.
 //!
-//! A notification is best effort. A permanent error from the app server removes the registration.
+//! A notification is best effort. A permanent error from the app server removes the registration. So does the end of the
+//! access that made it: a new credential generation, or the revocation of its device.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,9 +14,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;
 use vesta_engine::hooks::{
-    Activity, Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, IqResponse, Order, Scope, SessionActivity,
-    Timer, Watcher,
+    AccessEnded, Activity, Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, IqResponse, Order, Scope,
+    SessionActivity, Timer, Watcher,
 };
+use vesta_engine::login::{Generation, SessionLogin};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
@@ -87,6 +89,7 @@ impl Module for Push {
         hooks.iq_set(NAMESPACE, "enable", Scope::OwnAccount, self.clone());
         hooks.iq_set(NAMESPACE, "disable", Scope::OwnAccount, self.clone());
         hooks.session_activity(Order::Copies, self.clone());
+        hooks.access_ended(Order::Changes, self.clone());
         hooks.watcher(self);
     }
 }
@@ -102,6 +105,9 @@ struct Target {
 struct Registration {
     target: Target,
     resource: String,
+    /// The id of the device that made it, or empty without SASL2. Release 0.1.1 recorded neither this nor the generation.
+    device: Option<String>,
+    generation: Option<Generation>,
     /// The publish options, which usually hold a secret.
     options: Option<Element>,
     /// The notifications in the current burst, including those that were held back.
@@ -119,6 +125,8 @@ impl Registration {
         Ok(Self {
             target,
             resource: resource.to_owned(),
+            device: element.attribute("device").map(str::to_owned),
+            generation: Generation::parse(element.attribute("generation")),
             options: element.child(ns::DATA_FORMS, "x").cloned(),
             burst: 0,
         })
@@ -128,11 +136,24 @@ impl Registration {
         let element = Element::new("", "registration")
             .with("jid", self.target.service.as_str())
             .with_optional("node", self.target.node.as_ref());
-        element.with("resource", &self.resource).with_children(self.options.clone())
+        let element = element.with("resource", &self.resource).with_optional("device", self.device.as_ref());
+        element
+            .with_optional("generation", self.generation.map(|it| it.0.to_string()))
+            .with_children(self.options.clone())
     }
 }
 
+/// The registrations whose access has not ended.
 async fn load(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
+    let mut all = load_all(context).await?;
+    if !all.0.is_empty() {
+        let access = context.access().await?;
+        all.0.retain(|it| access.as_ref().is_some_and(|access| access.check(it.generation).is_ok()));
+    }
+    Ok(all)
+}
+
+async fn load_all(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
     if let Some(cached) = context.account.cached::<Registrations>() {
         return Ok(cached.clone());
     }
@@ -165,8 +186,13 @@ async fn save(context: &mut Context<'_>, all: Registrations) -> Result<(), Store
 impl IqHandler for Push {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
-        let (asked, mut all) =
+        let (mut asked, mut all) =
             (Registration::parse(&payload, request.from.resource().unwrap_or_default())?, load(context).await?);
+        asked.device = Some(context.session.map_or("", |session| SessionLogin::of(session).device).to_owned());
+        asked.generation = context.access().await?.map(|access| access.generation);
+        if payload.name() == "enable" {
+            crate::xep0175_anonymous::check_recipient(context, request.from, &asked.target.service)?;
+        }
         if payload.name() == "disable" {
             all.0.retain(|it| {
                 it.target.service != asked.target.service || (asked.target.node.is_some() && it.target != asked.target)
@@ -182,6 +208,38 @@ impl IqHandler for Push {
         }
         Ok(save(context, all).await.map(|()| None)?)
     }
+}
+
+#[async_trait]
+impl Hook<AccessEnded> for Push {
+    async fn on(&self, context: &mut Context<'_>, event: &mut AccessEnded) -> Flow {
+        revoke(context, event.device.as_deref())
+            .await
+            .map_or_else(|error| Flow::Reject(error.into()), |()| Flow::Continue)
+    }
+}
+
+/// Removes the registrations of one device, or all but those of the session that has changed the password.
+async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), StoreError> {
+    let mut all = load_all(context).await?;
+    if all.0.is_empty() {
+        return Ok(());
+    }
+    let own = context.session.map(|it| (it.jid.resource().to_owned(), SessionLogin::of(it).device.to_owned()));
+    let is_own = |it: &Registration| {
+        own.as_ref().is_some_and(|(resource, device)| {
+            *resource == it.resource && it.device.as_ref().is_none_or(|its| its == device)
+        })
+    };
+    if let Some(revoked) = device {
+        // One without a recorded device may be the revoked one's.
+        all.0.retain(|it| it.device.as_deref().is_some_and(|its| its != revoked));
+    } else {
+        let generation = context.access().await?.map(|access| access.generation);
+        all.0.retain(is_own);
+        all.0.iter_mut().for_each(|it| it.generation = generation);
+    }
+    save(context, all).await
 }
 
 /// Whether a stanza is a message that a person wants to know of.

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::extension::EventKind;
-use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest};
+use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Privilege};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
 use vesta_engine::{DeliveryClass, StoreError};
@@ -63,6 +63,7 @@ impl Module for SpamReports {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.server.feature(NAMESPACE).feature(OLD_NAMESPACE);
+        self.0.notify.iter().for_each(|account| hooks.privilege(account.0.clone(), Privilege::UserManager));
         hooks.admin(ADMINISTRATION, self);
     }
 }

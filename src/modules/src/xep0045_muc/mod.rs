@@ -9,6 +9,7 @@
 //! | `room` | the rules, without I/O: what a stanza changes, and what follows |
 //! | `service` | has rooms loaded, asked, and what follows done |
 //! | `requests` | what a room itself is asked |
+//! | `guests` | keeps guests from reaching other servers |
 //! | `commands` | what administrators ask of the service (XEP-0050) |
 //! | `settings` | the configuration |
 //! | `discovery` | what the service and its rooms tell of themselves (§6) |
@@ -23,6 +24,7 @@
 mod commands;
 mod directory;
 mod discovery;
+mod guests;
 mod relay;
 mod removal;
 mod requests;
@@ -34,7 +36,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use vesta_engine::hooks::{DiscoItem, Hooks};
+use vesta_engine::hooks::{DiscoItem, Hooks, Privilege};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::BareJid;
 
@@ -190,6 +192,8 @@ impl Module for Rooms {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         xep0313_archive::keep_for(self.retention_days, hooks);
+        hooks.bans(room::PERSON, room::is_ban);
+        self.administrators.iter().for_each(|account| hooks.privilege(account.clone(), Privilege::Operator));
         for (place, subdomain) in self.config.subdomains().iter().enumerate() {
             let domain = format!("{subdomain}.{}", hooks.host().domain);
             match BareJid::parse(&domain) {

@@ -86,6 +86,7 @@ impl Rooms {
     /// A stanza to a room or to somebody in it.
     async fn of_room(&self, context: &mut Context<'_>, from: &Jid, stanza: &Arc<Envelope>) -> Outcome {
         let nick = stanza.to.as_ref().and_then(|to| to.resource()).map(str::to_owned);
+        super::guests::check(context, from, stanza)?;
         let reached = self.reach(context, from, stanza).await;
         if reached.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound)
             && let StanzaType::Presence(kind @ (PresenceType::Unavailable | PresenceType::Probe)) = stanza.kind

@@ -123,6 +123,7 @@ impl Transaction<'_> {
         for change in request.verb.children() {
             match (jid_of(change, "jid")?, change.attribute("subscription")) {
                 (jid, Some(state @ ("subscribed" | "none"))) => {
+                    crate::xep0175_anonymous::check_recipient(context, request.from, &jid)?;
                     self.set_subscription(context, name, &jid, state == "subscribed").await?
                 }
                 (_, None) => {}
@@ -184,7 +185,7 @@ impl Transaction<'_> {
     }
 
     /// Removes a deleted account from the nodes, and deletes those that it alone owned.
-    pub(super) async fn forget(&mut self, context: &mut Context<'_>, account: &BareJid) -> Result<(), Refusal> {
+    pub(crate) async fn forget(&mut self, context: &mut Context<'_>, account: &BareJid) -> Result<(), Refusal> {
         for name in self.state.nodes.keys().cloned().collect::<Vec<_>>() {
             if self.node(&name)?.owners().eq([account]) {
                 self.remove_node(context, &name, None).await?;

@@ -35,7 +35,7 @@ mod transaction;
 
 use std::sync::Arc;
 
-use vesta_engine::hooks::{DiscoItem, Hooks};
+use vesta_engine::hooks::{DiscoItem, Hooks, Privilege};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::{BareJid, Jid};
 
@@ -77,6 +77,11 @@ impl Pubsub {
     }
 }
 
+/// An outcast's record outlives its account.
+pub(crate) fn keep_bans(hooks: &mut Hooks) {
+    hooks.bans(node::MEMBER, node::is_ban);
+}
+
 /// The entity that holds a service's node, for administrators' requests.
 pub fn node_address(service: &BareJid, node: &str) -> Option<BareJid> {
     Jid::from_parts(Some(&entity::hashed(node)), service.domain(), None).ok()?.as_bare()
@@ -102,6 +107,8 @@ impl Module for Pubsub {
             node: None,
             name: Some("Publish-subscribe".into()),
         });
+        keep_bans(hooks);
+        self.profile.administrators.iter().for_each(|account| hooks.privilege(account.clone(), Privilege::Operator));
         hooks.service(address.domain().to_owned(), self);
     }
 }

@@ -25,6 +25,15 @@ pub(super) fn member_key(jid: &Jid) -> String {
     [MEMBER, jid.bare_str()].concat()
 }
 
+/// Whether a member record has nothing but bans.
+pub(super) fn is_ban(record: &[u8]) -> bool {
+    let is_outcast = |node: &Element| {
+        Member::parse(node).is_ok_and(|(_, it)| it.affiliation == Affiliation::Outcast && it.subscriptions.is_empty())
+    };
+    let Ok(record) = Element::parse(record) else { return false };
+    record.children().all(is_outcast)
+}
+
 pub(super) fn creator_key(jid: &Jid) -> String {
     format!("pubsub:creator:{}", jid.bare_str())
 }

@@ -24,8 +24,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Session;
 use vesta_engine::hooks::{
-    Context, DiscoItem, DiscoNodes, Flow, Hook, Hooks, InboundMessage, InboundSubscription, IqAnswer, IqRequest,
-    IqResponder, Order, Scope, SessionAvailable, Signal,
+    Context, DiscoItem, DiscoNodes, Flow, GranteeRemoved, Hook, Hooks, InboundMessage, InboundSubscription, IqAnswer,
+    IqRequest, IqResponder, Order, Scope, SessionAvailable, Signal,
 };
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::stanza_error::Condition;
@@ -133,6 +133,8 @@ impl Module for Pep {
         }
         hooks.iq_namespace(ns::PUBSUB, self.clone());
         hooks.iq_namespace(ns::PUBSUB_OWNER, self.clone());
+        crate::xep0060_pubsub::keep_bans(hooks);
+        hooks.grantee_removed(Order::Changes, self.clone());
         hooks.signal(EVENT, self.clone());
         hooks.signal(INTEREST, self.clone());
         hooks.session_available(Order::Copies, self.clone());
@@ -389,5 +391,21 @@ impl DiscoNodes for Pep {
         let items = nodes.list(context, request.from).await?;
         nodes.close(context);
         Ok(items)
+    }
+}
+
+#[async_trait]
+impl Hook<GranteeRemoved> for Pep {
+    /// One record holds a member's relations to all nodes, so a ban must be separated from the rest.
+    async fn on(&self, context: &mut Context<'_>, event: &mut GranteeRemoved) -> Flow {
+        if !context.routes.is_host(context.account.jid.domain()) {
+            return Flow::Continue;
+        }
+        let forgotten = async {
+            let mut nodes = Transaction::open(context, &self.profile).await?;
+            nodes.forget(context, &event.account).await?;
+            Ok::<_, Refusal>(nodes.commit(context).await?)
+        };
+        forgotten.await.map_or_else(|_| Flow::Reject(Condition::ResourceConstraint.into()), |_| Flow::Continue)
     }
 }

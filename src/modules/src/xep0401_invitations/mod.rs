@@ -12,8 +12,8 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{
-    Context, DiscoNodes, Flow, Hook, Hooks, InboundSubscription, IqAnswer, IqHandler, IqRequest, Order,
-    RegistrationHandler, Scope,
+    AccessEnded, Context, DiscoNodes, Flow, Hook, Hooks, InboundSubscription, IqAnswer, IqHandler, IqRequest, Order,
+    Privilege, RegistrationHandler, Scope,
 };
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::payload::command::{self, Action, Command};
@@ -114,10 +114,26 @@ impl Module for Invitations {
         hooks.iq_set(ns::COMMANDS, "command", Scope::Server, self.clone());
         hooks.inbound_subscription(Order::Changes, self.clone());
         hooks.nodes.push(self.clone());
+        hooks.access_ended(Order::Changes, self.clone());
+        self.config.administrators.iter().for_each(|it| hooks.privilege(it.0.clone(), Privilege::UserManager));
         if self.config.accounts != Accounts::Nobody {
             hooks.registration(self.clone());
         }
         hooks.service(service.domain().to_owned(), self);
+    }
+}
+
+/// An invitation is a credential that its creator's login has issued.
+#[async_trait]
+impl Hook<AccessEnded> for Invitations {
+    fn applies(&self, event: &AccessEnded) -> bool {
+        event.device.is_none()
+    }
+
+    async fn on(&self, context: &mut Context<'_>, _: &mut AccessEnded) -> Flow {
+        let Some(service) = service_address(&context.host.domain) else { return Flow::Continue };
+        let revoked = vesta_engine::service::Service::account_removed(self, context, service.domain()).await;
+        revoked.map_or_else(|error| Flow::Reject(error.into()), |()| Flow::Continue)
     }
 }
 

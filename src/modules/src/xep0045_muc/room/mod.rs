@@ -58,7 +58,7 @@ pub(super) use moderation::Retraction;
 pub(super) use owning::OWNERS;
 use pace::Paces;
 pub(super) use presence::{Entering, has_left, not_there, shown};
-pub(super) use records::{DIRECTORY, Listing, ROOM, VCARD, avatars, is_ban, made_by, person_key};
+pub(super) use records::{DIRECTORY, Listing, PERSON, ROOM, VCARD, avatars, is_ban, made_by, person_key};
 use versions::ListVersion;
 
 /// See the module's documentation.

@@ -33,7 +33,7 @@ use super::{Affiliate, Effects, Occupant, OccupantSession, Room, Surroundings};
 /// The name under which a room is kept.
 pub(in super::super) const ROOM: &str = "room";
 pub(super) const SUBJECT: &str = "subject";
-const PERSON: &str = "person:";
+pub(in super::super) const PERSON: &str = "person:";
 /// The name under which a room that is to be listed says how.
 pub(in super::super) const DIRECTORY: &str = "directory";
 

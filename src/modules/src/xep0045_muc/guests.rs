@@ -1,0 +1,31 @@
+//! Keeps guests from reaching other servers through a room. A room writes to whoever is invited or gets an affiliation.
+
+use vesta_engine::hooks::Context;
+use vesta_xmpp::payload::data_form::Form;
+use vesta_xmpp::{Element, Envelope, Jid, StanzaError, ns};
+
+use crate::xep0175_anonymous::check_recipient;
+
+/// Refuses a guest's stanza that names somebody at another server. Banning or removing them is allowed.
+pub(super) fn check(context: &Context<'_>, from: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
+    let Some(stanza) = context.is_guest(from).then(|| stanza.to_element().ok()).flatten() else { return Ok(()) };
+    let named = stanza.children().flat_map(Element::children).flat_map(addresses);
+    named.filter_map(|text| Jid::parse(text.trim()).ok()).try_for_each(|named| check_recipient(context, from, &named))
+}
+
+fn addresses(element: &Element) -> Vec<String> {
+    let attribute = |name| element.attribute(name).map(str::to_owned).into_iter().collect();
+    match (element.namespace(), element.name()) {
+        (ns::MUC_USER, "invite") => attribute("to"),
+        (ns::MUC_ADMIN, "item") if !matches!(element.attribute("affiliation"), Some("outcast" | "none")) => {
+            attribute("jid")
+        }
+        (ns::DATA_FORMS, "x") => {
+            let form = Form::parse(element).ok();
+            let lists =
+                ["muc#roomconfig_roomadmins", "muc#roomconfig_roomowners"].map(|name| form.as_ref()?.field(name));
+            lists.into_iter().flatten().flat_map(|field| field.values.clone()).collect()
+        }
+        _ => Vec::new(),
+    }
+}
