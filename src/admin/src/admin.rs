@@ -118,9 +118,15 @@ impl Admin {
     pub(crate) fn service(&self, module: &str, domain: &str) -> Result<BareJid> {
         let host = self.host_of(domain).ok_or_else(|| missing(format!("domain {domain}")))?;
         let subdomain = self.setting(&host, &format!("modules.{module}.subdomain"))?;
-        let service =
-            BareJid::parse(&format!("{subdomain}.{host}")).ok().filter(|it| self.host_of(it.domain()).is_some());
+        let service = BareJid::parse(&format!("{subdomain}.{host}")).ok().filter(|it| self.is_service_of(it, &host));
         service.ok_or_else(|| ErrorKind::Conflict.because(format!("modules.{module} is disabled at {host}")))
+    }
+
+    /// A setting can name a domain that has another owner (T63).
+    fn is_service_of(&self, service: &BareJid, host: &str) -> bool {
+        let engine = self.router.engine();
+        engine.routes().kind(service.domain()) == Some(vesta_engine::DomainKind::Service)
+            && engine.host_of(service.domain()) == Some(host)
     }
 
     /// The room services of a virtual host, beginning with the main one. None if rooms are disabled.
@@ -131,7 +137,7 @@ impl Admin {
         let additional_services = additional.split(", ").filter(|it| !it.is_empty()).map(str::to_owned).collect();
         let config = vesta_modules::xep0045_muc::Config { subdomain, additional_services, ..Default::default() };
         let services = config.subdomains().into_iter().filter_map(|it| BareJid::parse(&format!("{it}.{host}")).ok());
-        Ok(services.filter(|service| self.host_of(service.domain()).is_some()).collect())
+        Ok(services.filter(|service| self.is_service_of(service, &host)).collect())
     }
 
     /// Fails unless the address is at a room service.
@@ -143,6 +149,12 @@ impl Admin {
 
     pub(crate) async fn act(&self, account: &BareJid, action: AccountAction) -> Result<Outcome> {
         Ok(self.backend.administer(AccountCommand { account: account.clone(), action }).await?)
+    }
+
+    /// Revokes all grants to a name that has no account, now instead of at the next round of pending removals.
+    pub(crate) async fn finish_removal(&self, account: &BareJid) -> Result<()> {
+        self.store.reopen_removal(account).await?;
+        self.ask(account, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
     }
 
     /// Sends an IQ to an account, a service or one of its entities, with all rights. An empty result is an empty element.

@@ -113,6 +113,12 @@ pub trait Configuration: Send + Sync {
     /// The settings of one virtual host, or of all. Fails with the reason if the rows give an invalid configuration.
     fn describe(&self, entries: &[Entry], domain: Option<&str>) -> std::result::Result<Vec<Setting>, String>;
 
+    /// Fails with the reason if `after` gives an address two owners that `before` did not (T63). Rows of an earlier release may have such
+    /// a collision, and must still load.
+    fn check_addresses(&self, _before: &[Entry], _after: &[Entry]) -> std::result::Result<(), String> {
+        Ok(())
+    }
+
     /// The settings that this router has applied to a virtual host.
     fn identity(&self, host: &str) -> Option<IdentitySettings>;
 
@@ -196,7 +202,8 @@ impl Admin {
 
     /// As [`Admin::put_entry`], for several keys. They are written in order, so those that the others depend on must come first.
     pub(crate) async fn put_entries(&self, scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
-        let mut entries = self.entries().await?;
+        let before = self.entries().await?;
+        let mut entries = before.clone();
         let was_valid = self.configuration.describe(&entries, None).is_ok();
         entries.retain(|entry| entry.scope != scope || changes.iter().all(|(key, _)| *key != entry.key));
         let kept = entries.len();
@@ -212,6 +219,9 @@ impl Admin {
         // Rows that are invalid already can always be deleted.
         if adds || was_valid {
             self.configuration.describe(&entries, None).map_err(invalid)?;
+            self.configuration
+                .check_addresses(&before, &entries)
+                .map_err(|cause| ErrorKind::Conflict.because(cause))?;
         }
         for &(key, value) in changes {
             let put = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use vesta_engine::login::{Identity, Outcome};
+use vesta_engine::login::{Generation, Identity, Lookup, Outcome};
 use vesta_engine::store::Verifier;
 use vesta_engine::{Store, verify_password};
 use vesta_xmpp::sasl::Hash;
@@ -25,13 +25,13 @@ impl Admin {
         };
         let account = BareJid::parse(&address).map_err(|_| refused())?;
         let attempt = self.begin_login(client, Some(&account)).await?;
-        let is_right = self.verify(&account, password.into()).await?;
-        let Some(caller) = self.caller(&account, via).await?.filter(|_| is_right) else {
+        let generation = self.verify(&account, password.into()).await?;
+        let Some((generation, grant)) = generation.zip(self.grant_of(&account).await?) else {
             tracing::warn!(%account, %client, via, "an administrator's login has failed");
             return Err(refused());
         };
         self.login_succeeded(attempt).await?;
-        Ok(caller)
+        Ok(Caller::of_account(&account, grant, Some(generation), via))
     }
 
     /// Compares a shared secret, with the same throttle as for passwords.
@@ -43,38 +43,67 @@ impl Admin {
         self.login_succeeded(attempt).await
     }
 
-    /// Asks the host's providers, as a login over XMPP does.
-    async fn verify(&self, account: &BareJid, password: Secret) -> Result<bool> {
-        let (engine, internal) = (self.router.engine().clone(), self.verify_stored(account, password.clone()).await?);
-        let Some(policy) = engine.login_policy(account.domain()) else { return Ok(false) };
-        match policy.check_password(account, &password, internal).await {
-            Outcome::Accepted(None) => Ok(true),
-            Outcome::Accepted(Some(identity)) => self.admit(&identity).await,
-            Outcome::Rejected | Outcome::Unknown => Ok(false),
+    /// Asks the host's providers, as a login over XMPP does. Returns the account's generation if they accept.
+    async fn verify(&self, account: &BareJid, password: Secret) -> Result<Option<Generation>> {
+        let engine = self.router.engine().clone();
+        let (internal, generation) = self.verify_stored(account, password.clone()).await?;
+        let Some(policy) = engine.login_policy(account.domain()) else { return Ok(None) };
+        let access = self.store.access(account).await?;
+        let owner = access.as_ref().and_then(|access| policy.password_owner(access, engine.is_privileged(account)));
+        match policy.check_owned_password(owner, account, &password, internal).await.0 {
+            Outcome::Accepted(None) => self.check_access(account, generation).await,
+            Outcome::Accepted(Some(identity)) => match self.admit(&identity, None).await {
+                Err(error) if error.kind == ErrorKind::Forbidden => Ok(None),
+                admitted => admitted.map(Some),
+            },
+            Outcome::Rejected | Outcome::Unknown => Ok(None),
             Outcome::Unavailable => {
                 Err(ErrorKind::Unavailable.because("the identity provider is unavailable; try again later"))
             }
         }
     }
 
-    /// Creates or updates an external user's account. `false`: it is locked.
-    pub(crate) async fn admit(&self, identity: &Identity) -> Result<bool> {
-        self.ask(&identity.account, true, identity.to_request()).await?;
-        Ok(!self.store.is_locked(&identity.account).await?)
+    /// Creates, updates or takes over the account of a provider's user, and returns its generation.
+    pub(crate) async fn admit(&self, identity: &Identity, lookup: Option<&Lookup>) -> Result<Generation> {
+        let account = &identity.account;
+        if self.store.is_locked(account).await? {
+            return Err(ErrorKind::Forbidden.because(format!("{account} is locked")));
+        }
+        if let Some(Lookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
+            // If the account is not the directory's, the login's own provider may still open it.
+            match self.ask(account, true, listed.to_request()).await {
+                Err(error) if error.kind != ErrorKind::Conflict => return Err(error),
+                _ => {}
+            }
+        }
+        let request = lookup.iter().fold(identity.to_request(), |request, lookup| lookup.add_to(request));
+        self.ask(account, true, request).await.map_err(|error| match error.kind {
+            ErrorKind::Conflict => {
+                let reason = error.detail.trim_start_matches("conflict: ");
+                tracing::warn!(%account, provider = identity.provider, reason, "refused a console login; if the account is this user's, run `vesta ctl user set-provider`");
+                ErrorKind::Forbidden.because(format!("you cannot log in as {account}: {reason}"))
+            }
+            _ => error,
+        })?;
+        self.check_access(account, None)
+            .await?
+            .ok_or_else(|| ErrorKind::Forbidden.because(format!("{account} is disabled")))
     }
 
     /// An imported account may have only one. All are read, so that the time does not show whether the account exists.
-    async fn any_verifier(&self, account: &BareJid) -> Result<Option<(Hash, Verifier)>> {
+    async fn any_verifier(&self, account: &BareJid) -> Result<Option<(Hash, (Verifier, Generation))>> {
         let mut found = None;
         for hash in [Hash::Sha1, Hash::Sha512, Hash::Sha256] {
-            found = self.store.verifier(account, hash).await?.map(|verifier| (hash, verifier)).or(found);
+            found = self.store.login_verifier(account, hash).await?.map(|verifier| (hash, verifier)).or(found);
         }
         Ok(found)
     }
 
-    async fn verify_stored(&self, account: &BareJid, password: Secret) -> Result<Outcome> {
-        let verifier = self.any_verifier(account).await?;
-        let (exists, iterations) = (verifier.is_some(), self.router.engine().settings().scram_iterations);
+    /// The stored verifiers' answer, and the generation in which they were read.
+    async fn verify_stored(&self, account: &BareJid, password: Secret) -> Result<(Outcome, Option<Generation>)> {
+        let found = self.any_verifier(account).await?;
+        let (verifier, generation) = found.map(|(hash, (verifier, generation))| ((hash, verifier), generation)).unzip();
+        let iterations = self.router.engine().settings().scram_iterations;
         // A decoy takes as long.
         let key = || Secret::new([0; 32]);
         let decoy = || Verifier {
@@ -86,19 +115,19 @@ impl Admin {
         };
         let (hash, verifier) = verifier.unwrap_or_else(|| (Hash::Sha256, decoy()));
         let is_right = tokio::task::spawn_blocking(move || verify_password(hash, verifier, password)).await;
-        Ok(match is_right.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))? {
-            _ if !exists => Outcome::Unknown,
+        let outcome = match is_right.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))? {
+            _ if generation.is_none() => Outcome::Unknown,
             true => Outcome::Accepted(None),
             false => Outcome::Rejected,
-        })
+        };
+        Ok((outcome, generation))
     }
 
-    /// Changes with the account's password. `None` if the account is missing or locked.
-    pub(super) async fn password_fingerprint(&self, account: &BareJid) -> Result<Option<String>> {
-        if let Some((_, verifier)) = self.any_verifier(account).await? {
-            return Ok(Some(digest(&verifier.salt)));
-        }
-        Ok((self.store.account_exists(account).await? && !self.store.is_locked(account).await?)
-            .then(|| "external".into()))
+    /// What release 0.1.1 expects in a session's name. Its routers check that during a rolling upgrade.
+    pub(super) async fn password_fingerprint(&self, account: &BareJid) -> Result<String> {
+        Ok(self
+            .any_verifier(account)
+            .await?
+            .map_or_else(|| "external".into(), |(_, (verifier, _))| digest(&verifier.salt)))
     }
 }

@@ -1,14 +1,19 @@
 //! Who may do what: roles, and the credentials that identify a caller.
 
 mod login;
+mod rights;
 mod throttle;
 pub(crate) mod tokens;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::Store;
+use vesta_engine::login::{Cause, Generation};
+use vesta_storage::roles::StoredRole;
 use vesta_storage::sql::Record;
-use vesta_xmpp::BareJid;
+use vesta_xmpp::{BareJid, Element};
 
+pub use self::rights::ConfiguredAdministrators;
 use crate::Admin;
 use crate::error::{ErrorKind, Result};
 
@@ -50,10 +55,18 @@ impl Grant {
 
     /// From the columns `role` and `domain`.
     pub(crate) fn read(row: &Record) -> Result<Self> {
-        let role = serde_json::from_value(row.text("role")?.into());
+        Self::from_stored(&StoredRole { role: row.text("role")?, domain: row.text("domain")? })
+    }
+
+    pub(crate) fn from_stored(stored: &StoredRole) -> Result<Self> {
+        let role = serde_json::from_value(stored.role.as_str().into());
         let role =
             role.map_err(|error| ErrorKind::Unavailable.because(format!("a stored role is unknown: {error}")))?;
-        Ok(Self { role, domain: Some(row.text("domain")?).filter(|domain| !domain.is_empty()) })
+        Ok(Self { role, domain: Some(stored.domain.clone()).filter(|domain| !domain.is_empty()) })
+    }
+
+    pub(crate) fn to_stored(&self) -> StoredRole {
+        StoredRole { role: self.role.name().into(), domain: self.domain.clone().unwrap_or_default() }
     }
 
     pub(crate) fn covers(&self, other: &Grant) -> bool {
@@ -71,33 +84,62 @@ pub struct Caller {
     pub(crate) grant: Grant,
     /// The front end.
     pub(crate) via: &'static str,
+    /// The account's credential generation that this caller was checked against. Its new sessions and tokens record it.
+    pub(crate) generation: Option<Generation>,
+    /// The API token that the caller has presented.
+    pub(crate) token: Option<tokens::Parent>,
 }
 
 impl Caller {
     /// Someone with the administration socket or an administrator's certificate.
     pub fn ctl() -> Self {
-        Self { name: "vesta ctl".into(), account: None, grant: Grant::ALL, via: "ctl" }
+        Self::unrestricted("vesta ctl", "ctl")
+    }
+
+    /// An administrator of all domains who has no account.
+    pub(crate) fn unrestricted(name: &str, via: &'static str) -> Self {
+        Self { name: name.into(), account: None, grant: Grant::ALL, via, generation: None, token: None }
+    }
+
+    pub(crate) fn of_account(
+        account: &BareJid,
+        grant: Grant,
+        generation: Option<Generation>,
+        via: &'static str,
+    ) -> Self {
+        Self { name: account.to_string(), account: Some(account.clone()), grant, via, generation, token: None }
     }
 }
 
 impl Admin {
-    pub(crate) async fn grant_of(&self, account: &BareJid) -> Result<Option<Grant>> {
-        if self.config.admins.contains(account) {
-            return Ok(Some(Grant::ALL));
-        }
-        let sql = "SELECT role, domain FROM admin_roles WHERE account = $1";
-        self.store.query(sql, &[account.as_str().into()]).await?.first().map(Grant::read).transpose()
-    }
-
     /// The domain that the roles from a host's providers are limited to. Those of the first host apply to all.
     pub(crate) fn role_scope<'a>(&self, host: &'a str) -> Option<&'a str> {
         Some(host).filter(|host| *host != self.config.default_domain)
     }
 
-    /// An authenticated account as a caller, if it has a role.
+    /// The account's generation, if a credential that has recorded `issued` may be used now.
+    pub(crate) async fn check_access(
+        &self,
+        account: &BareJid,
+        issued: Option<Generation>,
+    ) -> Result<Option<Generation>> {
+        let access = self.store.access(account).await?;
+        Ok(access.filter(|access| access.check(issued).is_ok()).map(|access| access.generation))
+    }
+
+    /// The sender of a stanza as a caller, if it has a role. `administration.admins` may name users of other servers.
     pub(crate) async fn caller(&self, account: &BareJid, via: &'static str) -> Result<Option<Caller>> {
-        let caller = |grant| Caller { name: account.to_string(), account: Some(account.clone()), grant, via };
-        Ok(self.grant_of(account).await?.map(caller))
+        let Some(grant) = self.grant_of(account).await? else { return Ok(None) };
+        let generation = self.check_access(account, None).await?;
+        let is_allowed = generation.is_some() || self.check_host(account.domain()).is_err();
+        Ok(is_allowed.then(|| Caller::of_account(account, grant, generation, via)))
+    }
+
+    /// Raises an account's credential generation, and has its leader end the sessions and tokens of the earlier one.
+    pub(crate) async fn end_access(&self, account: &BareJid, cause: Cause) -> Result<()> {
+        self.store.end_generation(account).await?;
+        let request = Element::new(vesta_engine::admin_requests::NAMESPACE, "revoke").with("cause", cause.name());
+        self.ask(account, true, request).await.map(drop)
     }
 
     /// Counts an event, and returns how many there have been since the counter began. It begins again after `seconds`.

@@ -1,12 +1,14 @@
 //! Bearer secrets: API tokens, console sessions and set-up links. The database has only their hashes.
+//!
+//! Each is derived from a parent, and has no more rights or lifetime than that. The parent of what a login creates is the account, in
+//! its current credential generation. The parent of what a token creates is that token.
 
-use vesta_storage::sql::Record;
-use vesta_xmpp::BareJid;
+use vesta_storage::tokens::StoredToken;
 use vesta_xmpp::sasl::Hash;
 
 use super::{Caller, Grant};
 use crate::Admin;
-use crate::error::{ErrorKind, Result};
+use crate::error::{ErrorKind, Result, invalid};
 use crate::types::{DAY_MS, now};
 
 /// Precedes the name of a session that carries its own role.
@@ -15,6 +17,23 @@ const SESSION_MS: u64 = DAY_MS / 2;
 const SESSION_IDLE_MS: u64 = 30 * 60 * 1000;
 /// `used_at` is updated at most this often.
 const TOUCH_MS: u64 = 60 * 1000;
+/// How many tokens can descend from one another. Each use checks them all.
+const DEPTH_MAX: usize = 8;
+
+/// A token, as the parent of those that it creates.
+#[derive(Clone, Debug)]
+pub(crate) struct Parent {
+    hash: String,
+    expires_at: u64,
+    /// 1 for a token that no token has created.
+    depth: usize,
+}
+
+/// A new secret.
+pub(crate) struct Issued {
+    pub(crate) secret: String,
+    pub(crate) expires_at: u64,
+}
 
 /// The SHA-256, in hexadecimal.
 pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
@@ -31,51 +50,53 @@ fn expired() -> crate::Error {
     ErrorKind::Unauthenticated.because("the token or session is missing, invalid or expired")
 }
 
-fn account_of(row: &Record) -> Result<Option<BareJid>> {
-    row.optional("account")?.map(|account| BareJid::parse(&account).map_err(|_| expired())).transpose()
-}
-
 impl Admin {
-    /// Stores a new secret, and returns it.
+    /// Stores a new secret that is derived from the caller's credential.
     pub(crate) async fn issue(
         &self,
+        caller: &Caller,
         kind: &str,
         name: &str,
-        account: Option<&BareJid>,
         grant: &Grant,
         lifetime_ms: u64,
-    ) -> Result<String> {
-        let secret = random_secret()?;
-        let (hash, now) = (digest(&secret), now());
-        let sql = "INSERT INTO admin_tokens (hash, kind, name, account, role, domain, expires_at, used_at) \
-                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
-        let params = [
-            hash.as_str().into(),
-            kind.into(),
-            name.into(),
-            account.map(|it| it.as_str()).into(),
-            grant.role.name().into(),
-            grant.domain.as_deref().unwrap_or_default().into(),
-            (now + lifetime_ms).into(),
-            if kind == "session" { now } else { 0 }.into(),
-        ];
-        self.store.query(sql, &params).await?;
-        Ok(secret)
+    ) -> Result<Issued> {
+        let (secret, now, parent) = (random_secret()?, now(), caller.token.as_ref());
+        if parent.is_some_and(|parent| parent.depth >= DEPTH_MAX) {
+            return Err(invalid(format!(
+                "at most {DEPTH_MAX} tokens can descend from one another; use the console or `vesta ctl`"
+            )));
+        }
+        let token = StoredToken {
+            hash: digest(&secret),
+            kind: kind.into(),
+            name: name.into(),
+            account: caller.account.clone(),
+            generation: caller.generation,
+            parent: parent.map(|parent| parent.hash.clone()),
+            role: grant.to_stored(),
+            expires_at: (now + lifetime_ms).min(parent.map_or(u64::MAX, |parent| parent.expires_at)),
+            used_at: if kind == "session" { now } else { 0 },
+        };
+        self.store.insert_token(&token).await?;
+        Ok(Issued { secret, expires_at: token.expires_at })
     }
 
-    async fn find(&self, kind: &str, secret: &str) -> Result<Record> {
-        let sql = "SELECT hash, name, account, role, domain, used_at FROM admin_tokens WHERE hash = $1 AND kind = $2 AND expires_at > $3";
-        self.store
-            .query(sql, &[digest(secret).as_str().into(), kind.into(), now().into()])
-            .await?
-            .pop()
-            .ok_or_else(expired)
+    /// A secret that has not expired and whose ancestors all exist, with its depth.
+    async fn find(&self, kind: &str, secret: &str) -> Result<(StoredToken, usize)> {
+        let token = self.store.token(&digest(secret)).await?;
+        let token = token.filter(|token| token.kind == kind && token.expires_at > now()).ok_or_else(expired)?;
+        let mut next = token.parent.clone();
+        for depth in 1..=DEPTH_MAX {
+            let Some(hash) = next else { return Ok((token, depth)) };
+            next = self.store.token(&hash).await?.ok_or_else(expired)?.parent;
+        }
+        Err(expired())
     }
 
-    async fn touch(&self, row: &Record) -> Result<()> {
-        if row.number("used_at")? + TOUCH_MS < now() {
+    async fn touch(&self, token: &StoredToken) -> Result<()> {
+        if token.used_at + TOUCH_MS < now() {
             let sql = "UPDATE admin_tokens SET used_at = $2 WHERE hash = $1";
-            self.store.query(sql, &[row.text("hash")?.as_str().into(), now().into()]).await?;
+            self.store.query(sql, &[token.hash.as_str().into(), now().into()]).await?;
         }
         Ok(())
     }
@@ -86,54 +107,46 @@ impl Admin {
         Ok(!self.store.query(sql, &[digest(secret).as_str().into()]).await?.is_empty())
     }
 
-    /// A token works only while its creator has at least its role, and is not locked.
+    /// An account's token works only in the generation that created it, and while the account has at least its role.
     pub(crate) async fn token_caller(&self, secret: &str, via: &'static str) -> Result<Caller> {
-        let row = self.find("api", secret).await?;
-        let (grant, account) = (Grant::read(&row)?, account_of(&row)?);
-        if let Some(account) = &account {
+        let (token, depth) = self.find("api", secret).await?;
+        let (grant, mut generation) = (Grant::from_stored(&token.role)?, None);
+        if let Some(account) = &token.account {
             self.grant_of(account).await?.filter(|own| own.covers(&grant)).ok_or_else(expired)?;
-            self.password_fingerprint(account).await?.ok_or_else(expired)?;
+            generation = Some(self.check_access(account, token.generation).await?.ok_or_else(expired)?);
         }
-        self.touch(&row).await?;
+        self.touch(&token).await?;
+        let StoredToken { hash, name, account, expires_at, .. } = token;
         let owner = account.as_ref().map(|account| format!(" of {account}")).unwrap_or_default();
-        Ok(Caller { name: format!("token {:?}{owner}", row.text("name")?), account, grant, via })
+        let token = Some(Parent { hash, expires_at, depth });
+        Ok(Caller { name: format!("token {name:?}{owner}"), account, grant, via, generation, token })
     }
 
-    /// A session whose role comes from an OpenID provider keeps that role until it ends.
+    /// `is_role_external`: the caller's role comes from its groups at an OpenID provider.
     pub(crate) async fn begin_session(&self, caller: &Caller, is_role_external: bool) -> Result<String> {
-        let account = caller.account.as_ref().ok_or_else(expired)?;
-        let fingerprint = self.password_fingerprint(account).await?.ok_or_else(expired)?;
-        self.issue(
-            "session",
-            &[if is_role_external { EXTERNAL_ROLE } else { "" }, &fingerprint].concat(),
-            Some(account),
-            &caller.grant,
-            SESSION_MS,
-        )
-        .await
+        let fingerprint = self.password_fingerprint(caller.account.as_ref().ok_or_else(expired)?).await?;
+        let name = [if is_role_external { EXTERNAL_ROLE } else { "" }, &fingerprint].concat();
+        Ok(self.issue(caller, "session", &name, &caller.grant, SESSION_MS).await?.secret)
     }
 
-    /// A session has its account's current role, and ends with a change of the password. Only a person's action keeps it alive.
+    /// A session works only in the generation of its login. Only a person's action keeps it alive.
     pub(crate) async fn session_caller(&self, secret: &str, is_action: bool) -> Result<Caller> {
-        let row = self.find("session", secret).await?;
-        let (account, name) = (account_of(&row)?.ok_or_else(expired)?, row.text("name")?);
-        if row.number("used_at")? + SESSION_IDLE_MS < now()
-            || self.password_fingerprint(&account).await?.as_deref() != Some(name.trim_start_matches(EXTERNAL_ROLE))
-        {
+        let (session, _) = self.find("session", secret).await?;
+        let account =
+            session.account.as_ref().filter(|_| session.used_at + SESSION_IDLE_MS >= now()).ok_or_else(expired)?;
+        let generation = self.check_access(account, session.generation).await?.ok_or_else(expired)?;
+        // A router of release 0.1.1 changes a password without raising the generation.
+        if self.password_fingerprint(account).await? != session.name.trim_start_matches(EXTERNAL_ROLE) {
             return Err(expired());
         }
         if is_action {
-            self.touch(&row).await?;
+            self.touch(&session).await?;
         }
-        if name.starts_with(EXTERNAL_ROLE) {
-            return Ok(Caller {
-                name: account.to_string(),
-                account: Some(account),
-                grant: Grant::read(&row)?,
-                via: "console",
-            });
-        }
-        self.caller(&account, "console").await?.ok_or_else(expired)
+        let grant = match session.name.starts_with(EXTERNAL_ROLE) {
+            true => Some(Grant::from_stored(&session.role)?),
+            false => self.grant_of(account).await?,
+        };
+        Ok(Caller::of_account(account, grant.ok_or_else(expired)?, Some(generation), "console"))
     }
 
     async fn has_administrator(&self) -> Result<bool> {
@@ -146,10 +159,14 @@ impl Admin {
     /// # Errors
     /// The database is unavailable.
     pub async fn setup_link(&self) -> Result<Option<String>> {
+        self.setup_link_for(&Caller::ctl()).await
+    }
+
+    pub(crate) async fn setup_link_for(&self, caller: &Caller) -> Result<Option<String>> {
         if self.has_administrator().await? {
             return Ok(None);
         }
-        let secret = self.issue("setup", "", None, &Grant::ALL, DAY_MS).await?;
+        let secret = self.issue(caller, "setup", "", &Grant::ALL, DAY_MS).await?.secret;
         Ok(Some(format!("{}/setup?token={secret}", self.config.console_url)))
     }
 

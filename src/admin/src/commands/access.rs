@@ -21,7 +21,7 @@ pub(super) fn register(registry: &mut Registry) {
         "role.grant",
         "PUT /roles/{account}",
         Administrator,
-        "Grant role. It replaces the account's current one.",
+        "Grant role. It replaces the account's current one, and the account must log in again.",
         grant,
     );
     registry.add("role.revoke", "DELETE /roles/{account}", Administrator, "Revoke role", revoke_role).effect =
@@ -34,7 +34,13 @@ pub(super) fn register(registry: &mut Registry) {
         "Create token. Its secret is shown only once.",
         create_token,
     );
-    registry.add("token.revoke", "DELETE /tokens/{id}", Administrator, "Revoke token", revoke_token);
+    registry.add(
+        "token.revoke",
+        "DELETE /tokens/{id}",
+        Administrator,
+        "Revoke token. The tokens that it has created end with it.",
+        revoke_token,
+    );
     super::audit::register(registry);
     registry.add(
         "console.setup",
@@ -99,20 +105,14 @@ async fn grant(call: Call, NewRole { account, role, domain }: NewRole) -> Result
     users::check(&call, &account).await?;
     check_changeable(&call, &account)?;
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
-    let sql = "INSERT INTO admin_roles (account, role, domain) VALUES ($1, $2, $3) \
-               ON CONFLICT (account) DO UPDATE SET source = '', role = excluded.role, domain = excluded.domain";
-    call.store.query(sql, &[account.as_str().into(), role.name().into(), or_empty(&domain).into()]).await?;
+    call.change_role(&account, Some(&Grant { role, domain: domain.map(|it| it.to_string()) }), "").await?;
     done(format!("{account} has the role {}.", role.name()))
 }
 
 async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     check_changeable(&call, &account)?;
-    let sql = "DELETE FROM admin_roles WHERE account = $1 RETURNING role";
-    call.store
-        .query(sql, &[account.as_str().into()])
-        .await?
-        .pop()
-        .ok_or_else(|| missing(format!("role of {account}")))?;
+    call.store.role(&account).await?.ok_or_else(|| missing(format!("role of {account}")))?;
+    call.change_role(&account, None, "").await?;
     done(format!("{account} has no role."))
 }
 
@@ -155,7 +155,7 @@ struct NewToken {
     role: Role,
     /// Limit it to this domain.
     domain: Option<Domain>,
-    /// How long it is valid, such as 12h. Default: 90d.
+    /// How long it is valid, such as 12h. Default: 90d. A token that another token creates ends with that one at the latest.
     lifetime: Option<Period>,
 }
 
@@ -165,6 +165,7 @@ struct Issued {
     /// Send it as `Authorization: Bearer TOKEN`.
     #[schemars(extend("format" = "secret"))]
     token: String,
+    expires: Time,
 }
 
 async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: NewToken) -> Result<Issued> {
@@ -174,8 +175,8 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: New
     }
     let grant = Grant { role, domain: domain.map(|domain| domain.to_string()) };
     let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
-    let token = call.issue("api", name.trim(), call.caller.account.as_ref(), &grant, lifetime).await?;
-    Ok(Issued { id: tokens::digest(&token)[..ID_DIGITS].into(), token })
+    let tokens::Issued { secret, expires_at } = call.issue(&call.caller, "api", name.trim(), &grant, lifetime).await?;
+    Ok(Issued { id: tokens::digest(&secret)[..ID_DIGITS].into(), token: secret, expires: Time(expires_at) })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -189,6 +190,7 @@ struct OneToken {
 async fn revoke_token(call: Call, OneToken { id, domain }: OneToken) -> Result<Done> {
     let sql = "DELETE FROM admin_tokens WHERE kind = 'api' AND substr(hash, 1, 12) = $1 AND $2 IN ('', domain) RETURNING name";
     let row = call.store.query(sql, &[id.as_str().into(), or_empty(&domain).into()]).await?.pop();
+    call.store.delete_orphaned_tokens().await?;
     done(format!("Revoked the token {:?}.", row.ok_or_else(|| missing(format!("token {id:?}")))?.text("name")?))
 }
 
@@ -200,5 +202,5 @@ struct SetupLink {
 
 async fn setup(call: Call, _: Nothing) -> Result<SetupLink> {
     let text = "there is an administrator already; use `vesta ctl role grant` and `vesta ctl user passwd`";
-    Ok(SetupLink { link: call.setup_link().await?.ok_or_else(|| ErrorKind::Conflict.because(text))? })
+    Ok(SetupLink { link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.because(text))? })
 }

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
+use vesta_xmpp::BareJid;
 
 use super::or_empty;
 use crate::access::Role::{Administrator, Viewer};
@@ -88,6 +89,7 @@ async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     }
     for sql in [
         "DELETE FROM admin_roles WHERE domain = $1",
+        "DELETE FROM sso_roles WHERE domain = $1",
         "DELETE FROM directory_state WHERE domain = $1",
         "DELETE FROM admin_tokens WHERE domain = $1",
         "DELETE FROM runtime_settings WHERE scope = $1 AND key <> 'ban'",
@@ -128,6 +130,20 @@ pub(super) async fn change(call: &Call, domain: &Option<Domain>, key: &str, valu
     let setting = setting.ok_or_else(|| missing(format!("setting {key:?} that can change at run time")))?;
     if key.starts_with("authentication.") {
         super::identity::require_all_domains(call)?;
+    }
+    // Such an entry protects the account from its own domain's administrators.
+    let entries = value.filter(|_| key.ends_with(".administrators") || key.ends_with(".notify")).unwrap_or_default();
+    let mut accounts =
+        entries.split(|it: char| it.is_whitespace() || ",[]\"'".contains(it)).filter_map(|it| BareJid::parse(it).ok());
+    if let Some(own) = &call.caller.grant.domain
+        && let Some(other) = accounts.find(|it| {
+            it.domain() != own
+                && call.check_host(it.domain()).is_ok()
+                && !setting.value.split(", ").any(|known| known == it.as_str())
+        })
+    {
+        return Err(ErrorKind::Forbidden
+            .because(format!("your role is limited to {own}, so you cannot give rights to {other}")));
     }
     if setting.source == Source::File && value.is_some() {
         return Err(ErrorKind::Conflict.because(format!("the configuration file sets {key}, and the file wins")));

@@ -2,13 +2,17 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::Store;
+use vesta_engine::admin_requests::NAMESPACE;
+use vesta_engine::login::{Cause, INTERNAL};
 use vesta_storage::sql::Record;
 use vesta_wire::administration::AccountAction;
+use vesta_xmpp::Element;
 
 use super::profiles::{self, Profile};
 use super::sessions::{self, Filter};
 use super::{OneAccount, OneDomain};
-use crate::access::Role::{self, UserManager, Viewer};
+use crate::access::Role::{self, Administrator, UserManager, Viewer};
 use crate::error::{Result, invalid, missing};
 use crate::registry::{Call, Effect, Registry};
 use crate::types::{Account, Domain, Done, Page, Paging, Password, Time, done};
@@ -22,15 +26,22 @@ pub(super) fn register(registry: &mut Registry) {
         "user.passwd",
         "PUT /users/{account}/password",
         UserManager,
-        "Set password. The account's sessions are closed.",
+        "Set password. The account's sessions and tokens end.",
         set_password,
     );
     registry.add(
         "user.lock",
         "PUT /users/{account}/lock",
         UserManager,
-        "Lock. The account's sessions are closed, and it cannot log in.",
+        "Lock. The account's sessions and tokens end, and it cannot log in.",
         lock,
+    );
+    registry.add(
+        "user.set-provider",
+        "PUT /users/{account}/provider",
+        Administrator,
+        "Change provider. The account keeps its data. Its earlier password, sessions and tokens end.",
+        set_provider,
     );
     registry.add("user.unlock", "DELETE /users/{account}/lock", UserManager, "Unlock", unlock).effect = Effect::Change;
     registry.add(
@@ -123,6 +134,8 @@ struct Details {
     role: Option<Role>,
     sessions: u64,
     offline_messages: u64,
+    /// The provider that owns the account. Missing if none has vouched for it, and it has no password.
+    provider: Option<String>,
 }
 
 /// Fails unless the account exists. Rooms and other entities are in the same table.
@@ -137,8 +150,10 @@ async fn show(call: Call, OneAccount { account }: OneAccount) -> Result<Details>
     let offline_messages =
         call.store.query(sql, &[account.as_str().into()]).await?.first().map_or(Ok(0), |it| it.number("count"))?;
     let role = call.grant_of(&account).await?.map(|grant| grant.role);
+    let access = call.store.access(&account).await?.unwrap_or_default();
+    let provider = access.owner().or(access.has_password.then_some(INTERNAL)).map(str::to_owned);
     let sessions = sessions::total(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
-    Ok(Details { user, role, sessions, offline_messages })
+    Ok(Details { user, role, sessions, offline_messages, provider })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -175,22 +190,73 @@ async fn set_password(call: Call, NewPassword { account, password }: NewPassword
     done(format!("{account} has a new password."))
 }
 
+/// A provider that can own an account.
+#[derive(Clone, Copy, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+enum Provider {
+    Internal,
+    Ldap,
+    Oidc,
+    Plugin,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewProvider {
+    /// The account, as user@domain.
+    account: Account,
+    /// The provider that owns it from now on. Its user of that name gets the account, with its data and its role.
+    provider: Provider,
+    /// The new password, for the provider internal.
+    password: Option<Password>,
+}
+
+async fn set_provider(call: Call, NewProvider { account, provider, password }: NewProvider) -> Result<Done> {
+    check(&call, &account).await?;
+    let provider = match provider {
+        Provider::Internal => INTERNAL,
+        Provider::Ldap => vesta_identity::ldap::NAME,
+        Provider::Oidc => vesta_identity::oidc::NAME,
+        Provider::Plugin => "plugin",
+    };
+    if !call.hosts_with(provider).iter().any(|host| host == account.domain()) {
+        return Err(invalid(format!("{provider} is not among the providers of {}", account.domain())));
+    }
+    let password = match (provider, password) {
+        (INTERNAL, None) => return Err(invalid("an internal account needs a new password")),
+        (INTERNAL, Some(password)) => vesta_xmpp::sasl::encode_base64(password.expose()),
+        (_, None) => String::new(),
+        (_, Some(_)) => return Err(invalid(format!("{provider} manages the password, so leave it out"))),
+    };
+    let roles = call.store.roles_of_host(account.domain()).await?;
+    // The roles that the earlier owner's groups gave end with that owner.
+    if roles.iter().any(|(holder, _, source)| *holder == account.0 && !source.is_empty() && source != provider) {
+        call.store.set_role(&account, None, "").await?;
+    }
+    let request = Element::new(NAMESPACE, "set-provider").with("provider", provider).with_text(password);
+    call.ask(&account, true, request).await?;
+    call.store.set_sso_role(&account, None).await?;
+    done(format!("{account} belongs to the provider {provider}."))
+}
+
 async fn lock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     check(&call, &account).await?;
     if call.caller.account.as_ref() == Some(&account) {
         return Err(invalid("you cannot lock your own account"));
     }
-    call.store
-        .query("INSERT INTO account_locks (account) VALUES ($1) ON CONFLICT DO NOTHING", &[account.as_str().into()])
-        .await?;
-    call.ask(&account, true, vesta_xmpp::Element::new(vesta_engine::admin_requests::NAMESPACE, "revoke")).await?;
+    call.store.set_locked(&account, true).await?;
+    call.end_access(&account, Cause::Lock).await?;
+    // A leader of release 0.1.1 has ended only the tokens.
     call.act(&account, AccountAction::CloseSessions { resource: None }).await?;
     done(format!("Locked {account}."))
 }
 
 async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     check(&call, &account).await?;
-    call.store.query("DELETE FROM account_locks WHERE account = $1", &[account.as_str().into()]).await?;
+    if call.store.is_locked(&account).await? {
+        // An earlier release or an import has locked it without ending anything.
+        call.end_access(&account, Cause::Lock).await?;
+        call.store.set_locked(&account, false).await?;
+    }
     done(format!("Unlocked {account}."))
 }
 

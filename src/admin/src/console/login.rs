@@ -14,8 +14,8 @@ use vesta_xmpp::Secret;
 
 use super::pages::{Page, Scope};
 use super::{render, sentence};
+use crate::access::Caller;
 use crate::access::tokens::digest;
-use crate::access::{Caller, Grant};
 use crate::error::{Result, invalid};
 use crate::listener::{Client, body, header_text, pairs};
 use crate::{Admin, Error, ErrorKind, audit};
@@ -286,7 +286,7 @@ pub(super) async fn set_up(
         if password != repeated {
             return Err(invalid("the two passwords differ"));
         }
-        let caller = Caller { name: "set-up link".into(), account: None, grant: Grant::ALL, via: "console" };
+        let caller = Caller::unrestricted("set-up link", "console");
         admin.run(&caller, "user.add", json!({ "account": account, "password": password })).await?;
         // Of two requests with one link, only one gets the role.
         if !admin.revoke(token).await? {

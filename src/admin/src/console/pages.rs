@@ -141,7 +141,7 @@ pub(super) static PAGES: &[Page] = &[
     },
     Page {
         path: "/user", title: "account", parent: Some("/users"),
-        actions: &["message.send", "user.passwd", "user.lock", "user.unlock", "user.export", "user.remove", "user.erase"],
+        actions: &["message.send", "user.passwd", "user.set-provider", "user.lock", "user.unlock", "user.export", "user.remove", "user.erase"],
         panels: &[
             Panel { hidden: &["account"], actions: &["role.grant"], ..half("user.show") },
             Panel { actions: &["user.set-profile"], ..half("user.profile") },

@@ -7,7 +7,8 @@ use axum::Extension;
 use axum::extract::{RawQuery, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
-use vesta_identity::oidc::{self, Failure, Oidc};
+use vesta_engine::login::Cause;
+use vesta_identity::oidc::{self, Failure, Oidc, User};
 
 use super::login::{LoginView, cookie, cookie_attributes, find, local, refusal, start_session};
 use super::{render, url};
@@ -75,6 +76,38 @@ struct Onward<'a> {
     next: &'a str,
 }
 
+/// Also returns whether the caller's role comes from the provider's groups.
+async fn caller_of(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, bool)> {
+    let (account, engine) = (&user.identity.account, admin.router.engine().clone());
+    let role = user.role.and_then(|role| serde_json::from_value(role.into()).ok());
+    let mapped = role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) });
+    let (seen, no_role) = (admin.store.sso_role(account).await?, || {
+        ErrorKind::Forbidden.because(format!("{account} has no role in this console"))
+    });
+    // A failed login creates no account.
+    if mapped.is_none() && seen.is_none() && admin.grant_of(account).await?.is_none() {
+        return Err(no_role());
+    }
+    let lookup = engine.login_policy(domain).ok_or_else(|| missing("such domain"))?.look_up(account).await;
+    let mut generation = admin.admit(&user.identity, lookup.as_ref()).await?;
+    let role = mapped.as_ref().map(Grant::to_stored);
+    if role != seen {
+        // Only console sessions have this role, so there is nothing to end when it is seen for the first time.
+        if seen.is_some() {
+            admin.end_access(account, Cause::Role).await?;
+            generation = admin.check_access(account, None).await?.ok_or_else(no_role)?;
+        }
+        admin.store.set_sso_role(account, role.as_ref()).await?;
+    }
+    let own = admin.grant_of(account).await?;
+    let mapped = mapped.filter(|mapped| own.as_ref().is_none_or(|own| !own.covers(mapped)));
+    let is_role_external = mapped.is_some();
+    Ok((
+        Caller::of_account(account, mapped.or(own).ok_or_else(no_role)?, Some(generation), "console"),
+        is_role_external,
+    ))
+}
+
 pub(super) async fn finish(
     State(admin): State<Arc<Admin>>,
     Extension(client): Extension<Client>,
@@ -91,21 +124,7 @@ pub(super) async fn finish(
         let user = provider
             .finish_login(&redirect_uri(&admin), find(&pending, "secret"), find(&query, "state"), find(&query, "code"))
             .await?;
-        let account = &user.identity.account;
-        let role = user.role.and_then(|role| serde_json::from_value(role.into()).ok());
-        let (mapped, own) = (
-            role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) }),
-            admin.grant_of(account).await?,
-        );
-        let mapped = mapped.filter(|mapped| own.as_ref().is_none_or(|own| !own.covers(mapped)));
-        let is_role_external = mapped.is_some();
-        let grant = mapped
-            .or(own)
-            .ok_or_else(|| ErrorKind::Forbidden.because(format!("{account} has no role in this console")))?;
-        if !admin.admit(&user.identity).await? {
-            return Err(ErrorKind::Forbidden.because(format!("{account} is locked")));
-        }
-        let caller = Caller { name: account.to_string(), account: Some(account.clone()), grant, via: "console" };
+        let (caller, is_role_external) = caller_of(&admin, domain, &user).await?;
         let session =
             start_session(&admin, &caller, is_role_external, client.0, cookie_attributes(&admin, &headers)?).await?;
         let cookies = [session, format!("{PENDING}=; Path=/; Max-Age=0")].map(|cookie| (header::SET_COOKIE, cookie));

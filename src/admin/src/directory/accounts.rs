@@ -4,70 +4,86 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
-use vesta_engine::login::{Identity, identity_key};
-use vesta_engine::{Store, admin_requests};
+use vesta_engine::admin_requests;
+use vesta_engine::login::Identity;
 use vesta_identity::ldap::{self, Listing};
 use vesta_xmpp::{BareJid, Element};
 
 use super::Report;
 use crate::Admin;
-use crate::error::Result;
+use crate::error::{ErrorKind, Result};
 
 const PAGE: u32 = 2_000;
 const CONCURRENCY: usize = 64;
 
-/// The accounts that are linked to the directory, with their stored links.
-pub(super) async fn links(admin: &Admin, host: &str) -> Result<BTreeMap<BareJid, Bytes>> {
-    let (mut links, key, mut after) = (BTreeMap::new(), identity_key(ldap::NAME), None);
+/// A host's accounts. Those that the directory owns have their stored links.
+pub(super) type Accounts = BTreeMap<BareJid, Option<Bytes>>;
+
+pub(super) async fn read(admin: &Admin, host: &str) -> Result<Accounts> {
+    let (mut accounts, mut after) = (Accounts::new(), None);
     loop {
-        let page = admin.store.data_by_account(host, &key, after.as_ref(), PAGE).await?;
+        let page = admin.store.access_by_account(host, after.as_ref(), PAGE).await?;
         after = page.get(PAGE as usize - 1).map(|(account, _)| account.clone());
-        links.extend(page);
+        for (account, access) in page {
+            accounts.insert(account, access.link(ldap::NAME).filter(|_| access.owner() == Some(ldap::NAME)).cloned());
+        }
         if after.is_none() {
-            return Ok(links);
+            return Ok(accounts);
         }
     }
 }
 
-async fn disable(admin: &Admin, account: &BareJid) -> Result<()> {
-    admin.store.query("DELETE FROM admin_tokens WHERE account = $1", &[account.as_str().into()]).await?;
-    admin.ask(account, true, Element::new(admin_requests::NAMESPACE, "disable").with("provider", ldap::NAME)).await?;
-    tracing::info!(%account, "ended the access of a user who is disabled or missing in the directory");
-    Ok(())
-}
-
-/// `early` are the accounts to create before their first login.
-pub(super) async fn apply(
+/// The directory takes over the existing accounts of its users, also of disabled ones, so that no stored password outlives its
+/// decision. `early` are the accounts to create before their first login.
+///
+/// Returns the directory's users whose accounts it does not own.
+pub(super) async fn apply<'a>(
     admin: &Admin,
-    listing: &Listing,
-    links: &BTreeMap<BareJid, Bytes>,
+    listing: &'a Listing,
+    accounts: &'a Accounts,
     early: &BTreeSet<&BareJid>,
     report: &mut Report,
-) {
-    let gone =
-        links.iter().filter(|(account, link)| !listing.users.contains_key(*account) && !Identity::is_disabled(link));
-    let changed = listing.users.iter().filter(|(account, user)| match links.get(*account) {
-        Some(link) => *link != user.identity.record(),
+) -> BTreeSet<&'a BareJid> {
+    let gone = accounts.iter().filter(|(account, link)| match link {
+        _ if listing.users.contains_key(*account) => false,
+        Some(link) => !Identity::is_disabled(link),
+        None => listing.disabled.contains(*account),
+    });
+    let changed = listing.users.iter().filter(|(account, user)| match accounts.get(*account) {
+        Some(link) => link.as_ref() != Some(&user.identity.record()),
         None => early.contains(account),
     });
     let work =
         gone.map(|(account, _)| (account, None)).chain(changed.map(|(account, user)| (account, Some(&user.identity))));
     let work: Vec<_> = work.map(|(account, identity)| update(admin, account, identity)).collect();
-    let mut outcomes = stream::iter(work).buffer_unordered(CONCURRENCY);
+    let (mut outcomes, mut foreign) = (stream::iter(work).buffered(CONCURRENCY), BTreeSet::new());
     while let Some((account, outcome)) = outcomes.next().await {
         match report.note(account, outcome) {
             Some(true) => report.updated += 1,
             Some(false) => report.disabled += 1,
-            None => {}
+            None if accounts.get(account).is_some_and(Option::is_some) => {}
+            None => _ = foreign.insert(account),
         }
     }
+    foreign
 }
 
 /// Returns whether the account is enabled.
 async fn update<'a>(admin: &Admin, account: &'a BareJid, identity: Option<&Identity>) -> (&'a BareJid, Result<bool>) {
-    let outcome = match identity {
-        Some(identity) => admin.ask(account, true, identity.to_request()).await.map(|_| true),
-        None => disable(admin, account).await.map(|()| false),
+    let disable = || Element::new(admin_requests::NAMESPACE, "disable").with("provider", ldap::NAME);
+    let outcome = match admin.ask(account, true, identity.map_or_else(disable, Identity::to_request)).await {
+        Ok(_) if identity.is_some() => Ok(true),
+        Ok(_) => {
+            tracing::info!(%account, "ended the access of a user who is disabled or missing in the directory");
+            Ok(false)
+        }
+        Err(error) if error.kind == ErrorKind::Conflict => {
+            let reason = error.detail.trim_start_matches("conflict: ");
+            Err(error.kind.because(format!(
+                "{reason}; if it is the directory user's, run `vesta ctl user set-provider {account} ldap`"
+            )))
+        }
+        Err(error) => Err(error),
     };
     (account, outcome)
 }

@@ -1,14 +1,17 @@
 //! Turns directory groups into shared groups, roles and room members.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use vesta_identity::ldap::{Config, Listing};
+use vesta_identity::ldap::{Config, Listing, NAME};
 use vesta_modules::groups::{NAMESPACE, group_address};
+use vesta_storage::roles::StoredRole;
 use vesta_xmpp::payload::muc::{Affiliation, Item, admin as muc};
 use vesta_xmpp::{BareJid, Element};
 
 use super::{Report, State};
 use crate::Admin;
+use crate::access::Grant;
 use crate::error::{Result, invalid, missing, optional};
 
 /// Members per request.
@@ -48,6 +51,14 @@ impl<'a> Wanted<'a> {
         self.groups.values().chain(self.rooms.values()).flatten().chain(self.roles.keys()).copied().collect()
     }
 
+    /// An account that only has the name of a directory user gets nothing from that user's groups.
+    pub(super) fn exclude(&mut self, foreign: &Members<'_>) {
+        for members in self.groups.values_mut().chain(self.rooms.values_mut()) {
+            members.retain(|account| !foreign.contains(account));
+        }
+        self.roles.retain(|account, _| !foreign.contains(account));
+    }
+
     pub(super) async fn apply(&self, admin: &Admin, host: &str, state: &mut State) {
         state.report.note("the roles", self.apply_roles(admin, host).await);
         state.groups.extend(self.groups.keys().cloned());
@@ -72,32 +83,26 @@ impl<'a> Wanted<'a> {
 
     /// A role that an administrator has granted is left alone.
     async fn apply_roles(&self, admin: &Admin, host: &str) -> Result<()> {
-        let sql = "SELECT r.account, r.role FROM admin_roles r JOIN accounts a ON a.account = r.account WHERE r.source = 'ldap' AND a.domain = $1";
-        let mut missing: BTreeMap<_, _> = self.roles.iter().map(|(account, role)| (account.as_str(), *role)).collect();
-        for row in admin.store.query(sql, &[host.into()]).await? {
-            let account = row.text("account")?;
-            if missing.get(account.as_str()).copied() == Some(&row.text("role")?) {
-                missing.remove(account.as_str());
-            } else {
-                admin
-                    .store
-                    .query("DELETE FROM admin_roles WHERE account = $1 AND source = 'ldap'", &[account.as_str().into()])
-                    .await?;
-                tracing::info!(account, "revoked a role that came from the directory");
+        let (domain, mut changes) = (admin.role_scope(host).unwrap_or_default(), BTreeMap::new());
+        for (account, role) in &self.roles {
+            changes.insert((*account).clone(), Some(StoredRole { role: (*role).into(), domain: domain.into() }));
+        }
+        for (account, role, source) in admin.store.roles_of_host(host).await? {
+            match changes.entry(account) {
+                Entry::Occupied(wanted) if source != NAME || *wanted.get() == Some(role) => drop(wanted.remove()),
+                Entry::Vacant(unwanted) if source == NAME => _ = unwanted.insert(None),
+                _ => {}
             }
         }
-        let sql = "INSERT INTO admin_roles (account, role, domain, source) VALUES ($1, $2, $3, 'ldap') ON CONFLICT DO NOTHING RETURNING role";
-        for (account, role) in missing {
-            if !admin
-                .store
-                .query(sql, &[account.into(), role.into(), admin.role_scope(host).unwrap_or_default().into()])
-                .await?
-                .is_empty()
-            {
-                tracing::info!(account, role, "granted a role from the directory");
+        let mut outcome = Ok(());
+        for (account, role) in changes {
+            let grant = role.as_ref().map(Grant::from_stored).transpose()?;
+            match admin.change_role(&account, grant.as_ref(), NAME).await {
+                Ok(()) => tracing::info!(%account, role = role.map(|it| it.role), "the directory has changed a role"),
+                Err(error) => outcome = Err(error),
             }
         }
-        Ok(())
+        outcome
     }
 }
 

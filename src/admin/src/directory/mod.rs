@@ -99,16 +99,16 @@ pub(crate) async fn state(admin: &Admin, host: &str) -> Result<State> {
 pub(crate) async fn synchronize(admin: &Admin, host: &str) -> Result<Report> {
     let config = admin.identity_settings(host)?.ldap;
     // Read before the directory, so that a user who is newer than the listing is not taken for a removed one.
-    let links = accounts::links(admin, host).await?;
+    let existing = accounts::read(admin, host).await?;
     let listing =
         async { Ldap::new(&config, host)?.list().await }.await.map_err(|cause| ErrorKind::Unavailable.because(cause));
     let mut state = state(admin, host).await?;
     let earlier = std::mem::take(&mut state.report);
     if let Some(listing) = state.report.note("the directory", listing) {
-        let wanted = memberships::Wanted::new(&config, &listing, &mut state.report);
+        let mut wanted = memberships::Wanted::new(&config, &listing, &mut state.report);
         let early = if config.create_accounts { listing.users.keys().collect() } else { wanted.accounts() };
         state.report.users = listing.users.len();
-        accounts::apply(admin, &listing, &links, &early, &mut state.report).await;
+        wanted.exclude(&accounts::apply(admin, &listing, &existing, &early, &mut state.report).await);
         wanted.apply(admin, host, &mut state).await;
     }
     if !state.report.problems.is_empty() && state.report.problems != earlier.problems {

@@ -18,7 +18,7 @@ use base64::Engine as _;
 use serde_json::{Value, json};
 
 use self::format::Reply;
-use crate::access::{Caller, Grant};
+use crate::access::Caller;
 use crate::error::{Result, invalid, missing};
 use crate::listener::{Client, body, credentials, header_text, pairs};
 use crate::{Admin, Error, ErrorKind};
@@ -142,7 +142,7 @@ async fn authenticate(admin: &Admin, head: &Parts, Client(client): Client) -> Re
     match &admin.config.openfire_secret {
         Some(shared) if !secret.starts_with("vesta_") => {
             admin.check_secret(shared, secret, client).await?;
-            Ok(Caller { name: "shared secret".into(), account: None, grant: Grant::ALL, via: VIA })
+            Ok(Caller::unrestricted("shared secret", VIA))
         }
         _ => admin.token_caller(secret, VIA).await,
     }

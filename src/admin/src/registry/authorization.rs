@@ -28,11 +28,10 @@ impl Admin {
             if let Some(own) = own.filter(|own| host.as_ref() != Some(own)) {
                 return forbidden(format!("your role is limited to {own}"));
             }
-            // Otherwise a user manager could set an administrator's password.
-            if let Some(account) = address.filter(|_| name == "account" && !command.is_read())
-                && self.grant_of(&account.to_bare()).await?.is_some_and(|grant| !caller.grant.covers(&grant))
+            if let Some(address) =
+                address.filter(|_| ["account", "session"].contains(&name.as_str()) && !command.is_read())
             {
-                return forbidden(format!("{account} has more rights than you"));
+                self.check_outranks(caller, &address.to_bare()).await?;
             }
             concerned = host.unwrap_or(concerned);
         }

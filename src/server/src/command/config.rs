@@ -42,6 +42,7 @@ impl ConfigAction {
                     &crate::compose::plugins(&settings, Roles::All, Default::default())?,
                 )?;
                 crate::compose::authentication::client_cas(&settings)?;
+                crate::compose::check_addresses(&settings)?;
                 if settings.components.external.iter().any(|it| it.secret.is_some() || it.secret_file.is_some()) {
                     secrets::components(&settings)?;
                 } else if !settings.components.external.is_empty() {

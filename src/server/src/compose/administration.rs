@@ -84,6 +84,17 @@ impl Configuration for RouterConfiguration {
         runtime::describe(&self.file, &effective, entries, domain)
     }
 
+    fn check_addresses(&self, before: &[Entry], after: &[Entry]) -> Result<(), String> {
+        let collisions = |entries| {
+            let engine =
+                self.engines.build(&runtime::overlay(&self.file, entries)?).map_err(|error| error.to_string())?;
+            Ok::<_, String>(engine.collisions().to_vec())
+        };
+        let found = collisions(after)?;
+        let known = if found.is_empty() { Vec::new() } else { collisions(before).unwrap_or_default() };
+        found.iter().find(|collision| !known.contains(collision)).map_or(Ok(()), |collision| Err(collision.to_string()))
+    }
+
     fn identity(&self, host: &str) -> Option<IdentitySettings> {
         let effective = self.applied.lock().1.clone();
         let config = Authentication::of(&effective, effective.hosts.iter().find(|it| it.domain == host)?).ok()?;
@@ -97,7 +108,15 @@ impl Configuration for RouterConfiguration {
     fn apply(&self, entries: &[Entry]) -> Result<(), String> {
         let (effective, mut applied) = (runtime::overlay(&self.file, entries)?, self.applied.lock());
         if effective != *applied.1 {
-            self.router.replace_engine(self.engines.build(&effective).map_err(|error| error.to_string())?);
+            let (engine, before) =
+                (self.engines.build(&effective).map_err(|error| error.to_string())?, self.router.engine().clone());
+            for collision in engine.collisions().iter().filter(|collision| !before.collisions().contains(collision)) {
+                tracing::error!(%collision, "a service is off, because its address has another owner; correct the run-time settings");
+            }
+            self.router.replace_engine(engine);
+            self.engines
+                .hub
+                .retain_queues(|name| effective.plugins.grpc.iter().any(|it| it.enabled && it.name == name));
             self.live.set_log_level(&effective.telemetry.log);
             tracing::info!(hosts = effective.hosts.len(), "applied the run-time settings");
         }

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use vesta_admin::access::ConfiguredAdministrators;
 use vesta_admin::bridges::BridgeReports;
 use vesta_admin::xep0133::ServiceAdministration;
+use vesta_engine::host::Owner;
 use vesta_engine::module::Module;
 use vesta_engine::{Engine, Host, Timestamp};
 use vesta_plugins::{Extensions, Hub, webhook};
@@ -28,12 +30,24 @@ impl EngineBuilder {
         Self { roles, service_administration, bridge_reports, hub, started_at: crate::clock::now() }
     }
 
+    /// The engine of the configuration file.
+    ///
+    /// # Errors
+    /// As [`EngineBuilder::build`], or the file gives an address two owners.
+    pub fn build_first(&self, settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
+        let engine = self.build(settings)?;
+        check_collisions(settings, &engine)?;
+        Ok(engine)
+    }
+
     /// The engine, with each host's modules. A connection manager only reads its features, and has no access to the modules' secrets.
     ///
     /// # Errors
     /// A host's modules are misconfigured.
     pub fn build(&self, settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
         let (mut hosts, plugins) = (Vec::new(), plugins(settings, self.roles, self.hub.clone())?);
+        let admins = settings.administration.admins.iter().filter_map(|it| vesta_xmpp::BareJid::parse(it).ok());
+        let admins = Arc::new(ConfiguredAdministrators(admins.collect()));
         for host in &settings.hosts {
             let mut config = load::modules_of(&settings.modules, host)?;
             if config.upload.url.is_empty() {
@@ -49,8 +63,8 @@ impl EngineBuilder {
             let mut modules = vesta_modules::all(&config, self.started_at);
             // Before the capabilities, which hash the features of all other modules.
             let (host, at) = (Host { domain: host.domain.clone() }, modules.len().saturating_sub(1));
-            let own: [Arc<dyn Module>; 3] =
-                [self.service_administration.clone(), self.bridge_reports.clone(), plugins.clone()];
+            let own: [Arc<dyn Module>; 4] =
+                [admins.clone(), self.service_administration.clone(), self.bridge_reports.clone(), plugins.clone()];
             modules.splice(at..at, own.into_iter().chain(crate::extension::modules(settings, &host)?));
             hosts.push((host, modules));
         }
@@ -67,6 +81,42 @@ impl EngineBuilder {
         };
         Ok(Arc::new(Engine::new(engine, hosts)))
     }
+}
+
+/// Checks that the configuration file gives each address one owner, without reading any secret.
+///
+/// # Errors
+/// It does not.
+pub fn check_addresses(settings: &Settings) -> Result<(), ComposeError> {
+    EngineBuilder::new(Roles::ConnectionManager).build_first(settings).map(drop)
+}
+
+/// A host or component may replace a built-in service at its default address, as an external upload service does. Any other collision is
+/// a mistake (T63).
+fn check_collisions(settings: &Settings, engine: &Engine) -> Result<(), ConfigError> {
+    let defaults = vesta_modules::Config::default();
+    for collision in engine.collisions() {
+        let Some(host) = settings.hosts.iter().find(|host| host.domain == collision.host) else { continue };
+        let config = load::modules_of(&settings.modules, host)?;
+        let renamed =
+            [(&config.muc.subdomain, &defaults.muc.subdomain), (&config.pubsub.subdomain, &defaults.pubsub.subdomain)];
+        let mut chosen = renamed
+            .into_iter()
+            .filter(|(set, default)| set != default)
+            .map(|(set, _)| set)
+            .chain(&config.muc.additional_services);
+        let is_chosen = chosen.any(|name| {
+            vesta_xmpp::BareJid::parse(&format!("{name}.{}", host.domain))
+                .is_ok_and(|it| it.as_str() == collision.domain)
+        });
+        if is_chosen || !matches!(collision.owner, Owner::Host | Owner::Component) {
+            return Err(ConfigError::Invalid {
+                key: "modules",
+                reason: format!("{collision}; choose another subdomain"),
+            });
+        }
+    }
+    Ok(())
 }
 
 /// The enabled plug-ins, webhooks and rules. A connection manager needs only the plug-ins' namespaces.

@@ -23,7 +23,7 @@ mod web;
 use std::path::PathBuf;
 
 pub use self::redis::RedisReputation;
-pub use engine::plugins;
+pub use engine::{check_addresses, plugins};
 pub use expiry::CertificateExpiry;
 pub use identity::{node_name, node_tls_files};
 pub use manager::host_certificates;

@@ -127,7 +127,7 @@ impl Node {
     }
 
     async fn start_all(&mut self, metrics: Metrics, router_metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
-        let engine = self.engines.build(&self.settings)?;
+        let engine = self.engines.build_first(&self.settings)?;
         let bridges =
             self.settings.bridges.prepare(None).map_err(|reason| ComposeError::Setting { key: "bridges", reason })?;
         let store = router::open_store(&self.settings, &self.data, true).await?;
@@ -160,7 +160,7 @@ impl Node {
             self.statefulset = Some(StatefulSet { api: Api::of_pod()?, name });
         }
         let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
-        let engine = self.engines.build(&self.settings)?;
+        let engine = self.engines.build_first(&self.settings)?;
         let store = router::open_store(&self.settings, &self.data, false).await?;
         let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
@@ -223,7 +223,7 @@ impl Node {
             return Err(ComposeError::Setting { key: "cluster.join", reason });
         }
         let dialer = Arc::new(GrpcDialer::new(self.security()?, self.tasks.clone(), self.stop.clone()));
-        let (engine, routers) = (self.engines.build(&self.settings)?, manager::routers(&self.settings));
+        let (engine, routers) = (self.engines.build_first(&self.settings)?, manager::routers(&self.settings));
         let connections = self.open_to_clients(&engine, Some(routers), dialer, metrics)?.connection_counter();
         if self.settings.kubernetes.pod_deletion_cost {
             self.spawn(scaling::publish_deletion_cost(Api::of_pod()?, identity::host_name(), connections));

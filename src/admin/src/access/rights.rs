@@ -1,0 +1,86 @@
+//! An account's rights, from all their sources: the role table, the configuration and providers' groups (T49).
+
+use std::sync::Arc;
+
+use vesta_engine::hooks::{Hooks, Privilege};
+use vesta_engine::login::Cause;
+use vesta_engine::module::{Module, Spec};
+use vesta_xmpp::BareJid;
+
+use super::{Caller, Grant, Role};
+use crate::Admin;
+use crate::error::{ErrorKind, Result};
+
+/// Tells the engine of `administration.admins`, so that nobody registers those names and no login takes them over.
+pub struct ConfiguredAdministrators(pub Vec<BareJid>);
+
+impl Module for ConfiguredAdministrators {
+    fn name(&self) -> &'static str {
+        "administrators"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        let host = hooks.host().domain.clone();
+        for account in self.0.iter().filter(|account| account.domain() == host) {
+            hooks.privilege(account.clone(), Privilege::Administrator);
+        }
+    }
+}
+
+impl Admin {
+    /// The role with which an account runs commands.
+    pub(crate) async fn grant_of(&self, account: &BareJid) -> Result<Option<Grant>> {
+        if self.config.admins.contains(account) {
+            return Ok(Some(Grant::ALL));
+        }
+        self.store.role(account).await?.as_ref().map(Grant::from_stored).transpose()
+    }
+
+    /// Everything that whoever controls the account could do, each as the role that allows as much.
+    async fn rights_of(&self, account: &BareJid) -> Result<Vec<Grant>> {
+        let as_grant = |(host, privilege): &(String, Privilege)| {
+            let role = match privilege {
+                Privilege::UserManager => Role::UserManager,
+                Privilege::Operator => Role::Operator,
+                _ => Role::Administrator,
+            };
+            Grant { role, domain: Some(host.clone()) }
+        };
+        let mut rights: Vec<_> = self.router.engine().privileges(account).iter().map(as_grant).collect();
+        rights.extend(self.grant_of(account).await?);
+        rights.extend(self.store.sso_role(account).await?.as_ref().map(Grant::from_stored).transpose()?);
+        Ok(rights)
+    }
+
+    /// Nobody may change an account that has more rights than they have, or create one under such a name.
+    pub(crate) async fn check_outranks(&self, caller: &Caller, account: &BareJid) -> Result<()> {
+        if caller.grant == Grant::ALL {
+            return Ok(());
+        }
+        // An account's own privileges are no escalation for it, unless it acts through a token with a lesser role.
+        let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
+        match is_own || self.rights_of(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
+            true => Ok(()),
+            false => Err(ErrorKind::Forbidden.because(format!("{account} has more rights than you"))),
+        }
+    }
+
+    /// Replaces or revokes an account's role, and ends its earlier logins. `source` is the provider that manages the role, or empty.
+    pub(crate) async fn change_role(&self, account: &BareJid, grant: Option<&Grant>, source: &str) -> Result<()> {
+        let role = grant.map(Grant::to_stored);
+        if self.store.role(account).await? == role {
+            return Ok(self.store.set_role(account, role.as_ref(), source).await?);
+        }
+        // Before a grant, so that no earlier login has the role even if the rest fails.
+        if role.is_some() {
+            self.end_access(account, Cause::Role).await?;
+            return Ok(self.store.set_role(account, role.as_ref(), source).await?);
+        }
+        self.store.set_role(account, None, source).await?;
+        self.end_access(account, Cause::Role).await
+    }
+}
