@@ -1,6 +1,9 @@
 //! Which crate may use which. A new edge is a decision: it is taken in ARCHITECTURE.md first, and then here.
+//!
+//! Also checks that the manual defines every threat and fault that a comment cites.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use serde_json::Value;
 
@@ -89,4 +92,44 @@ fn only_binaries_bridges_and_tests_use_the_client_library() {
         let may = ["vesta-bridges", "vesta-server", "vesta-tests", "vesta-loadtest"].contains(&name.as_str());
         assert!(may || !used.contains("vesta-client"), "{name} uses vesta-client");
     }
+}
+
+/// Whether a word is the id of a threat or a fault. Hexadecimal such as `F0` and `F900` is not.
+fn is_id(word: &str) -> bool {
+    word.strip_prefix(['T', 'F']).is_some_and(|number| !number.starts_with('0') && number.parse::<u8>().is_ok())
+}
+
+/// The tracked sources and Markdown files, relative to `root`.
+fn tracked_files(root: &Path) -> Vec<String> {
+    let output = std::process::Command::new("git")
+        .args(["ls-files", "-z", "*.rs", "*.proto", "*.md"])
+        .current_dir(root)
+        .output()
+        .expect("git runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(str::to_owned).collect()
+}
+
+#[test]
+fn every_cited_threat_and_fault_has_a_row() {
+    const PAGE: &str = "docs/developers/threats.md";
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let page = std::fs::read_to_string(root.join(PAGE)).expect("the page exists");
+    let defined: BTreeSet<&str> = page.lines().filter_map(|line| line.split('|').nth(1)).map(str::trim).collect();
+    let (mut citations, mut undefined) = (0, Vec::new());
+    for file in tracked_files(&root) {
+        // Git lists a deleted file until the deletion is staged.
+        let Ok(text) = std::fs::read_to_string(root.join(&file)) else { continue };
+        for (index, line) in text.lines().enumerate() {
+            let prose = if file.ends_with(".md") { line } else { line.split_once("//").map_or("", |(_, rest)| rest) };
+            for id in prose.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|word| is_id(word)) {
+                citations += 1;
+                if !defined.contains(id) {
+                    undefined.push(format!("{file}:{}: {id}", index + 1));
+                }
+            }
+        }
+    }
+    assert!(citations > 0, "no citation was found below {}", root.display());
+    assert!(undefined.is_empty(), "give these ids a row in {PAGE}:\n{}", undefined.join("\n"));
 }
