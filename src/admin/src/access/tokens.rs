@@ -29,12 +29,6 @@ pub(crate) struct Parent {
     depth: usize,
 }
 
-/// A new secret.
-pub(crate) struct Issued {
-    pub(crate) secret: String,
-    pub(crate) expires_at: u64,
-}
-
 /// The SHA-256, in hexadecimal.
 pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
     Hash::Sha256.of(bytes.as_ref()).iter().map(|byte| format!("{byte:02x}")).collect()
@@ -59,7 +53,7 @@ impl Admin {
         name: &str,
         grant: &Grant,
         lifetime_ms: u64,
-    ) -> Result<Issued> {
+    ) -> Result<String> {
         let (secret, now, parent) = (random_secret()?, now(), caller.token.as_ref());
         if parent.is_some_and(|parent| parent.depth >= DEPTH_MAX) {
             return Err(invalid(format!(
@@ -78,7 +72,7 @@ impl Admin {
             used_at: if kind == "session" { now } else { 0 },
         };
         self.store.insert_token(&token).await?;
-        Ok(Issued { secret, expires_at: token.expires_at })
+        Ok(secret)
     }
 
     /// A secret that has not expired and whose ancestors all exist, with its depth.
@@ -126,7 +120,7 @@ impl Admin {
     pub(crate) async fn begin_session(&self, caller: &Caller, is_role_external: bool) -> Result<String> {
         let fingerprint = self.password_fingerprint(caller.account.as_ref().ok_or_else(expired)?).await?;
         let name = [if is_role_external { EXTERNAL_ROLE } else { "" }, &fingerprint].concat();
-        Ok(self.issue(caller, "session", &name, &caller.grant, SESSION_MS).await?.secret)
+        self.issue(caller, "session", &name, &caller.grant, SESSION_MS).await
     }
 
     /// A session works only in the generation of its login. Only a person's action keeps it alive.
@@ -166,7 +160,7 @@ impl Admin {
         if self.has_administrator().await? {
             return Ok(None);
         }
-        let secret = self.issue(caller, "setup", "", &Grant::ALL, DAY_MS).await?.secret;
+        let secret = self.issue(caller, "setup", "", &Grant::ALL, DAY_MS).await?;
         Ok(Some(format!("{}/setup?token={secret}", self.config.console_url)))
     }
 

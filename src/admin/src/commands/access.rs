@@ -165,7 +165,6 @@ struct Issued {
     /// Send it as `Authorization: Bearer TOKEN`.
     #[schemars(extend("format" = "secret"))]
     token: String,
-    expires: Time,
 }
 
 async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: NewToken) -> Result<Issued> {
@@ -175,8 +174,8 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: New
     }
     let grant = Grant { role, domain: domain.map(|domain| domain.to_string()) };
     let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
-    let tokens::Issued { secret, expires_at } = call.issue(&call.caller, "api", name.trim(), &grant, lifetime).await?;
-    Ok(Issued { id: tokens::digest(&secret)[..ID_DIGITS].into(), token: secret, expires: Time(expires_at) })
+    let secret = call.issue(&call.caller, "api", name.trim(), &grant, lifetime).await?;
+    Ok(Issued { id: tokens::digest(&secret)[..ID_DIGITS].into(), token: secret })
 }
 
 #[derive(Deserialize, JsonSchema)]
