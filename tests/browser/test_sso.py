@@ -63,6 +63,12 @@ def test_an_administrator_sets_up_single_sign_on_and_groups_become_roles(server,
     expect(ann.get_by_role("heading", name="Users", level=1)).to_be_visible()
     go(ann, "Access")
 
+    # The set-up link has created the stored account `admin`. Neither user of the provider is its owner.
+    for name, refusal in [("admin", "it has a role"), ("\uff41dmin", "is not a user name")]:
+        impostor = new_page()
+        sign_on(impostor, server.console, name)
+        expect(impostor.get_by_role("alert")).to_contain_text(refusal)
+
     ben = new_page()
     sign_on(ben, server.console, "ben")
     expect(ben.get_by_role("alert")).to_contain_text("ben@localhost has no role")

@@ -10,6 +10,7 @@ mod databases;
 mod disks;
 mod faults;
 mod federation;
+mod grants;
 mod hosting;
 mod kubernetes;
 mod ledger;

@@ -3,6 +3,7 @@
 mod access;
 mod commands;
 mod console;
+mod rights;
 mod runtime;
 mod xmpp;
 
@@ -19,7 +20,7 @@ fn options(more: &str) -> Options {
     Options { hosts: vec![OTHER.into()], ..Options::with_overrides(&format!("console.http = '127.0.0.1:0'\n{more}")) }
 }
 
-fn console_url(process: &Process) -> String {
+pub fn console_url(process: &Process) -> String {
     let log = process.log();
     let line = log.lines().rfind(|line| line.contains("the console is open")).expect("the console listens");
     line.split('"').nth(1).expect("a URL").to_owned()

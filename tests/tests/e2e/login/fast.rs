@@ -18,7 +18,13 @@ const ANN: &str = "ann@vesta.example";
 const REQUEST: &str = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
 
 /// Sends `<authenticate/>` from one device, and returns the answer.
-async fn authenticate(access: &Access, device: &str, mechanism: &str, message: &[u8], more: &str) -> (Player, Element) {
+pub(super) async fn authenticate(
+    access: &Access,
+    device: &str,
+    mechanism: &str,
+    message: &[u8],
+    more: &str,
+) -> (Player, Element) {
     let (mut player, _) = opened(user(access, "ann", "")).await;
     let response = format!("<initial-response>{}</initial-response>", encode_base64(message));
     player.send(&format!("<authenticate xmlns='{}' mechanism='{mechanism}'>{response}<user-agent id='{device}'/>{more}</authenticate>", ns::SASL2)).await;
@@ -26,7 +32,7 @@ async fn authenticate(access: &Access, device: &str, mechanism: &str, message: &
     (player, answer)
 }
 
-async fn with_password(access: &Access, more: &str) -> (Player, Element) {
+pub(super) async fn with_password(access: &Access, more: &str) -> (Player, Element) {
     authenticate(access, "phone", "PLAIN", format!("\0ann\0{PASSWORD}").as_bytes(), more).await
 }
 

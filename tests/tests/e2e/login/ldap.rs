@@ -10,7 +10,7 @@ use vesta_tests::{run, until};
 use super::slapd::{BASE, SERVICE_PASSWORD, Slapd, group, person};
 use super::{agent, is_closed_with, json, mechanisms, opened, outcome, text, user};
 
-fn options(ca: &Ca, urls: &[String], more: &str) -> Options {
+pub(super) fn options(ca: &Ca, urls: &[String], more: &str) -> Options {
     Options::with_overrides(&format!(
         "modules.search.enabled = true\nauthentication.providers = ['ldap', 'internal']\n[authentication.ldap]\nurls = {urls:?}\nca_file = {:?}\n\
          base_dn = '{BASE}'\nbind_dn = 'cn=vesta,{BASE}'\nbind_password = '{SERVICE_PASSWORD}'\n{more}",
@@ -18,7 +18,7 @@ fn options(ca: &Ca, urls: &[String], more: &str) -> Options {
     ))
 }
 
-fn member(access: &Access, name: &str) -> vesta_client::Config {
+pub(super) fn member(access: &Access, name: &str) -> vesta_client::Config {
     user(access, name, &format!("{name}'s password"))
 }
 

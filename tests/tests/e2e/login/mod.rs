@@ -4,7 +4,9 @@ mod active_directory;
 mod fast;
 mod ldap;
 mod oidc;
+mod ownership;
 mod policy;
+mod revocation;
 mod slapd;
 
 use serde_json::Value;
@@ -16,7 +18,7 @@ use vesta_client::{Config, Error, Stream};
 use vesta_tests::deployment::{Access, DOMAIN};
 use vesta_tests::player::Player;
 
-fn text(element: &Element) -> String {
+pub fn text(element: &Element) -> String {
     String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
 }
 
@@ -43,7 +45,7 @@ pub async fn outcome(config: &Config) -> String {
 }
 
 /// A stream inside TLS, and its features.
-async fn opened(config: Config) -> (Player, Element) {
+pub async fn opened(config: Config) -> (Player, Element) {
     let mut player = Player::new("client", config);
     player.connect().await;
     player.secure().await;
@@ -61,7 +63,7 @@ pub async fn json(access: &Access, command: &str) -> Value {
     serde_json::from_str(&access.administer(&arguments, "").await).expect("JSON")
 }
 
-async fn is_closed_with(player: &mut Player, words: &str) {
+pub async fn is_closed_with(player: &mut Player, words: &str) {
     let last = player.receive_the_rest().await.pop().map(|error| text(&error)).unwrap_or_default();
     assert!(last.contains("not-authorized") && last.contains(words), "{last}");
 }

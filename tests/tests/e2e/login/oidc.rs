@@ -12,15 +12,15 @@ use vesta_tests::run;
 
 use super::{agent, json, opened, outcome, text, user};
 
-const SECRET: &str = "a secret: with & and %";
+pub(super) const SECRET: &str = "a secret: with & and %";
 
-async fn start(port: u16, log: &Path) -> Process {
+pub(super) async fn start(port: u16, log: &Path) -> Process {
     let mut provider = start_node("provider.js", &[&port.to_string()], log, &Place::default()).await;
     provider.logs("listening").await;
     provider
 }
 
-fn bearer(access: &Access, name: &str, token: &str) -> vesta_client::Config {
+pub(super) fn bearer(access: &Access, name: &str, token: &str) -> vesta_client::Config {
     let token = vesta_client::xmpp::Secret::from(token);
     user(access, name, "").with_access_token(move || std::future::ready(Ok(token.clone())))
 }

@@ -31,6 +31,18 @@ fn tls(
         .with_root_certificates(roots)
 }
 
+/// A user with a client certificate for these addresses.
+pub(super) fn certified(access: &Access, name: &str, ca: &Ca, addresses: &[&str]) -> Config {
+    let name_of = |address: &&str| {
+        SanType::OtherName((vec![1, 3, 6, 1, 5, 5, 7, 8, 5], OtherNameValue::Utf8String(address.to_string())))
+    };
+    let issued = ca.issue("ann@vesta.example", addresses.iter().map(name_of).collect());
+    let key = PrivateKeyDer::try_from(issued.key.serialize_der()).expect("a key");
+    let tls =
+        tls(access, &rustls::version::TLS13, true).with_client_auth_cert(vec![issued.certificate.der().clone()], key);
+    user(access, name, "").with_client_certificate(Arc::new(tls.expect("a certificate that fits its key")))
+}
+
 #[test]
 fn a_certificate_logs_in_only_as_an_address_that_the_ca_has_certified() {
     run(async {
@@ -42,14 +54,7 @@ fn a_certificate_logs_in_only_as_an_address_that_the_ca_has_certified() {
         )))
         .await;
         let log_in = async |name: &str, ca: &Ca, addresses: &[&str]| {
-            let name_of = |address: &&str| {
-                SanType::OtherName((vec![1, 3, 6, 1, 5, 5, 7, 8, 5], OtherNameValue::Utf8String(address.to_string())))
-            };
-            let issued = ca.issue("ann@vesta.example", addresses.iter().map(name_of).collect());
-            let key = PrivateKeyDer::try_from(issued.key.serialize_der()).unwrap();
-            let tls = tls(&server.access, &rustls::version::TLS13, true)
-                .with_client_auth_cert(vec![issued.certificate.der().clone()], key);
-            outcome(&user(&server.access, name, "").with_client_certificate(Arc::new(tls.unwrap()))).await
+            outcome(&certified(&server.access, name, ca, addresses)).await
         };
         assert_eq!(log_in("ann", &ca, &["ben@vesta.example", "ann@vesta.example"]).await, "EXTERNAL");
         assert_eq!(log_in("ann", &ca, &["ben@vesta.example"]).await, "invalid-authzid");
@@ -86,6 +91,7 @@ fn guests_chat_locally_and_leave_nothing_behind() {
             guest.send("<message to='ann@vesta.example' type='chat'><body>hello</body></message><message to='x@remote.example' type='chat'/>").await;
             ann.wait_for("the greeting", |it| text(it).contains("hello")).await;
             guest.wait_for("the refusal", |it| text(it).contains("not-allowed")).await;
+            assert_reaches_no_other_server_indirectly(&mut guest, guests).await;
             assert_eq!(json(access, &format!("user count {guests}")).await["users"], 1);
             guest.leave().await;
             until("the account's removal", async || {
@@ -128,4 +134,38 @@ fn weak_passwords_and_weak_connections_are_refused_with_the_reason() {
             assert!(refusal.contains(reason), "{refusal}");
         }
     });
+}
+
+/// Rooms, nodes and push registrations send to the addresses that their users name.
+async fn assert_reaches_no_other_server_indirectly(guest: &mut Player, host: &str) {
+    const MUC: &str = "http://jabber.org/protocol/muc";
+    const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
+    let (room, remote) = (format!("lobby@rooms.{host}"), "x@remote.example");
+    guest.send(&format!("<presence to='{room}/guest'><x xmlns='{MUC}'/></presence>")).await;
+    guest.wait_for("the subject", |it| text(it).contains("<subject")).await;
+    guest
+        .send(&format!("<message to='{room}' id='invite'><x xmlns='{MUC}#user'><invite to='{remote}'/></x></message>"))
+        .await;
+    assert!(
+        text(&guest.wait_for("the refusal", |it| it.attribute("id") == Some("invite")).await).contains("Guests cannot")
+    );
+    guest.ask("type='set'", &format!("<pubsub xmlns='{PUBSUB}'><create node='n'/></pubsub>")).await;
+    let admins = format!("<field var='muc#roomconfig_roomadmins'><value>{remote}</value></field>");
+    let subscription =
+        format!("<subscriptions node='n'><subscription jid='{remote}' subscription='subscribed'/></subscriptions>");
+    for (to, request) in [
+        (
+            format!("to='{room}'"),
+            format!("<query xmlns='{MUC}#admin'><item affiliation='member' jid='{remote}'/></query>"),
+        ),
+        (
+            format!("to='{room}'"),
+            format!("<query xmlns='{MUC}#owner'><x xmlns='jabber:x:data' type='submit'>{admins}</x></query>"),
+        ),
+        (String::new(), format!("<pubsub xmlns='{PUBSUB}#owner'>{subscription}</pubsub>")),
+        (String::new(), "<enable xmlns='urn:xmpp:push:0' jid='push.remote.example' node='n'/>".into()),
+    ] {
+        let answer = text(&guest.ask(&format!("type='set' {to}"), &request).await);
+        assert!(answer.contains("Guests cannot"), "{answer}");
+    }
 }

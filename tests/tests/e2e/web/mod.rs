@@ -27,7 +27,7 @@ fn options(more: &str) -> Options {
 }
 
 /// The address of a process's listener for `scheme`.
-async fn address(process: &mut Process, scheme: &str) -> SocketAddr {
+pub async fn address(process: &mut Process, scheme: &str) -> SocketAddr {
     process.logs("web clients can connect").await;
     let log = process.log();
     let (_, rest) = log.rsplit_once(&format!(" {scheme}=[")).expect("the address is logged");
