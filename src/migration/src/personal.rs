@@ -14,10 +14,11 @@ use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 use vesta_engine::StoreError;
 use vesta_engine::log::{LogId, LoggedMessage};
+use vesta_modules::erasure::is_from_occupant;
 use vesta_modules::stored::{self, Upload};
 use vesta_modules::xep0045_muc::occupant_id_in;
 use vesta_storage::SqlStore;
-use vesta_xmpp::{BareJid, Element, ns};
+use vesta_xmpp::{BareJid, Element};
 use zip::write::{SimpleFileOptions, StreamWriter, ZipWriter};
 
 use crate::Result;
@@ -61,8 +62,7 @@ impl<'a> RoomMessages<'a> {
         let Some((room, id)) = &self.room else { return Ok(None) };
         let (mut messages, after) = self.store.messages_containing(room, id, self.after.unwrap_or_default()).await?;
         // Somebody else may have quoted the id.
-        let author = |stanza: Element| Some(stanza.child(ns::OCCUPANT_ID, "occupant-id")?.attribute("id")?.to_owned());
-        messages.retain(|message| Element::parse(&message.stanza).ok().and_then(author).as_ref() == Some(id));
+        messages.retain(|message| Element::parse(&message.stanza).is_ok_and(|it| is_from_occupant(&it, id)));
         self.after = after;
         Ok(Some((room.clone(), messages)))
     }

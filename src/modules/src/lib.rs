@@ -54,6 +54,7 @@ mod account;
 pub mod announcements;
 mod elsewhere;
 mod entity;
+pub mod erasure;
 pub mod groups;
 mod paging;
 mod refusal;

@@ -17,16 +17,17 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType
 
 use crate::Account;
 use crate::entity::{jid_of, stored};
+use crate::erasure::names;
 
 /// The specification.
 pub const SPEC: Spec =
     Spec { number: 377, title: "Spam Reporting", version: "0.4.0", status: Status::Complete, since: "0.1.1", note: "" };
 
-/// The namespace of an administrator's `<list after=''/>` to the host.
+/// The namespace of an administrator's `<list after=''/>` to the host, and `<erase jid=''/>` to a reporter.
 pub const ADMINISTRATION: &str = "urn:vesta:reports";
 const NAMESPACE: &str = "urn:xmpp:reporting:1";
 const OLD_NAMESPACE: &str = "urn:xmpp:reporting:0";
-const KEY: &str = "reports";
+pub(crate) const KEY: &str = "reports";
 /// An account keeps its newest reports.
 const REPORTS_MAX: usize = 50;
 const TEXT_CHARS_MAX: usize = 500;
@@ -147,10 +148,34 @@ impl SpamReports {
     }
 }
 
+/// The request for a reporter with these stored reports, if one of them is about the account.
+pub(crate) fn erase_request(reports: &Element, account: &BareJid) -> Option<Element> {
+    let is_reported = reports.children().any(|report| names(report, "jid", account));
+    is_reported.then(|| Element::new(ADMINISTRATION, "erase").with("jid", account.as_str()))
+}
+
+/// Deletes the reports about an account.
+async fn erase(context: &mut Context<'_>, account: &BareJid) -> IqAnswer {
+    let Some(value) = context.data(KEY).await? else { return Ok(None) };
+    let old = stored(&value)?;
+    let kept = old.children().filter(|report| !names(report, "jid", account)).cloned();
+    let (key, kept) = (KEY.into(), Element::new(ADMINISTRATION, "list").with_children(kept));
+    let change = match kept.nodes().is_empty() {
+        true => Change::DataRemove { key },
+        false => Change::DataPut { key, value: kept.to_bytes("") },
+    };
+    context.write(vec![change]).await?;
+    Ok(None)
+}
+
 #[async_trait]
 impl IqHandler for SpamReports {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        let after = request.payload()?.attribute("after").and_then(|after| BareJid::parse(after).ok());
+        let payload = request.payload()?;
+        if payload.name() == "erase" {
+            return erase(context, &jid_of(&payload, "jid")?.to_bare()).await;
+        }
+        let after = payload.attribute("after").and_then(|after| BareJid::parse(after).ok());
         let page = context.store().data_by_account(&context.host.domain, KEY, after.as_ref(), PAGE).await?;
         let mut list =
             Element::new(ADMINISTRATION, "list").with_optional("last", page.last().map(|(last, _)| last.as_str()));

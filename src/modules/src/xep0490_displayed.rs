@@ -23,7 +23,7 @@ pub const SPEC: Spec = Spec {
     note: "with server assist",
 };
 
-const NODE: &str = "urn:xmpp:mds:displayed:0";
+pub(crate) const NODE: &str = "urn:xmpp:mds:displayed:0";
 
 /// The module.
 pub struct Displayed(pub(crate) Arc<Pep>);

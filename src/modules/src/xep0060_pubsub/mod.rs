@@ -12,12 +12,13 @@
 //! | `lifecycle`, `items`, `subscriptions`, `management` | the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6 to §8.9) |
 //! | `notifications`, `discovery` | who is told what; disco for nodes |
 //! | `service` | the service's domain |
-//! | `stored` | whole nodes, for imports and exports |
+//! | `stored`, `erasure` | whole nodes, for imports and exports; removing an erased account's name |
 //!
 //! There are no collection nodes, and a JID has at most one subscription per node.
 
 mod access;
 mod discovery;
+pub(crate) mod erasure;
 mod errors;
 mod items;
 mod lifecycle;

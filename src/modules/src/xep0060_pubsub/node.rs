@@ -18,7 +18,7 @@ use vesta_xmpp::{BareJid, Element, Jid, ns};
 use super::access::Affiliation;
 use super::options::Options;
 
-pub(super) const NODES: &str = "pubsub";
+pub(crate) const NODES: &str = "pubsub";
 pub(super) const MEMBER: &str = "pubsub:member:";
 
 pub(super) fn member_key(jid: &Jid) -> String {

@@ -25,7 +25,7 @@ use crate::paging;
 use crate::refusal::{Refusal, respond};
 
 /// The namespace of requests between the service's own parts.
-const INTERNAL: &str = "urn:vesta:pubsub";
+pub(super) const INTERNAL: &str = "urn:vesta:pubsub";
 
 /// The node that a stanza is about.
 fn node_of(stanza: &Envelope) -> Option<String> {
@@ -75,6 +75,11 @@ impl Service for Pubsub {
         let payload = request.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
         let answer = if payload.is(INTERNAL, "forget") {
             self.forget(context, &jid_of(&payload, "jid")?.to_bare(), &mut notifications).await.map(|()| None)
+        } else if payload.is(INTERNAL, "erase") {
+            let mut nodes = Transaction::open(context, &self.profile).await?;
+            nodes.erase_creator(&jid_of(&payload, "jid")?.to_bare());
+            nodes.commit(context).await?;
+            Ok(None)
         } else if is_service_itself(&context.account.jid) {
             self.at_service(context, &from, request).await
         } else if node_of(request).and_then(|node| node_address(&context.account.jid, &node)).as_ref()

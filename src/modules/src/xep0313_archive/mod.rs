@@ -10,7 +10,7 @@
 //! Messages of rooms are not kept here (§5.1.1 leaves it open), but by their rooms, which answer with the same pages.
 
 pub(crate) mod pages;
-mod preferences;
+pub(crate) mod preferences;
 mod rules;
 #[cfg(test)]
 mod tests;

@@ -10,10 +10,10 @@ use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope}
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::archive::{Policy, Preferences};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Jid, StanzaError, ns};
+use vesta_xmpp::{BareJid, Element, Jid, StanzaError, ns};
 
 /// The key of an account's preferences in the store.
-const KEY: &str = "archive";
+pub(crate) const KEY: &str = "archive";
 
 /// What an owner has said, if anything.
 #[derive(Debug)]
@@ -56,6 +56,16 @@ pub(super) async fn want(context: &mut Context<'_>, default: Policy, peer: &Jid)
             Ok(context.roster().await?.get(&contact).is_some_and(|item| item.listed))
         }
     }
+}
+
+/// Stored preferences without an account, if they list it.
+pub(crate) fn without(stored: &Element, account: &BareJid) -> Option<Element> {
+    let mut preferences = Preferences::parse(stored).ok()?;
+    let count = preferences.always.len() + preferences.never.len();
+    for list in [&mut preferences.always, &mut preferences.never] {
+        list.retain(|jid| jid.bare_str() != account.as_str());
+    }
+    (preferences.always.len() + preferences.never.len() < count).then(|| preferences.to_element())
 }
 
 /// A bare JID covers all of its resources.

@@ -158,10 +158,8 @@ impl Room {
     /// Drops an account's messages from the history in memory, and the subject if the account has set it.
     pub(in super::super) fn erase_messages(&mut self, account: &vesta_xmpp::BareJid) -> Effects {
         let (id, mut effects) = (self.occupant_id(account), Effects::default());
-        let is_theirs = |message: &Envelope| {
-            let element = message.to_element().ok();
-            element.as_ref().and_then(|it| it.child(ns::OCCUPANT_ID, "occupant-id")?.attribute("id")) == Some(&id)
-        };
+        let is_theirs =
+            |message: &Envelope| message.to_element().is_ok_and(|it| crate::erasure::is_from_occupant(&it, &id));
         self.history.erase(is_theirs);
         if self.subject.take_if(|subject| is_theirs(subject)).is_some() {
             effects.write.push(vesta_engine::store::Change::DataRemove { key: super::records::SUBJECT.into() });
