@@ -12,7 +12,7 @@ use crate::fault::Fault;
 use crate::{OpenError, SqlStore};
 
 /// In an order that their foreign keys allow. `fences` is left out, because it belongs to one cluster's leaders.
-const TABLES: [&str; 23] = [
+const TABLES: [&str; 24] = [
     "accounts",
     "credentials",
     "roster_items",
@@ -30,6 +30,7 @@ const TABLES: [&str; 23] = [
     "admin_tokens",
     "admin_counters",
     "audit_log",
+    "pending_erasures",
     "runtime_settings",
     "statistics",
     "directory_state",

@@ -124,6 +124,8 @@ impl Database {
             // WAL with NORMAL loses the last commits at a power cut; P1 needs each on disk before it is acknowledged.
             .synchronous(SqliteSynchronous::Full)
             .busy_timeout(SQLITE_BUSY_TIMEOUT)
+            // Overwrites deleted rows, so that an erased account's data does not stay in free pages.
+            .pragma("secure_delete", "ON")
             .foreign_keys(true);
         let readers = options.clone().pragma("cache_size", SQLITE_READER_CACHE);
         let options = options

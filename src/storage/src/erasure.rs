@@ -21,15 +21,22 @@ impl SqlStore {
 
     /// The accounts that have `contact` in their rosters.
     pub async fn roster_holders(&self, contact: &BareJid) -> Result<Vec<String>, StoreError> {
-        let sql = "SELECT l.account FROM logs l WHERE l.number BETWEEN $1 AND $2 \
-                   AND EXISTS (SELECT 1 FROM roster_items r WHERE r.account = l.account AND r.contact = $3 AND r.listed)";
-        let mut holders = Vec::new();
+        let entries = self.roster_entries_for(contact).await?.into_iter();
+        Ok(entries.filter(|(_, jid)| jid == contact.as_str()).map(|(holder, _)| holder).collect())
+    }
+
+    /// The roster entries for `contact` or one of its full JIDs, as the roster's owner and the entry's JID.
+    pub async fn roster_entries_for(&self, contact: &BareJid) -> Result<Vec<(String, String)>, StoreError> {
+        let sql = "SELECT r.account, r.contact FROM logs l CROSS JOIN roster_items r WHERE l.number BETWEEN $1 AND $2 \
+                   AND r.account = l.account AND r.contact >= $3 AND r.contact < $3 || '0' \
+                   AND (r.contact = $3 OR r.contact >= $3 || '/') AND r.listed";
+        let mut entries = Vec::new();
         for [first, last] in self.owner_ranges().await? {
             for row in self.reader.rows(sql, &[first, last, Value::Jid(contact)]).await? {
-                holders.push(row.get("account")?);
+                entries.push((row.get("account")?, row.get("contact")?));
             }
         }
-        Ok(holders)
+        Ok(entries)
     }
 
     /// Deletes other accounts' copies of their conversations with an account. Returns how many there were.

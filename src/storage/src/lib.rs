@@ -13,6 +13,8 @@
 //! | [`search`] | the optional full-text index of the archives |
 //! | [`sql`] | statements of the administration layer, which owns its tables |
 //! | [`import`], `copy`, `erasure` | bulk writes of imports; snapshots and the copy into PostgreSQL; deleting an account's traces |
+//! | [`audit`] | the audit log |
+//! | [`traces`], `purge` | scans for an erased account's name; removes deleted text from SQLite's files |
 //! | `fence` | only the newest leader of a shard writes |
 //! | `queue` | where writes wait for their turn |
 //! | `writer` | group commit: many writes, one transaction, one fsync |
@@ -33,6 +35,7 @@
 //! [`PostgresOptions::patience`] they fail as `Unavailable`, and from then on at once. Connections come back by themselves.
 
 mod access;
+pub mod audit;
 mod checkpoint;
 mod collections;
 mod copy;
@@ -47,6 +50,7 @@ mod log;
 pub mod metrics;
 mod operation;
 mod patience;
+mod purge;
 mod queue;
 mod reader;
 pub mod roles;
@@ -54,6 +58,7 @@ pub mod search;
 pub mod sql;
 mod store;
 pub mod tokens;
+pub mod traces;
 mod verifiers;
 mod writer;
 

@@ -88,6 +88,14 @@ async fn unindex(reader: &Reader, number: Value<'_>, taken: &[Row]) -> Result<()
     Ok(())
 }
 
+/// Removes an emptied log from the search index. An interrupted or concurrent step may have left words there.
+async fn unindex_all(reader: &Reader, number: Value<'_>, step: u64) -> Result<(), StoreError> {
+    let sql = "DELETE FROM search_entries WHERE owner = $1 AND id IN \
+               (SELECT id FROM search_entries WHERE owner = $1 ORDER BY id LIMIT $2) RETURNING id";
+    while reader.rows(sql, &[number, Value::number(step)]).await?.len() as u64 == step {}
+    Ok(())
+}
+
 /// Takes entries of logs that have no account any more.
 async fn forsaken(reader: &Reader, limit: u64) -> Result<u64, StoreError> {
     let mut taken = 0;
@@ -103,6 +111,7 @@ async fn forsaken(reader: &Reader, limit: u64) -> Result<u64, StoreError> {
         let found = found.len() as u64;
         taken += found;
         if found < asked {
+            unindex_all(reader, number, limit).await?;
             reader.rows("DELETE FROM logs WHERE number = $1 AND account IS NULL", &[number]).await?;
         }
     }

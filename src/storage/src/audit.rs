@@ -1,0 +1,135 @@
+//! The SQL of the audit log. Each statement does a bounded amount of work.
+
+use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::{Row, Value};
+use crate::fault::Fault;
+
+/// Entries that one statement of a search looks at.
+const SEARCH_STEP: u64 = 500;
+
+/// An entry of the audit log, without its id, time and front end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// Who ran the command.
+    pub actor: String,
+    /// The command's name.
+    pub command: String,
+    /// The virtual host that it concerned, or empty for the whole deployment.
+    pub domain: String,
+    /// Its input, as a JSON object.
+    pub input: String,
+    /// How it ended.
+    pub outcome: String,
+    /// The accounts that the entry names, as JSON. `None` if its writer has not recorded them.
+    pub subjects: Option<String>,
+}
+
+fn read(row: &Row) -> Result<(u64, Entry), Fault> {
+    let entry = Entry {
+        actor: row.get("actor")?,
+        command: row.get("command")?,
+        domain: row.get("domain")?,
+        input: row.get("input")?,
+        outcome: row.get("outcome")?,
+        subjects: row.get("subjects")?,
+    };
+    Ok((row.number("id")?, entry))
+}
+
+impl SqlStore {
+    /// Appends an entry and returns its id. It is not retried while the database is unavailable.
+    pub async fn append_audit_entry(&self, at: u64, via: &str, entry: &Entry) -> Result<u64, StoreError> {
+        let sql = "INSERT INTO audit_log (at, actor, via, command, domain, input, outcome, subjects) \
+                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8) RETURNING id";
+        let values = [
+            Value::number(at),
+            Value::Text(&entry.actor),
+            Value::Text(via),
+            Value::Text(&entry.command),
+            Value::Text(&entry.domain),
+            Value::Text(&entry.input),
+            Value::Text(&entry.outcome),
+            Value::OptionalText(entry.subjects.as_deref()),
+        ];
+        let row = self.reader.ready()?.row(sql, &values).await?;
+        Ok(row.ok_or_else(|| StoreError::Broken("an audit entry got no id".into()))?.number("id")?)
+    }
+
+    /// Sets an entry's outcome, or `if_erased` if an erasure has changed its `subjects` since it was appended.
+    pub async fn set_audit_outcome(
+        &self,
+        id: u64,
+        subjects: &str,
+        outcome: &str,
+        if_erased: &str,
+    ) -> Result<(), StoreError> {
+        let sql = "UPDATE audit_log SET outcome = CASE WHEN subjects = $2 THEN $3 ELSE $4 END WHERE id = $1";
+        let values = [Value::number(id), Value::Text(subjects), Value::Text(outcome), Value::Text(if_erased)];
+        self.reader.ready()?.rows(sql, &values).await?;
+        Ok(())
+    }
+
+    /// One step through the log: the entries after the id `after` whose subjects include the account or were not recorded, and where
+    /// the next step begins.
+    pub async fn audit_entries_about(
+        &self,
+        account: &BareJid,
+        after: u64,
+    ) -> Result<(Vec<(u64, Entry)>, Option<u64>), StoreError> {
+        let sql = "SELECT id FROM audit_log WHERE id > $1 ORDER BY id LIMIT 1 OFFSET $2";
+        let end = self.reader.row(sql, &[Value::number(after), Value::number(SEARCH_STEP)]).await?;
+        let end = end.map(|row| row.number("id")).transpose()?;
+        let sql = "SELECT id, actor, command, domain, input, outcome, subjects FROM audit_log WHERE id > $1 AND id <= $2 \
+                   AND (subjects IS NULL OR replace(subjects, $3, '') <> subjects) ORDER BY id";
+        let quoted = serde_json::json!(account.as_str()).to_string();
+        let values = [Value::number(after), Value::number(end.unwrap_or(u64::MAX)), Value::Text(&quoted)];
+        let rows = self.reader.rows(sql, &values).await?;
+        Ok((rows.iter().map(read).collect::<Result<_, _>>()?, end))
+    }
+
+    /// Rewrites an entry unless it has changed since it was read as `old`. Returns whether it did.
+    pub async fn replace_audit_entry(&self, id: u64, old: &Entry, new: &Entry) -> Result<bool, StoreError> {
+        let sql = "UPDATE audit_log SET actor = $2, input = $3, outcome = $4, subjects = $5 \
+                   WHERE id = $1 AND actor = $6 AND input = $7 AND outcome = $8 RETURNING id";
+        let values = [
+            Value::number(id),
+            Value::Text(&new.actor),
+            Value::Text(&new.input),
+            Value::Text(&new.outcome),
+            Value::OptionalText(new.subjects.as_deref()),
+            Value::Text(&old.actor),
+            Value::Text(&old.input),
+            Value::Text(&old.outcome),
+        ];
+        Ok(self.reader.row(sql, &values).await?.is_some())
+    }
+
+    /// Deletes at most `limit` entries from before a time, oldest first. Returns how many it deleted.
+    pub async fn expire_audit_entries(&self, before: u64, limit: u64) -> Result<u64, StoreError> {
+        let sql = "DELETE FROM audit_log WHERE id IN (SELECT id FROM audit_log WHERE at < $1 ORDER BY at LIMIT $2) RETURNING id";
+        let values = [Value::number(before), Value::number(limit)];
+        let deleted = self.reader.rows(sql, &values).await?.len() as u64;
+        if deleted < limit {
+            // The entries that these erasures had to leave are gone.
+            let sql = "DELETE FROM pending_erasures WHERE account IN (SELECT account FROM pending_erasures WHERE tried_at < $1 LIMIT $2)";
+            self.reader.rows(sql, &values).await?;
+        }
+        Ok(deleted)
+    }
+
+    /// Records that an erasure has begun, and returns its pseudonym: that of an incomplete earlier attempt, or else `fresh`.
+    pub async fn begin_erasure(&self, account: &BareJid, fresh: &str, now: u64) -> Result<String, StoreError> {
+        let sql = "INSERT INTO pending_erasures (account, pseudonym, tried_at) VALUES ($1, $2, $3) \
+                   ON CONFLICT (account) DO UPDATE SET tried_at = excluded.tried_at RETURNING pseudonym";
+        let row = self.reader.row(sql, &[Value::Jid(account), Value::Text(fresh), Value::number(now)]).await?;
+        Ok(row.ok_or_else(|| StoreError::Broken("an erasure got no pseudonym".into()))?.get("pseudonym")?)
+    }
+
+    /// Deletes the only link between an account and its pseudonym.
+    pub async fn finish_erasure(&self, account: &BareJid) -> Result<(), StoreError> {
+        self.reader.rows("DELETE FROM pending_erasures WHERE account = $1", &[Value::Jid(account)]).await.map(drop)
+    }
+}

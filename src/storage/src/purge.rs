@@ -1,0 +1,85 @@
+//! Removes deleted text from SQLite's files: from the full-text index, and from the write-ahead log.
+//!
+//! FTS5 records a deletion as a marker that repeats the words, and drops both only when it merges them into its last level. Its
+//! option `secure-delete` would slow down every deletion, and make the index unreadable for SQLite before 3.42.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+use vesta_engine::StoreError;
+
+use crate::SqlStore;
+use crate::database::{Connection, Database, Value};
+use crate::fault::Fault;
+
+/// An index of at most this many messages is rebuilt in one statement. A larger one has more than one page.
+const REBUILD_MAX: u64 = 5_000;
+/// Pages of the index that one statement writes.
+const MERGE_PAGES: i64 = 256;
+/// The writer gets the database for this long between two statements.
+const PAUSE: Duration = Duration::from_millis(50);
+const TRUNCATE_ATTEMPTS: usize = 20;
+
+impl SqlStore {
+    /// Removes what is left of deleted rows from SQLite's files. `false`: a long reader, such as a backup, keeps the write-ahead log
+    /// from being emptied. Does nothing on PostgreSQL, whose autovacuum reclaims the space.
+    pub async fn purge_deleted(&self) -> Result<bool, StoreError> {
+        let database @ Database::Sqlite { .. } = self.reader.ready()? else { return Ok(true) };
+        let mut connection = database.connect().await?;
+        purge_index(&mut connection).await?;
+        let is_empty = truncate_log(&mut connection).await?;
+        connection.close().await;
+        Ok(is_empty)
+    }
+}
+
+async fn purge_index(connection: &mut Connection) -> Result<(), Fault> {
+    let sql = "SELECT 1 FROM search_entries LIMIT 1 OFFSET $1";
+    if connection.rows(sql, &[Value::number(REBUILD_MAX)]).await?.is_empty() {
+        return connection.execute("INSERT INTO search_words (search_words) VALUES ('rebuild')", &[]).await.map(drop);
+    }
+    merge_all(connection).await?;
+    // Segments that were all on one level have only moved up by one. The structure record then ends with an empty level.
+    let sql = "SELECT 1 FROM search_words_data WHERE id = 10 AND substr(block, -2) = x'0000'";
+    if !connection.rows(sql, &[]).await?.is_empty() {
+        // A small segment on the first level makes the next merge end on the last.
+        connection.execute("INSERT OR IGNORE INTO search_entries (owner, id, words) VALUES (0, 0, 'x')", &[]).await?;
+        connection.execute("DELETE FROM search_entries WHERE owner = 0 AND id = 0", &[]).await?;
+        merge_all(connection).await?;
+    }
+    Ok(())
+}
+
+/// FTS5's `optimize` in steps. A negative number of pages begins a merge of all segments, and a positive one continues it.
+async fn merge_all(connection: &mut Connection) -> Result<(), Fault> {
+    let mut pages = -MERGE_PAGES;
+    loop {
+        let before = total_changes(connection).await?;
+        let sql = "INSERT INTO search_words (search_words, rank) VALUES ('merge', $1)";
+        connection.execute(sql, &[Value::Integer(pages)]).await?;
+        // Each page is a changed row, so a step that changes fewer rows has run out of work.
+        if total_changes(connection).await? - before < MERGE_PAGES {
+            return Ok(());
+        }
+        pages = MERGE_PAGES;
+        sleep(PAUSE).await;
+    }
+}
+
+async fn total_changes(connection: &mut Connection) -> Result<i64, Fault> {
+    connection.rows("SELECT total_changes() AS changes", &[]).await?.first().map_or(Ok(0), |row| row.get("changes"))
+}
+
+async fn truncate_log(connection: &mut Connection) -> Result<bool, Fault> {
+    // The checkpoint blocks the writer while it waits for readers.
+    connection.rows("PRAGMA busy_timeout = 200", &[]).await?;
+    for _ in 0..TRUNCATE_ATTEMPTS {
+        if let Some(row) = connection.rows("PRAGMA wal_checkpoint(TRUNCATE)", &[]).await?.first()
+            && row.number("busy")? == 0
+        {
+            return Ok(true);
+        }
+        sleep(PAUSE).await;
+    }
+    Ok(false)
+}

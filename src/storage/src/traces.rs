@@ -1,0 +1,190 @@
+//! Scans the tables that have no index by the accounts that they name. Each statement looks at a bounded number of rows, and the
+//! caller decides which of them are about the erased account.
+
+use vesta_engine::StoreError;
+use vesta_engine::log::LogId;
+use vesta_xmpp::{BareJid, ns};
+
+use crate::SqlStore;
+use crate::database::{Row, Value};
+use crate::fault::Fault;
+
+/// Rows that one statement looks at.
+const STEP: u64 = 1_000;
+/// The same for stored messages, of which few are returned.
+const MESSAGE_STEP: u64 = 5_000;
+
+/// Where a scan of the message store continues. The default is its beginning.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct MessageCursor([u64; 2]);
+
+/// A stored message.
+pub struct Message {
+    /// The account whose archive or offline messages have it.
+    pub owner: String,
+    /// Its id there.
+    pub id: LogId,
+    /// The stanza.
+    pub stanza: Vec<u8>,
+}
+
+/// An item of a collection.
+#[derive(Clone, Debug, Default)]
+pub struct Item {
+    /// The account or entity that has the collection.
+    pub owner: String,
+    /// The collection.
+    pub collection: String,
+    /// The item's key.
+    pub key: String,
+    /// The first bytes of its value.
+    pub head: Vec<u8>,
+}
+
+/// An event in a webhook's queue or history.
+#[derive(Clone, Debug, Default)]
+pub struct Delivery {
+    /// The webhook's name.
+    pub webhook: String,
+    /// The delivery's id.
+    pub id: String,
+    /// The event as JSON, or empty once it is delivered.
+    pub body: String,
+}
+
+/// A table with one JSON document per key.
+#[derive(Clone, Copy, Debug)]
+pub enum Documents {
+    /// The properties of accounts and groups.
+    Properties,
+    /// The state of each virtual host's directory synchronization.
+    DirectoryStates,
+}
+
+impl SqlStore {
+    /// One step through the messages of the accounts of `hosts`: those that contain the account's address or any occupant id, and
+    /// where the next step begins.
+    pub async fn messages_with_traces(
+        &self,
+        hosts: &[String],
+        account: &BareJid,
+        after: MessageCursor,
+    ) -> Result<(Vec<Message>, Option<MessageCursor>), StoreError> {
+        let [owner, id] = after.0.map(Value::number);
+        // The row without an account is the last one that the step has looked at.
+        macro_rules! containing {
+            ($condition:literal) => {
+                concat!(
+                    "WITH step AS MATERIALIZED (SELECT owner, id, ",
+                    $condition,
+                    " AS is_hit FROM log_entries WHERE (owner, id) > ($1, $2) ORDER BY owner, id LIMIT $3) \
+                     SELECT CAST(s.owner AS BIGINT) AS number, s.id, a.account, \
+                     (SELECT stanza FROM log_entries e WHERE e.owner = s.owner AND e.id = s.id) AS stanza \
+                     FROM step s CROSS JOIN logs l CROSS JOIN accounts a WHERE s.is_hit AND l.number = s.owner \
+                     AND a.account = l.account AND replace($4, ' ' || a.domain || ' ', '') <> $4 \
+                     UNION ALL SELECT owner, id, NULL, NULL FROM (SELECT * FROM step ORDER BY owner DESC, id DESC LIMIT 1) AS tail"
+                )
+            };
+        }
+        let sql = self.dialect(
+            containing!("(position($5 IN stanza) > 0 OR position($6 IN stanza) > 0)"),
+            containing!("(instr(stanza, $5) > 0 OR instr(stanza, $6) > 0)"),
+        );
+        // A list that both dialects can search. No domain has a space.
+        let hosts = format!(" {} ", hosts.join(" "));
+        let [address, occupant_id] = [account.as_str(), ns::OCCUPANT_ID].map(|text| Value::Bytes(text.as_bytes()));
+        let values = [owner, id, Value::number(MESSAGE_STEP), Value::Text(&hosts), address, occupant_id];
+        let (mut messages, mut next) = (Vec::new(), None);
+        for row in self.reader.rows(sql, &values).await? {
+            let id = row.number("id")?;
+            match row.get("account")? {
+                Some(owner) => messages.push(Message { owner, id: LogId(id), stanza: row.get("stanza")? }),
+                None => next = Some(MessageCursor([row.number("number")?, id])),
+            }
+        }
+        Ok((messages, next))
+    }
+
+    /// The next items of all collections, each with the first `head_bytes` of its value. None: `after` was the last.
+    pub async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {
+        let sql = "SELECT account, collection, key, substr(value, 1, CAST($4 AS INTEGER)) AS head FROM collection_items \
+                   WHERE (account, collection, key) > ($1, $2, $3) ORDER BY account, collection, key LIMIT $5";
+        let [owner, collection, key] = [&after.owner, &after.collection, &after.key].map(|text| Value::Text(text));
+        let values = [owner, collection, key, Value::number(head_bytes as u64), Value::number(STEP)];
+        let item = |row: &Row| {
+            let head = row.get::<Option<Vec<u8>>>("head")?.unwrap_or_default();
+            Ok(Item { owner: row.get("account")?, collection: row.get("collection")?, key: row.get("key")?, head })
+        };
+        Ok(self.reader.rows(sql, &values).await?.iter().map(item).collect::<Result<_, Fault>>()?)
+    }
+
+    /// Deletes a value without asking its owner's shard. That is safe only for a value that the owner never caches.
+    pub async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError> {
+        let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";
+        self.reader.rows(sql, &[Value::Jid(owner), Value::Text(key)]).await.map(drop)
+    }
+
+    /// The next deliveries of all webhooks. None: `after` was the last.
+    pub async fn deliveries_after(&self, after: &Delivery) -> Result<Vec<Delivery>, StoreError> {
+        let sql = "SELECT webhook, id, body FROM webhook_deliveries WHERE (webhook, id) > ($1, $2) ORDER BY webhook, id LIMIT $3";
+        let values = [Value::Text(&after.webhook), Value::Text(&after.id), Value::number(STEP)];
+        let delivery =
+            |row: &Row| Ok(Delivery { webhook: row.get("webhook")?, id: row.get("id")?, body: row.get("body")? });
+        Ok(self.reader.rows(sql, &values).await?.iter().map(delivery).collect::<Result<_, Fault>>()?)
+    }
+
+    /// Deletes a delivery.
+    pub async fn delete_delivery(&self, delivery: &Delivery) -> Result<(), StoreError> {
+        let sql = "DELETE FROM webhook_deliveries WHERE webhook = $1 AND id = $2";
+        self.reader.rows(sql, &[Value::Text(&delivery.webhook), Value::Text(&delivery.id)]).await.map(drop)
+    }
+
+    /// The next documents of a table, each with its key. None: `after` was the last key.
+    pub async fn documents_after(&self, table: Documents, after: &str) -> Result<Vec<(String, String)>, StoreError> {
+        let sql = match table {
+            Documents::Properties => {
+                "SELECT account AS key, properties AS document FROM account_properties WHERE account > $1 ORDER BY account LIMIT $2"
+            }
+            Documents::DirectoryStates => {
+                "SELECT domain AS key, state AS document FROM directory_state WHERE domain > $1 ORDER BY domain LIMIT $2"
+            }
+        };
+        let rows = self.reader.rows(sql, &[Value::Text(after), Value::number(STEP)]).await?;
+        Ok(rows.iter().map(|row| Ok((row.get("key")?, row.get("document")?))).collect::<Result<_, Fault>>()?)
+    }
+
+    /// Rewrites a document unless it has changed since it was read as `old`. Returns whether it did.
+    pub async fn replace_document(
+        &self,
+        table: Documents,
+        key: &str,
+        old: &str,
+        new: &str,
+    ) -> Result<bool, StoreError> {
+        let sql = match table {
+            Documents::Properties => {
+                "UPDATE account_properties SET properties = $3 WHERE account = $1 AND properties = $2 RETURNING account"
+            }
+            Documents::DirectoryStates => {
+                "UPDATE directory_state SET state = $3 WHERE domain = $1 AND state = $2 RETURNING domain"
+            }
+        };
+        Ok(self.reader.row(sql, &[Value::Text(key), Value::Text(old), Value::Text(new)]).await?.is_some())
+    }
+
+    /// Deletes the names of clients that had a single user from a host's statistics, unless they are still in use on the day `today`.
+    pub async fn delete_unused_client_names(&self, host: &str, today: u64) -> Result<(), StoreError> {
+        let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'client' AND (day, subject) IN ( \
+            SELECT day, subject FROM statistics WHERE domain = $1 AND metric = 'client' AND value = 1 AND subject NOT IN \
+            (SELECT subject FROM statistics WHERE domain = $1 AND metric = 'client' AND day = $2) LIMIT $3) RETURNING day";
+        let values = [Value::Text(host), Value::number(today), Value::number(STEP)];
+        while self.reader.rows(sql, &values).await?.len() as u64 == STEP {}
+        Ok(())
+    }
+
+    /// Deletes the counters whose names end with `suffix`. The table has only the counters of the last day.
+    pub async fn delete_counters_ending_with(&self, suffix: &str) -> Result<(), StoreError> {
+        let sql = "DELETE FROM admin_counters WHERE substr(name, length(name) - length($1) + 1) = $1";
+        self.reader.rows(sql, &[Value::Text(suffix)]).await.map(drop)
+    }
+}
