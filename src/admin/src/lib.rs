@@ -10,6 +10,8 @@
 //! | [`settings`] | hosts, settings and bans that change at run time |
 //! | [`nodes`], `peers` | what connection managers report; what other routers contribute |
 //! | `plugins`, [`bridges`] | the tasks of plug-ins, webhooks and rules; what bridges report |
+//! | `audit` | the audit log: its entries, their subjects, pseudonyms and retention |
+//! | `erasure`, `mentions` | deletes an account's traces; finds its address in text |
 //! | `statistics` | the daily roll-ups |
 //! | [`health`], [`http`] | `/readyz` and `/metrics`, which every node serves on another port |
 
@@ -20,12 +22,14 @@ pub mod bridges;
 mod commands;
 mod console;
 mod directory;
+mod erasure;
 mod error;
 pub mod grpc;
 mod guests;
 pub mod health;
 pub mod http;
 pub mod listener;
+mod mentions;
 pub mod nodes;
 mod openfire;
 mod peers;

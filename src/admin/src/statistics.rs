@@ -1,5 +1,5 @@
 //! Daily roll-ups per domain. Each router adds its own counts. The totals that need a query are computed by whichever router gets
-//! the lease.
+//! the lease. The same periodic job deletes expired rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,6 +43,9 @@ pub(crate) async fn run(admin: Arc<Admin>) {
     };
     let computing = async {
         loop {
+            if let Err(error) = crate::audit::retention::apply(&admin).await {
+                tracing::warn!(%error, "cannot delete expired audit entries; retrying in a minute");
+            }
             tokio::time::sleep(Duration::from_secs(60)).await;
             report(periodic(&admin).await);
         }

@@ -6,29 +6,21 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use object_store::ObjectStoreExt;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
-use vesta_engine::Store;
-use vesta_engine::log::LogId;
-use vesta_migration::personal::{self, RoomMessages};
+use vesta_migration::personal;
 use vesta_migration::xep0227::{Dialect, Exporter};
-use vesta_modules::stored::{self, Upload};
-use vesta_modules::xep0045_muc::erase_request;
-use vesta_wire::administration::AccountAction;
-use vesta_xmpp::{BareJid, Element, ns};
+use vesta_xmpp::BareJid;
 
 use super::{OneAccount, users};
 use crate::Admin;
 use crate::access::Role::Administrator;
-use crate::error::{Result, missing, optional};
+use crate::erasure::{self, Options, Report};
+use crate::error::{Result, invalid, missing};
 use crate::registry::{Call, Effect, Registry, text_of};
 use crate::types::{Account, Done, done};
-
-/// Rows of the audit log that one statement looks at.
-const AUDIT_STEP: u64 = 10_000;
 
 pub(super) fn register(registry: &mut Registry) {
     let text = "Export data. Downloads everything about the account, with its messages and files, as a ZIP archive.";
@@ -99,95 +91,37 @@ struct Erase {
     keep_conversations: bool,
 }
 
-/// Every step can be repeated, so running the command again completes an erasure that was interrupted.
 async fn erase(call: Call, Erase { account, keep_conversations }: Erase) -> Result<Done> {
     call.check_host(account.domain())?;
-    let (uploads, existed) =
-        (stored::uploads(&*call.store, &account).await?, call.store.account_exists(&account).await?);
-    if existed {
-        call.act(&account, AccountAction::Remove).await?;
+    // Otherwise the audit log would name nobody for the caller's actions, or for this one.
+    if call.caller.account.as_ref() == Some(&account) {
+        return Err(invalid("you cannot erase your own account; ask another administrator"));
     }
-    // Without a time, this takes only the logs of removed accounts.
-    while call.store.log_prune("", LogId(0), 2_000).await? > 0 {}
-    let left = delete_files(&call, &uploads).await;
-    let holders = call.store.roster_holders(&account).await?;
-    for holder in holders.iter().filter_map(|holder| BareJid::parse(holder).ok()) {
-        let item = Element::new(ns::ROSTER, "item").with("jid", account.as_str()).with("subscription", "remove");
-        optional(call.ask_as_owner(&holder, true, Element::new(ns::ROSTER, "query").with_child(item)).await)?;
-    }
-    let messages = if keep_conversations {
-        0
-    } else {
-        call.store.erase_conversations(&account).await? + erase_in_rooms(&call, &account).await?
-    };
-    erase_records(&call, &account).await?;
-    let start = if existed {
-        format!("Erased {account}")
-    } else {
-        format!("There is no account {account}. Erased what was left")
-    };
-    let later = if left > 0 {
-        format!(" A connection manager deletes {left} more files at its next sweep.")
-    } else {
-        String::new()
-    };
-    done(format!(
-        "{start}: {} files, {} roster entries, and {messages} messages elsewhere.{later}",
-        uploads.len() - left,
-        holders.len()
-    ))
+    let options = Options { keep_conversations, audit_domain: call.caller.grant.domain.as_deref() };
+    done(describe(&account, &erasure::erase(&call, &account, options).await?))
 }
 
-/// Returns how many are left to the connection managers' sweep.
-async fn delete_files(call: &Call, uploads: &[Upload]) -> usize {
-    let Ok(files) = &call.files else { return uploads.len() };
-    let mut left = 0;
-    for upload in uploads {
-        if let Err(error) = files.delete(&personal::object(upload)).await {
-            tracing::warn!(%error, "cannot delete an erased account's file; the next sweep retries");
-            left += 1;
-        }
+fn describe(account: &BareJid, report: &Report) -> String {
+    let Report { files, files_left, roster_entries, messages, refused, audit_entries_left, .. } = report;
+    let start = match report.existed {
+        true => format!("Erased {account}"),
+        false => format!("There is no account {account}. Erased what was left"),
+    };
+    let mut text =
+        format!("{start}: {files} files, {roster_entries} roster entries, and {messages} messages elsewhere.");
+    if *files_left > 0 {
+        text += &format!(" A connection manager deletes {files_left} more files at its next sweep.");
     }
-    left
-}
-
-async fn erase_in_rooms(call: &Call, account: &BareJid) -> Result<u64> {
-    let (mut messages, mut count, mut previous) = (RoomMessages::new(&call.store, account), 0, None::<BareJid>);
-    loop {
-        let next = messages.next().await?;
-        // A room is told after its last part, so that it cannot load a message again.
-        if let Some(room) = previous.take_if(|room| next.as_ref().is_none_or(|(other, _)| other != room))
-            && call.host_of(room.domain()).is_some()
-        {
-            optional(call.ask(&room, true, erase_request(account)).await)?;
-        }
-        let Some((room, part)) = next else { return Ok(count) };
-        count += call.store.delete_messages(&room, &Vec::from_iter(part.iter().map(|message| message.id))).await?;
-        previous = Some(room);
+    if *refused > 0 {
+        text += &format!(" Modules have refused {refused} deletions: see the log, and run the command again.");
     }
-}
-
-/// The erasure's own audit entry stays, as its proof.
-async fn erase_records(call: &Call, account: &BareJid) -> Result<()> {
-    let (bare, full) = (format!("\"{account}\""), format!("\"{account}/"));
-    let sql = "DELETE FROM webhook_deliveries WHERE replace(replace(body, $1, ''), $2, '') <> body";
-    call.store.query(sql, &[bare.as_str().into(), full.as_str().into()]).await?;
-    let last = call
-        .store
-        .query("SELECT COALESCE(MAX(id), 0) AS id FROM audit_log", &[])
-        .await?
-        .first()
-        .map_or(Ok(0), |row| row.number("id"))?;
-    // The rest of an input may be the user's name or email address.
-    let inputs = "UPDATE audit_log SET input = '{\"erased\":true}', outcome = replace(outcome, $5, '(erased)') \
-                  WHERE id BETWEEN $1 AND $2 AND command <> 'user.erase' AND replace(replace(input, $3, ''), $4, '') <> input";
-    let actors = "UPDATE audit_log SET actor = '(erased)' WHERE id BETWEEN $1 AND $2 AND actor = $3";
-    for first in (0..=last).step_by(AUDIT_STEP as usize) {
-        let (first, end) = (first.into(), (first + AUDIT_STEP - 1).into());
-        call.store
-            .query(inputs, &[first, end, bare.as_str().into(), full.as_str().into(), account.as_str().into()])
-            .await?;
-        call.store.query(actors, &[first, end, account.as_str().into()]).await?;
+    if *audit_entries_left > 0 {
+        text += &format!(
+            " {audit_entries_left} audit entries outside your domain keep the name until an administrator of all domains runs the command."
+        );
     }
-    Ok(())
+    if !report.is_purged {
+        text += " SQLite's write-ahead log is in use and still has the data: run the command again.";
+    }
+    text
 }

@@ -84,6 +84,11 @@ impl Field {
         self.format == "byte"
     }
 
+    /// The `format` of its items if it is a list, or else its own.
+    pub(crate) fn item_format(&self) -> &str {
+        self.schema["items"]["format"].as_str().unwrap_or(&self.format)
+    }
+
     /// Its name for people.
     pub fn label(&self) -> String {
         let text = self.name.replace('_', " ");

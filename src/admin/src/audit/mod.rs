@@ -1,12 +1,29 @@
 //! Writes the audit log. An entry is written before its command runs, and completed with the outcome.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `subjects` | which accounts an entry names, and where |
+//! | `pseudonyms` | replaces an erased account in those places |
+//! | `retention` | deletes old entries |
 
-use serde_json::Value;
+pub(crate) mod pseudonyms;
+pub(crate) mod retention;
+mod subjects;
+
+use serde_json::{Value, json};
+use vesta_storage::audit::Entry;
 
 use crate::Admin;
 use crate::access::Caller;
 use crate::error::Result;
 use crate::registry::{Command, Input, text_of};
 use crate::types::now;
+
+/// An entry whose command is running.
+pub(crate) struct Started {
+    id: u64,
+    subjects: String,
+}
 
 /// The input as JSON, without passwords. JSON escapes line breaks, so no input can forge an entry (T46).
 pub(crate) fn redacted(command: &Command, input: &Input) -> String {
@@ -22,19 +39,28 @@ pub(crate) fn redacted(command: &Command, input: &Input) -> String {
     Value::Object(entries.collect()).to_string()
 }
 
-pub(crate) async fn begin(admin: &Admin, caller: &Caller, command: &str, domain: &str, input: &str) -> Result<u64> {
-    let sql = "INSERT INTO audit_log (at, actor, via, command, domain, input, outcome) \
-               VALUES ($1, $2, $3, $4, $5, $6, 'started') RETURNING id";
-    let params =
-        [now().into(), caller.name.as_str().into(), caller.via.into(), command.into(), domain.into(), input.into()];
-    Ok(admin.store.query(sql, &params).await?.first().map_or(Ok(0), |row| row.number("id"))?)
+pub(crate) async fn begin(admin: &Admin, caller: &Caller, command: &str, domain: &str, input: &str) -> Result<Started> {
+    let mut entry = Entry {
+        actor: caller.name.clone(),
+        command: command.into(),
+        domain: domain.into(),
+        input: input.into(),
+        outcome: "started".into(),
+        subjects: None,
+    };
+    let subjects = json!(subjects::find(&entry, &admin.config.default_domain)).to_string();
+    entry.subjects = Some(subjects.clone());
+    Ok(Started { id: admin.store.append_audit_entry(now(), caller.via, &entry).await?, subjects })
 }
 
-pub(crate) async fn finish(admin: &Admin, entry: u64, error: Option<String>) {
-    let outcome = error.map_or_else(|| "done".into(), |error| format!("failed: {}", error.escape_debug()));
-    let sql = "UPDATE audit_log SET outcome = $2 WHERE id = $1";
-    if let Err(error) = admin.store.query(sql, &[entry.into(), outcome.as_str().into()]).await {
-        tracing::warn!(entry, %error, "cannot record a command's outcome; its audit entry stays \"started\"");
+pub(crate) async fn finish(admin: &Admin, Started { id, subjects }: Started, error: Option<String>) {
+    // An error may name an account that was erased while the command ran.
+    let (outcome, if_erased) = match error {
+        Some(error) => (format!("failed: {}", error.escape_debug()), "failed: (erased)"),
+        None => ("done".into(), "done"),
+    };
+    if let Err(error) = admin.store.set_audit_outcome(id, &subjects, &outcome, if_erased).await {
+        tracing::warn!(entry = id, %error, "cannot record a command's outcome; its audit entry stays \"started\"");
     }
 }
 

@@ -1,0 +1,173 @@
+//! Replaces an erased account in the audit entries that have it as a subject. Each entry still says who did what to whom.
+//!
+//! A pseudonym is random. One that was derived from the name, even with a secret key, could be found by erasing guessed names.
+
+use serde_json::{Value, json};
+use vesta_storage::audit::Entry;
+use vesta_xmpp::BareJid;
+
+use super::subjects::{self, Subject, texts};
+use crate::Admin;
+use crate::error::{ErrorKind, Result};
+use crate::mentions::{self, PSEUDONYM_PREFIX};
+use crate::registry::Input;
+use crate::types::now;
+
+/// Replaces personal data other than the address.
+const ERASED: &str = "(erased)";
+/// How often a step is read again because another command has changed one of its entries.
+const ATTEMPTS: usize = 10;
+
+/// The fields that describe the account in another field: the command, that other field, and the fields.
+const PERSONAL: [(&str, &str, &[&str]); 6] = [
+    ("user.add", "account", &["name", "email"]),
+    ("user.set-profile", "account", &["name", "nickname", "email", "phone", "organisation", "title"]),
+    ("user.set-vcard", "account", &["vcard"]),
+    ("user.set-properties", "account", &["properties"]),
+    ("user.set-contact", "account", &["name", "groups"]),
+    ("user.set-contact", "contact", &["name"]),
+];
+
+/// Pseudonymizes an account in the entries of one domain, or of all. Returns how many entries of other domains still name it.
+pub(crate) async fn apply(admin: &Admin, account: &BareJid, only_domain: Option<&str>) -> Result<u64> {
+    let mut random = [0; 8];
+    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.because("no randomness is available"))?;
+    let fresh = format!("{PSEUDONYM_PREFIX}{:016x}@{}", u64::from_be_bytes(random), account.domain());
+    let pseudonym = admin.store.begin_erasure(account, &fresh, now()).await?;
+    let erasure = Erasure { account, pseudonym: &pseudonym, default_domain: &admin.config.default_domain };
+    let (mut next, mut left) = (Some(0), 0);
+    while let Some(after) = next {
+        let skipped;
+        (skipped, next) = step(admin, &erasure, only_domain, after).await?;
+        left += skipped;
+    }
+    if left == 0 {
+        admin.store.finish_erasure(account).await?;
+    }
+    Ok(left)
+}
+
+/// Returns how many entries of other domains it has skipped, and where the next step begins.
+async fn step(admin: &Admin, erasure: &Erasure<'_>, only: Option<&str>, after: u64) -> Result<(u64, Option<u64>)> {
+    for _ in 0..ATTEMPTS {
+        let (entries, next) = admin.store.audit_entries_about(erasure.account, after).await?;
+        let (mut skipped, mut is_complete) = (0, true);
+        for (id, old) in entries {
+            let Some(new) = erasure.rewrite(&old) else { continue };
+            match only.is_none_or(|domain| domain == old.domain) {
+                true => is_complete &= admin.store.replace_audit_entry(id, &old, &new).await?,
+                false => skipped += 1,
+            }
+        }
+        if is_complete {
+            return Ok((skipped, next));
+        }
+    }
+    Err(ErrorKind::Conflict.because("other commands keep changing the account's audit entries; run the command again"))
+}
+
+struct Erasure<'a> {
+    account: &'a BareJid,
+    pseudonym: &'a str,
+    default_domain: &'a str,
+}
+
+impl Erasure<'_> {
+    /// The entry with the pseudonym. `None` if the account is not one of its subjects.
+    fn rewrite(&self, old: &Entry) -> Option<Entry> {
+        let recorded = old.subjects.as_deref().and_then(|subjects| serde_json::from_str(subjects).ok());
+        let mut subjects: Vec<Subject> = recorded.unwrap_or_else(|| subjects::find(old, self.default_domain));
+        let own = Vec::from_iter((0..subjects.len()).filter(|at| subjects[*at].account == self.account.as_str()));
+        if own.is_empty() {
+            return None;
+        }
+        let (mut entry, mut input) = (old.clone(), serde_json::from_str::<Input>(&old.input).unwrap_or_default());
+        for at in own {
+            let field = subjects[at].field.clone();
+            if let Some(spelling) = self.replace_subject(&mut entry.actor, &mut input, &mut subjects, at) {
+                replace_quoted(&mut entry.outcome, &spelling, self.pseudonym);
+            }
+            match field {
+                Some(field) => erase_personal_fields(&mut entry, &mut input, &subjects, &field),
+                None => self.erase_token_names(&mut entry, &mut input, &mut subjects[at]),
+            }
+        }
+        // The address would reveal the pseudonym if it stayed elsewhere in the same entry.
+        for (field, value) in &mut input {
+            for text in free_texts(field, value, &subjects) {
+                mentions::replace(text, self.account, self.pseudonym);
+            }
+        }
+        mentions::replace(&mut entry.outcome, self.account, self.pseudonym);
+        let escaped = self.account.as_str().escape_debug().to_string();
+        if escaped != self.account.as_str() {
+            entry.outcome = entry.outcome.replace(&escaped, self.pseudonym);
+        }
+        if !input.is_empty() {
+            entry.input = Value::Object(input).to_string();
+        }
+        Some(Entry { subjects: Some(json!(subjects).to_string()), ..entry })
+    }
+
+    /// Replaces the subject `at` and returns its spelling. Its text may be gone, if release 0.1.1 has erased the entry's input.
+    fn replace_subject(
+        &self,
+        actor: &mut String,
+        input: &mut Input,
+        subjects: &mut [Subject],
+        at: usize,
+    ) -> Option<String> {
+        subjects[at].account = self.pseudonym.into();
+        let Subject { field, item, bytes, .. } = subjects[at].clone();
+        let text = match &field {
+            Some(field) => texts(input.get_mut(field)?).into_iter().nth(item)?,
+            None => Some(actor).filter(|actor| *actor != ERASED)?,
+        };
+        let spelling = text.get(bytes.clone())?.to_owned();
+        let new = if spelling.contains('/') { format!("{}/{ERASED}", self.pseudonym) } else { self.pseudonym.into() };
+        text.replace_range(bytes.clone(), &new);
+        let moved = |offset: usize| if offset >= bytes.end { offset - bytes.len() + new.len() } else { offset };
+        for other in subjects.iter_mut().filter(|other| other.field == field && other.item == item) {
+            other.bytes = moved(other.bytes.start)..moved(other.bytes.end);
+        }
+        Some(spelling)
+    }
+
+    /// The name of one of the account's tokens stays unless it contains the user name.
+    fn erase_token_names(&self, entry: &mut Entry, input: &mut Input, actor: &mut Subject) {
+        let has_user_name = |name: &str| self.account.local().is_some_and(|user| name.to_lowercase().contains(user));
+        let token = entry.actor.get(..actor.bytes.start).and_then(|it| it.strip_prefix("token ")?.strip_suffix(" of "));
+        if token.is_some_and(has_user_name) {
+            entry.actor = format!("token {ERASED:?} of {}", self.pseudonym);
+            actor.bytes = entry.actor.len() - self.pseudonym.len()..entry.actor.len();
+        }
+        if entry.command == "token.create" && input.get("name").and_then(Value::as_str).is_some_and(has_user_name) {
+            input.insert("name".into(), ERASED.into());
+        }
+    }
+}
+
+/// Erases the values that describe the subject in the field `of`. The fields stay, and so do the keys of properties.
+fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subject], of: &str) {
+    let rows = PERSONAL.iter().filter(|(command, subject, _)| *command == entry.command && *subject == of);
+    for field in rows.flat_map(|(.., fields)| *fields) {
+        for text in input.get_mut(*field).map(|value| free_texts(field, value, subjects)).unwrap_or_default() {
+            replace_quoted(&mut entry.outcome, text, ERASED);
+            let key = text.find('=').filter(|_| *field == "properties").map_or(0, |at| at + 1);
+            text.replace_range(key.., ERASED);
+        }
+    }
+}
+
+/// The strings of a field that name no subject.
+fn free_texts<'v>(field: &str, value: &'v mut Value, subjects: &[Subject]) -> Vec<&'v mut String> {
+    let in_field = subjects.iter().filter(|subject| subject.field.as_deref() == Some(field));
+    let taken = std::collections::BTreeSet::from_iter(in_field.map(|subject| subject.item));
+    texts(value).into_iter().enumerate().filter(|(item, _)| !taken.contains(item)).map(|(_, text)| text).collect()
+}
+
+/// Replaces a value that an error message quotes. An outcome is escaped once more.
+fn replace_quoted(outcome: &mut String, value: &str, replacement: &str) {
+    let quoted = |text: &str| format!("{text:?}").escape_debug().to_string();
+    *outcome = outcome.replace(&quoted(value), &quoted(replacement));
+}

@@ -1,0 +1,26 @@
+//! Deletes the audit entries that are older than `administration.audit_retention`.
+
+use std::time::Duration;
+
+use crate::Admin;
+use crate::error::Result;
+use crate::types::now;
+
+/// Entries per statement.
+const STEP: u64 = 1_000;
+/// Statements per call. The next call continues.
+const STEPS_MAX: usize = 200;
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// It is idempotent, and one index lookup if nothing is due, so every router may call it.
+pub(crate) async fn apply(admin: &Admin) -> Result<()> {
+    let Some(retention) = admin.config.audit_retention else { return Ok(()) };
+    let before = now().saturating_sub(retention.as_millis().try_into().unwrap_or(u64::MAX));
+    for _ in 0..STEPS_MAX {
+        if admin.store.expire_audit_entries(before, STEP).await? < STEP {
+            break;
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    Ok(())
+}

@@ -1,0 +1,148 @@
+//! The subjects of an audit entry: the actor's account, and the addresses in the input fields that hold addresses. Free text, such as
+//! a reason, has none.
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use vesta_storage::audit::Entry;
+use vesta_xmpp::BareJid;
+
+use crate::registry::{self, Input};
+
+/// One place where an entry names an account.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Subject {
+    /// The prepared bare JID, or its pseudonym.
+    pub(super) account: String,
+    /// The input field, or `None` for the actor.
+    pub(super) field: Option<String>,
+    /// The position in the field, if that is a list.
+    pub(super) item: usize,
+    /// The bytes of that text that spell the address, with its resource.
+    pub(super) bytes: Range<usize>,
+}
+
+/// How a text holds addresses.
+#[derive(Clone, Copy)]
+enum Syntax {
+    /// One address.
+    Address,
+    /// One address, or a user name at the command's domain.
+    User,
+    /// Values separated by commas or line breaks.
+    List,
+    /// One address after this character, as in `NAME=VALUE`.
+    After(char),
+    /// XML without text, whose attributes are listed in [`in_request`].
+    Request,
+}
+
+/// The fields that hold addresses without the type to say so, and those of the entries that no command of the registry writes.
+fn untyped(command: &str, field: &str) -> Option<Syntax> {
+    Some(match (command.split('.').next()?, field) {
+        (_, "account") | ("group", "accounts") | ("ldap", "user") => Syntax::User,
+        ("rule" | "plugin", "senders" | "recipients" | "notify") | ("service", "to") => Syntax::Address,
+        ("setting" | "room" | "pubsub", "value") => Syntax::List,
+        ("room" | "pubsub", "settings") | ("user" | "group", "properties") => Syntax::After('='),
+        ("archive", "cursor") => Syntax::After(' '),
+        ("service", "request") => Syntax::Request,
+        _ => return None,
+    })
+}
+
+fn syntax(command: &str, field: &str) -> Option<Syntax> {
+    let typed = registry::command(command).ok().and_then(|command| command.input(field));
+    match typed.map(|field| field.item_format()) {
+        Some("account") => Some(Syntax::User),
+        // A room's field accepts an account too, and a domain's field is recorded before it is refused.
+        Some("address" | "room" | "domain") => Some(Syntax::Address),
+        _ => untyped(command, field),
+    }
+}
+
+/// The strings of a field: itself, or its items.
+pub(super) fn texts(value: &mut Value) -> Vec<&mut String> {
+    match value {
+        Value::String(text) => vec![text],
+        Value::Array(items) => items.iter_mut().flat_map(texts).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Finds the subjects in the other columns, so it also works for the entries whose writer has recorded none.
+pub(super) fn find(entry: &Entry, default_domain: &str) -> Vec<Subject> {
+    let subject = |field, item, (account, bytes): Found| Subject { account: account.to_string(), field, item, bytes };
+    let mut subjects = Vec::from_iter(in_actor(&entry.actor).map(|found| subject(None, 0, found)));
+    let domain = if entry.domain.is_empty() { default_domain } else { &entry.domain };
+    // An input that is not an object has no fields.
+    let input: Input = serde_json::from_str(&entry.input).unwrap_or_default();
+    let domain = input.get("domain").and_then(Value::as_str).map_or(domain, str::trim).to_owned();
+    for (field, mut value) in input {
+        let Some(syntax) = syntax(&entry.command, &field) else { continue };
+        for (item, text) in texts(&mut value).into_iter().enumerate() {
+            subjects
+                .extend(in_text(text, syntax, &domain).into_iter().map(|it| subject(Some(field.clone()), item, it)));
+        }
+    }
+    subjects
+}
+
+/// An account, and the bytes that spell it.
+type Found = (BareJid, Range<usize>);
+
+/// An actor is an account, `token "NAME" of ACCOUNT`, or something without an account. A token's name can be any text.
+fn in_actor(actor: &str) -> Option<Found> {
+    let start = match actor.starts_with("token \"") {
+        true => actor.rfind('"').filter(|quote| actor[*quote..].starts_with("\" of "))? + "\" of ".len(),
+        false => 0,
+    };
+    address(actor, start..actor.len(), None)
+}
+
+fn in_text(text: &str, syntax: Syntax, domain: &str) -> Vec<Found> {
+    match syntax {
+        Syntax::Address => Vec::from_iter(address(text, 0..text.len(), None)),
+        Syntax::User => Vec::from_iter(address(text, 0..text.len(), Some(domain))),
+        Syntax::After(separator) => Vec::from_iter(
+            text.find(separator).and_then(|at| address(text, at + separator.len_utf8()..text.len(), None)),
+        ),
+        Syntax::Request => in_request(text, domain),
+        Syntax::List => {
+            let mut start = 0;
+            let ranges = text.split([',', '\n']).map(|value| {
+                let range = start..start + value.len();
+                start = range.end + 1;
+                range
+            });
+            ranges.filter_map(|range| address(text, range, None)).collect()
+        }
+    }
+}
+
+fn in_request(xml: &str, domain: &str) -> Vec<Found> {
+    let (mut found, mut position) = (Vec::new(), 0);
+    while let Some(open) = xml[position..].find(['\'', '"']).map(|offset| position + offset)
+        && let Some(close) = xml[open + 1..].find(&xml[open..=open]).map(|offset| open + 1 + offset)
+    {
+        match xml[position..open].rsplit(' ').next() {
+            Some("jid=" | "creator=" | "by=" | "from=" | "to=") => found.extend(address(xml, open + 1..close, None)),
+            Some("username=") => found.extend(address(xml, open + 1..close, Some(domain))),
+            _ => {}
+        }
+        position = close + 1;
+    }
+    found
+}
+
+/// The account that a part of `text` spells. With a domain, a user name is enough.
+fn address(text: &str, part: Range<usize>, domain: Option<&str>) -> Option<Found> {
+    let spelling = text[part.clone()].trim();
+    let start = part.end - text[part].trim_start().len();
+    let bare = spelling.split('/').next()?;
+    let account = match domain {
+        Some(domain) if !bare.contains('@') => BareJid::parse(&format!("{bare}@{domain}")),
+        _ => BareJid::parse(bare),
+    };
+    Some((account.ok().filter(|account| account.local().is_some())?, start..start + spelling.len()))
+}

@@ -1,0 +1,74 @@
+//! Removes an erased account from the administration layer's tables, except the audit log.
+
+use serde_json::Value;
+use vesta_storage::traces::{Delivery, Documents};
+use vesta_xmpp::{BareJid, Jid};
+
+use crate::access::tokens::digest;
+use crate::error::{ErrorKind, Result};
+use crate::types::{DAY_MS, now};
+use crate::{Admin, mentions, statistics};
+
+pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<()> {
+    erase_deliveries(admin, account).await?;
+    for table in [Documents::Properties, Documents::DirectoryStates] {
+        erase_from_documents(admin, table, account).await?;
+    }
+    // A client's name comes from its resource, which the user may have chosen.
+    statistics::roll_up(admin, account.domain()).await?;
+    admin.store.delete_unused_client_names(account.domain(), now() / DAY_MS).await?;
+    // The counters of failed logins are named by a hash that a guessed name would match.
+    Ok(admin.store.delete_counters_ending_with(&digest(account.as_str())).await?)
+}
+
+async fn erase_deliveries(admin: &Admin, account: &BareJid) -> Result<()> {
+    let mut after = Delivery::default();
+    loop {
+        let mut deliveries = admin.store.deliveries_after(&after).await?;
+        for delivery in deliveries.iter().filter(|delivery| is_about(&delivery.body, account)) {
+            admin.store.delete_delivery(delivery).await?;
+        }
+        let Some(last) = deliveries.pop() else { return Ok(()) };
+        after = last;
+    }
+}
+
+/// Whether the account is a party to an event. The text of somebody else's message does not count.
+fn is_about(body: &str, account: &BareJid) -> bool {
+    let Ok(event) = serde_json::from_str::<Value>(body) else { return false };
+    let fields = event["data"].as_object().into_iter().flatten().filter(|(name, _)| *name != "body");
+    fields.filter_map(|(_, value)| Jid::parse(value.as_str()?).ok()).any(|jid| jid.bare_str() == account.as_str())
+}
+
+async fn erase_from_documents(admin: &Admin, table: Documents, account: &BareJid) -> Result<()> {
+    let mut after = String::new();
+    loop {
+        let mut documents = admin.store.documents_after(table, &after).await?;
+        for (key, old) in &documents {
+            if let Ok(mut document) = serde_json::from_str(old)
+                && remove_mentions(&mut document, account)
+                && !admin.store.replace_document(table, key, old, &document.to_string()).await?
+            {
+                let text = format!("the data of {key} has changed during the erasure; run the command again");
+                return Err(ErrorKind::Conflict.because(text));
+            }
+        }
+        let Some((last, _)) = documents.pop() else { return Ok(()) };
+        after = last;
+    }
+}
+
+/// Removes the texts that name the account from all lists. Returns whether there were any.
+fn remove_mentions(value: &mut Value, account: &BareJid) -> bool {
+    match value {
+        Value::Array(items) => {
+            let count = items.len();
+            items.retain(|item| !item.as_str().is_some_and(|text| mentions::contains(text, account)));
+            items.len() < count
+        }
+        Value::Object(fields) => {
+            fields.values_mut().map(|it| usize::from(remove_mentions(it, account))).sum::<usize>() > 0
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,65 @@
+//! Finds an account's address in free text, in every spelling that RFC 7622 maps to it.
+
+use std::ops::Range;
+
+use vesta_xmpp::BareJid;
+
+/// Begins a pseudonym. No account can have that name, because a localpart has no colon.
+pub(crate) const PSEUDONYM_PREFIX: &str = "erased:";
+/// RFC 7622 §3.3 allows 1023 bytes, and a full-width spelling takes three times as many.
+const LOCALPART_BYTES_MAX: usize = 3 * 1023;
+/// Punctuation that may precede an address, and is also valid within a localpart.
+const OPENING: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`'];
+
+/// Where `text` has the account's bare JID, in ascending order.
+pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
+    let mut found: Vec<Range<usize>> = Vec::new();
+    for (at, _) in text.match_indices('@') {
+        let is_in_domain = |it: char| it.is_alphanumeric() || matches!(it, '.' | '-' | '_');
+        let domain = text[at + 1..].split(|it| !is_in_domain(it)).next().unwrap_or_default().trim_end_matches('.');
+        if !BareJid::parse(domain).is_ok_and(|domain| domain.as_str() == account.domain()) {
+            continue;
+        }
+        let is_outside_localpart = |it: char| it.is_whitespace() || "\"&'/:<>@".contains(it);
+        let run = text[..at].rsplit(is_outside_localpart).next().unwrap_or_default();
+        let (first, end) = (at - run.len(), at + 1 + domain.len());
+        let starts = [first].into_iter().chain(run.match_indices(OPENING).map(|(offset, _)| first + offset + 1));
+        let earliest = found.last().map_or(0, |last| last.end).max(at.saturating_sub(LOCALPART_BYTES_MAX));
+        let start = starts
+            .filter(|start| *start >= earliest && !text[..*start].ends_with(PSEUDONYM_PREFIX))
+            .find(|start| BareJid::parse(&text[*start..end]).is_ok_and(|jid| jid == *account));
+        found.extend(start.map(|start| start..end));
+    }
+    found
+}
+
+/// Whether `text` has the account's bare JID.
+pub(crate) fn contains(text: &str, account: &BareJid) -> bool {
+    !find(text, account).is_empty()
+}
+
+/// Replaces the account's bare JID in `text`.
+pub(crate) fn replace(text: &mut String, account: &BareJid, replacement: &str) {
+    find(text, account).into_iter().rev().for_each(|range| text.replace_range(range, replacement));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whole_addresses_are_replaced() {
+        let account = BareJid::parse("ann@example.com").unwrap();
+        for (text, expected) in [
+            ("Ann@Example.COM.", "X."),
+            ("(ａnn@example.com),admin=ann@example.com/pc", "(X),admin=X/pc"),
+            ("joann@example.com jo.ann@example.com", "joann@example.com jo.ann@example.com"),
+            ("ann@example.com.au ann@example.community", "ann@example.com.au ann@example.community"),
+            ("erased:ann@example.com @ é@é", "erased:ann@example.com @ é@é"),
+        ] {
+            let mut text = text.to_owned();
+            replace(&mut text, &account, "X");
+            assert_eq!(text, expected);
+        }
+    }
+}
