@@ -113,7 +113,9 @@ fn describe(account: &BareJid, report: &Report) -> String {
         text += &format!(" A connection manager deletes {files_left} more files at its next sweep.");
     }
     if *refused > 0 {
-        text += &format!(" Modules have refused {refused} deletions: see the log, and run the command again.");
+        text += &format!(
+            " {refused} deletions were refused: enable the modules or finish the upgrade, and run the command again."
+        );
     }
     if *audit_entries_left > 0 {
         text += &format!(

@@ -19,7 +19,7 @@ use vesta_modules::stored;
 use vesta_wire::administration::AccountAction;
 use vesta_xmpp::BareJid;
 
-use crate::error::Result;
+use crate::error::{Result, optional};
 use crate::{Admin, audit};
 
 /// Messages of removed accounts that one statement deletes.
@@ -56,12 +56,14 @@ pub(crate) async fn erase(admin: &Admin, account: &BareJid, options: Options<'_>
     if report.existed {
         admin.act(account, AccountAction::Remove).await?;
     }
+    // An older router does not know the request, and completes the removal later.
+    report.refused += u64::from(optional(admin.finish_removal(account).await)?.is_none());
     // Without a time, this takes only the logs of removed accounts.
     while admin.store.log_prune("", LogId(0), PRUNE_STEP).await? > 0 {}
     report.files = files::erase(admin, account).await;
     report.files_left = uploads.saturating_sub(report.files);
     report.roster_entries = modules::erase_from_rosters(admin, account).await?;
-    report.refused = modules::erase_values(admin, account).await?;
+    report.refused += modules::erase_values(admin, account).await?;
     if !options.keep_conversations {
         report.refused += modules::erase_items(admin, account).await?;
         report.messages = messages::erase(admin, account).await?;
