@@ -154,7 +154,6 @@ def plant_nodes(user, ann):
 
 
 def plant_administration(vesta):
-    vesta.ctl("role", "grant", ACCOUNT, "administrator")
     Api.of_account(vesta, ACCOUNT, f"{NAME}'s script").ok("PUT /users/bob@localhost/lock")
     assert not vesta.logs_in_to_console(ACCOUNT, "wrong")
     state = json.dumps({"rooms": {ROOM: [ACCOUNT, "ann@localhost"]}, "report": {"problems": [f"{ACCOUNT}: failed"]}})
@@ -169,6 +168,7 @@ def test_no_trace_of_an_erased_account_stays(server):
     server.ctl("webhook", "add", "crm", f"http://127.0.0.1:{free_port()}/", "--include-body")
     server.ctl("invite", "create", ACCOUNT)
     add_users(server, NAME, "ann", "bob", "absent")
+    server.ctl("role", "grant", ACCOUNT, "administrator")
     user = Client(server.port, f"{ACCOUNT}/{WORD}.1", PASSWORD)
     ann, bob = (server.log_in(name, PASSWORD) for name in ("ann", "bob"))
     for client in (user, ann, bob):
