@@ -5,13 +5,19 @@
 //! | [`quantity`] | durations and sizes in the configuration |
 //! | [`secret`] | secrets in the configuration, and files that hold them |
 //! | [`address`] | address ranges, and which addresses are public |
+//! | [`client_address`], [`proxy_protocol`] | what every listener counts as one address, also behind a proxy |
+//! | [`rate`], [`per_address`] | token buckets, and the limits on one address's connections |
 //! | [`text`] | text from other systems |
 //! | [`tls`] | trust for outbound TLS |
 //! | [`http`] | the HTTP client for outbound requests |
 
 pub mod address;
+pub mod client_address;
 pub mod http;
+pub mod per_address;
+pub mod proxy_protocol;
 pub mod quantity;
+pub mod rate;
 pub mod secret;
 pub mod text;
 pub mod tls;

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipnet::IpNet;
+
+pub use vesta_common::rate::Rate;
 pub use vesta_xmpp::negotiation::receiving::HostOffer;
 
 /// Everything a connection manager needs to know.
@@ -212,15 +214,6 @@ impl Default for LimitsConfig {
             close_timeout: Duration::from_secs(5),
         }
     }
-}
-
-/// A token bucket: so many per second in the long run, so many at once.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Rate {
-    /// Tokens that come back in a second.
-    pub per_second: f64,
-    /// The most that the bucket holds.
-    pub burst: f64,
 }
 
 /// When a silent peer is looked after. All times are counted from the last byte that came from it.

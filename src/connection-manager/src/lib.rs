@@ -8,7 +8,7 @@
 //! |---|---|
 //! | [`config`] | what it is told at its start |
 //! | [`metrics`] | what it counts |
-//! | `listener`, `proxy_protocol`, `tls`, `connection` | from the accepted socket to the bound session, and on to its end |
+//! | `listener`, `tls`, `connection` | from the accepted socket to the bound session, and on to its end |
 //! | [`web`] | the HTTP listener: WebSocket, BOSH, discovery, files, the chat page |
 //! | `bytestreams` | the SOCKS5 proxy for file transfers |
 //! | `acme`, `shared_state` | certificates from an ACME server; values and leases that all managers share |
@@ -27,7 +27,6 @@ mod listener;
 mod manager;
 pub mod metrics;
 pub mod peers;
-mod proxy_protocol;
 mod random;
 pub mod reputation;
 mod shared_state;

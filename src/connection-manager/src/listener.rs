@@ -9,11 +9,12 @@ use socket2::{Domain, Socket, Type};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
+use vesta_common::proxy_protocol;
 
 use crate::connection::{Encryption, Transport};
 use crate::metrics::{LimitLabel, TransportLabel};
+use crate::peers;
 use crate::web::{self, Web};
-use crate::{peers, proxy_protocol};
 
 /// The pause after an error that more attempts would only repeat: no descriptors, no memory.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);

@@ -8,7 +8,7 @@ use serde_json::Value;
 const EDGES: &[(&str, &str)] = &[
     (
         "vesta-admin",
-        "vesta-engine vesta-identity vesta-migration vesta-modules vesta-plugins vesta-router vesta-storage vesta-wire vesta-xmpp",
+        "vesta-common vesta-engine vesta-identity vesta-migration vesta-modules vesta-plugins vesta-router vesta-storage vesta-wire vesta-xmpp",
     ),
     ("vesta-bridges", "vesta-client vesta-common vesta-xmpp"),
     ("vesta-client", "vesta-xmpp"),

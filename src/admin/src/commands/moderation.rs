@@ -1,7 +1,7 @@
 //! Invitations, reports of abuse, and banned addresses.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -165,10 +165,7 @@ impl Network {
     async fn ban_until(&self, call: &Call, until: u64) -> Result<IpAddr> {
         let address: IpAddr =
             self.network.trim().parse().map_err(|_| invalid(format!("{:?} is not an IP address", self.network)))?;
-        let network = match address.to_canonical() {
-            IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
-            address => address,
-        };
+        let network = vesta_common::client_address::network_of(address);
         call.put_entry(&network.to_string(), BAN, Some(&until.to_string())).await?;
         Ok(network)
     }

@@ -10,6 +10,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::{Instant, Sleep};
+use vesta_common::rate::Bucket;
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{EndReason, Inbound};
 use vesta_xmpp::client_state::ClientState;
@@ -19,7 +20,6 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, Jid, StanzaType, StreamError, ns};
 
 use super::Shared;
-use super::limits::Bucket;
 use super::transport::{Transport, framing_error};
 use crate::metrics::LimitLabel;
 use crate::uplink::session::{Ending, Session};

@@ -1,6 +1,5 @@
-//! What bounds peers: who is let in, how fast a session is read (threats T8, T10).
+//! Admission: which connections are let in, and how their failed logins count (threats T10, T11).
 
-use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,66 +7,16 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use vesta_common::client_address::is_in;
+use vesta_common::per_address::{PerAddress, Refusal};
 use vesta_xmpp::BareJid;
 
 use super::registrations::Registrations;
-use crate::config::{LimitsConfig, Rate};
+use crate::config::LimitsConfig;
 use crate::metrics::{ByTransport, LimitLabel, Metrics, TransportLabel};
 use crate::reputation::{Failures, Watch, network_of};
 
-/// A token bucket that may be overdrawn: what was read has been read, the next read waits.
-#[derive(Debug)]
-pub(crate) struct Bucket {
-    level: f64,
-    at: Instant,
-}
-
-impl Bucket {
-    /// A full bucket.
-    pub(crate) fn new(rate: Rate, now: Instant) -> Self {
-        Self { level: rate.burst, at: now }
-    }
-
-    /// Takes `amount`, and says how long it is until the bucket is out of debt.
-    pub(crate) fn take(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
-        let wait = self.wait_for(rate, amount, now);
-        self.level -= amount;
-        wait
-    }
-
-    /// What [`Bucket::take`] would say.
-    pub(crate) fn wait_for(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
-        self.refill(rate, now);
-        let debt = amount - self.level;
-        if debt <= 0.0 { Duration::ZERO } else { Duration::from_secs_f64(debt / rate.per_second.max(1e-3)) }
-    }
-
-    /// Takes one if there is one.
-    pub(super) fn try_take(&mut self, rate: Rate, now: Instant) -> bool {
-        self.refill(rate, now);
-        let there = self.level >= 1.0;
-        if there {
-            self.level -= 1.0;
-        }
-        there
-    }
-
-    pub(super) fn is_full(&mut self, rate: Rate, now: Instant) -> bool {
-        self.refill(rate, now);
-        self.level >= rate.burst
-    }
-
-    fn refill(&mut self, rate: Rate, now: Instant) {
-        let elapsed = now.saturating_duration_since(self.at).as_secs_f64();
-        self.level = (self.level + elapsed * rate.per_second).min(rate.burst);
-        self.at = now;
-    }
-}
-
 /// Lets connections in and remembers, per address, how many there are; the other connection managers' are known from [`Watch`].
-///
-/// An address is remembered while it has connections or has used up some of its rate; so the table is bounded by the
-/// connections and by what the listeners can accept while a bucket refills.
 #[derive(Debug)]
 pub(crate) struct Admission {
     limits: LimitsConfig,
@@ -80,18 +29,9 @@ pub(crate) struct Admission {
 #[derive(Debug)]
 struct Table {
     connections: usize,
-    addresses: HashMap<IpAddr, Address>,
-    tidy_at: usize,
+    addresses: PerAddress,
 }
 
-#[derive(Debug)]
-struct Address {
-    connections: u32,
-    bucket: Bucket,
-}
-
-/// The table's size at which it is first tidied.
-const TIDY_AT: usize = 1024;
 /// An address with this part of the connections that it may have is told to the other connection managers.
 const BUSY_PART: u32 = 32;
 /// So many of them are told, the busiest.
@@ -99,7 +39,7 @@ const BUSY_MAX: usize = 1024;
 
 impl Admission {
     pub(crate) fn new(limits: LimitsConfig, metrics: Metrics, watch: Watch) -> Arc<Self> {
-        let table = Table { connections: 0, addresses: HashMap::new(), tidy_at: TIDY_AT };
+        let table = Table { connections: 0, addresses: PerAddress::new(limits.connection_rate) };
         let registrations = Mutex::new(Registrations::new(limits.registrations_per_hour));
         Arc::new(Self { limits, metrics, table: Mutex::new(table), registrations, watch })
     }
@@ -113,7 +53,7 @@ impl Admission {
     fn busy(&self) -> Vec<(IpAddr, u32)> {
         let least = (self.limits.connections_per_address / BUSY_PART).max(1);
         let table = self.table.lock();
-        let addresses = table.addresses.iter().map(|(network, address)| (*network, address.connections));
+        let addresses = table.addresses.connections();
         let mut busy: Vec<_> = addresses.filter(|(_, connections)| *connections >= least).collect();
         drop(table);
         busy.sort_by_key(|(_, connections)| std::cmp::Reverse(*connections));
@@ -124,7 +64,7 @@ impl Admission {
     /// Lets a connection in, or `None` where a limit stands against it: it is to be closed without a word.
     pub(crate) fn admit(self: &Arc<Self>, ip: IpAddr, transport: TransportLabel, now: Instant) -> Option<Admitted> {
         let (ip, network) = (ip.to_canonical(), network_of(ip));
-        let is_exempt = self.limits.exempt.iter().any(|range| range.contains(&ip));
+        let is_exempt = is_in(&self.limits.exempt, ip);
         let admitted = if is_exempt {
             self.table.lock().take_slot(&self.limits)
         } else if self.watch.is_banned(network, now) {
@@ -144,13 +84,12 @@ impl Admission {
 
     /// Checks an HTTP request against the bans. One that costs a database read also counts against the address's connection rate.
     pub(crate) fn check_request(&self, ip: IpAddr, is_costly: bool, now: Instant) -> Result<(), LimitLabel> {
-        let (ip, network) = (ip.to_canonical(), network_of(ip));
-        let rate = self.limits.connection_rate;
-        let limit = if self.limits.exempt.iter().any(|range| range.contains(&ip)) {
+        let network = network_of(ip);
+        let limit = if is_in(&self.limits.exempt, ip) {
             return Ok(());
         } else if self.watch.is_banned(network, now) {
             LimitLabel::Banned
-        } else if is_costly && !self.table.lock().address(&self.limits, network, now).bucket.try_take(rate, now) {
+        } else if is_costly && !self.table.lock().addresses.try_take(network, now) {
             LimitLabel::RequestRate
         } else {
             return Ok(());
@@ -195,30 +134,13 @@ impl Table {
         if self.connections >= limits.connections_max {
             return Err(LimitLabel::Connections);
         }
-        let address = self.address(limits, network, now);
-        if address.connections.saturating_add(elsewhere) >= limits.connections_per_address {
-            return Err(LimitLabel::ConnectionsPerAddress);
-        }
-        if !address.bucket.try_take(limits.connection_rate, now) {
-            return Err(LimitLabel::ConnectionRate);
-        }
-        address.connections += 1;
+        let connections_max = limits.connections_per_address.saturating_sub(elsewhere);
+        self.addresses.admit(network, connections_max, Duration::ZERO, now).map_err(|refusal| match refusal {
+            Refusal::Connections => LimitLabel::ConnectionsPerAddress,
+            Refusal::Rate => LimitLabel::ConnectionRate,
+        })?;
         self.connections += 1;
         Ok(())
-    }
-
-    fn address(&mut self, limits: &LimitsConfig, network: IpAddr, now: Instant) -> &mut Address {
-        if self.addresses.len() >= self.tidy_at {
-            self.tidy(limits, now);
-        }
-        let fresh = || Address { connections: 0, bucket: Bucket::new(limits.connection_rate, now) };
-        self.addresses.entry(network).or_insert_with(fresh)
-    }
-
-    fn tidy(&mut self, limits: &LimitsConfig, now: Instant) {
-        self.addresses
-            .retain(|_, address| address.connections > 0 || !address.bucket.is_full(limits.connection_rate, now));
-        self.tidy_at = (self.addresses.len() * 2).max(TIDY_AT);
     }
 }
 
@@ -295,8 +217,8 @@ impl Drop for Admitted {
     fn drop(&mut self) {
         let mut table = self.admission.table.lock();
         table.connections -= 1;
-        if let Some(address) = table.addresses.get_mut(&self.network).filter(|_| !self.is_exempt) {
-            address.connections -= 1;
+        if !self.is_exempt {
+            table.addresses.release(self.network);
         }
         drop(table);
         self.admission.metrics.connections.get_or_create(&ByTransport { transport: self.transport }).dec();
@@ -306,6 +228,7 @@ impl Drop for Admitted {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::Rate;
 
     const BALCONY: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 7));
 
@@ -349,16 +272,6 @@ mod tests {
         assert!(admit(&admission, BALCONY, now + Duration::from_secs(1)).is_some());
     }
 
-    #[test]
-    fn a_bucket_in_debt_says_when_it_is_out_of_it() {
-        let rate = Rate { per_second: 10.0, burst: 5.0 };
-        let now = Instant::now();
-        let mut bucket = Bucket::new(rate, now);
-        assert_eq!(bucket.take(rate, 5.0, now), Duration::ZERO);
-        assert_eq!(bucket.take(rate, 20.0, now), Duration::from_secs(2));
-        assert_eq!(bucket.take(rate, 0.0, now + Duration::from_secs(2)), Duration::ZERO);
-    }
-
     /// The /64 of a subscriber is one guesser, the next one's is another.
     #[tokio::test]
     async fn t11_connections_of_one_network_guess_together() {
@@ -387,17 +300,6 @@ mod tests {
         assert!(admit(&admission, BALCONY, Instant::now()).is_none());
         assert!(admit(&admission, "192.0.2.8".parse().expect("an address"), Instant::now()).is_some());
         assert!(admit(&admission, BALCONY, Instant::now() + Duration::from_secs(60)).is_some());
-    }
-
-    #[test]
-    fn the_table_forgets_addresses_that_are_gone() {
-        let admission = admission(|limits| limits.connection_rate = Rate { per_second: 1.0, burst: 1.0 });
-        let mut now = Instant::now();
-        for n in 0..100_000u32 {
-            now += Duration::from_millis(1);
-            drop(admit(&admission, IpAddr::V4((0x0a00_0000 + n).into()), now));
-        }
-        assert!(admission.table.lock().addresses.len() <= 4 * TIDY_AT);
     }
 
     #[test]

@@ -135,7 +135,7 @@ impl Shared {
     }
 
     pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {
-        self.trusted_proxies.iter().any(|range| range.contains(&address.to_canonical()))
+        vesta_common::client_address::is_in(&self.trusted_proxies, address)
     }
 
     /// Whether an entity is of a virtual host, or of a service below one: only a server speaks in its name (T25).

@@ -7,8 +7,8 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 
 use tokio::time::Instant;
+use vesta_common::rate::Bucket;
 
-use super::limits::Bucket;
 use crate::config::Rate;
 
 /// The table's size at which full buckets are first removed.

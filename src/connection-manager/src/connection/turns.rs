@@ -16,8 +16,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
+use vesta_common::rate::Bucket;
 
-use super::limits::Bucket;
 use super::memory::Memory;
 use crate::config::LimitsConfig;
 use crate::metrics::{LimitLabel, Metrics};

@@ -8,6 +8,7 @@ use futures_util::StreamExt;
 use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
+use vesta_common::rate::Bucket;
 use vesta_wire::peers::{PeerCall, PeerReply, Poll};
 use vesta_xmpp::management::{self, Command};
 use vesta_xmpp::scan::Item;
@@ -21,7 +22,6 @@ use super::sender::Sender;
 use super::tls::Chain;
 use super::xml::{Broken, Xml};
 use super::{Env, NEGOTIATION_TIMEOUT, queue_of};
-use crate::connection::limits::Bucket;
 use crate::metrics::LimitLabel;
 
 /// XEP-0288.

@@ -15,13 +15,14 @@ mod watch;
 
 use std::collections::HashMap;
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use vesta_xmpp::BareJid;
 
 pub use own::OwnReputation;
+pub use vesta_common::client_address::network_of;
 pub(crate) use watch::Watch;
 
 /// So long after the first failed login it and those since are forgotten.
@@ -70,28 +71,4 @@ pub struct News {
     pub connections: HashMap<IpAddr, u32>,
     /// Which addresses are banned, and for how long yet.
     pub bans: HashMap<IpAddr, Duration>,
-}
-
-/// What counts as one address: an IPv4 address, or the IPv6 /64 that one subscriber is given.
-pub fn network_of(ip: IpAddr) -> IpAddr {
-    match ip.to_canonical() {
-        IpAddr::V6(v6) => {
-            let [a, b, c, d, ..] = v6.segments();
-            IpAddr::V6(Ipv6Addr::new(a, b, c, d, 0, 0, 0, 0))
-        }
-        v4 => v4,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn neighbours_in_an_ipv6_network_count_as_one_and_mapped_addresses_as_ipv4() {
-        let network = |text: &str| network_of(text.parse().expect("an address"));
-        assert_eq!(network("2001:db8:1:2::1"), network("2001:db8:1:2:ffff::9"));
-        assert_ne!(network("2001:db8:1:2::1"), network("2001:db8:1:3::1"));
-        assert_eq!(network("::ffff:192.0.2.7"), network("192.0.2.7"));
-    }
 }

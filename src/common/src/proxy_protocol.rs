@@ -23,7 +23,7 @@ const V2_REST_BYTES_MAX: usize = 4096;
 ///
 /// # Errors
 /// The header is malformed or too long, or the connection ends inside it.
-pub(crate) async fn client_address(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
+pub async fn client_address(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
     // Four bytes tell PROXY from POST, PUT and PROPFIND.
     let mut first = [0; 4];
     loop {

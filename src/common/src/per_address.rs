@@ -1,0 +1,129 @@
+//! Limits the open connections of each address, and the rate of its new ones (T10).
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::rate::{Bucket, Rate};
+
+/// The table's size at which it is first tidied.
+const TIDY_AT: usize = 1024;
+
+/// The limit that refuses a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// The address has too many open connections.
+    Connections,
+    /// The address opens connections too quickly.
+    Rate,
+}
+
+/// Counts by [network](crate::client_address::network_of). An address is remembered while it has connections or has used some of its
+/// rate, so the table is bounded by the connections and by what a listener can accept while a bucket refills.
+#[derive(Debug)]
+pub struct PerAddress {
+    rate: Rate,
+    addresses: HashMap<IpAddr, Address>,
+    tidy_at: usize,
+}
+
+#[derive(Debug)]
+struct Address {
+    connections: u32,
+    bucket: Bucket,
+}
+
+impl PerAddress {
+    /// An empty table, in which each address may open connections at `rate`.
+    pub fn new(rate: Rate) -> Self {
+        Self { rate, addresses: HashMap::new(), tidy_at: TIDY_AT }
+    }
+
+    /// Counts a new connection until [`PerAddress::release`]. Returns how long the connection must wait to keep to the rate.
+    ///
+    /// # Errors
+    /// The address has `connections_max` connections already, or the wait would exceed `wait_max`.
+    pub fn admit(
+        &mut self,
+        network: IpAddr,
+        connections_max: u32,
+        wait_max: Duration,
+        now: Instant,
+    ) -> Result<Duration, Refusal> {
+        let (rate, address) = (self.rate, self.address(network, now));
+        if address.connections >= connections_max {
+            return Err(Refusal::Connections);
+        }
+        if address.bucket.wait_for(rate, 1.0, now) > wait_max {
+            return Err(Refusal::Rate);
+        }
+        address.connections += 1;
+        Ok(address.bucket.take(rate, 1.0, now))
+    }
+
+    /// As [`PerAddress::admit`], but outside the rate: for a request on a proxy's connection.
+    ///
+    /// # Errors
+    /// The address has `connections_max` connections already.
+    pub fn occupy(&mut self, network: IpAddr, connections_max: u32, now: Instant) -> Result<(), Refusal> {
+        let address = self.address(network, now);
+        if address.connections >= connections_max {
+            return Err(Refusal::Connections);
+        }
+        address.connections += 1;
+        Ok(())
+    }
+
+    /// Ends the count of one connection.
+    pub fn release(&mut self, network: IpAddr) {
+        if let Some(address) = self.addresses.get_mut(&network) {
+            address.connections -= 1;
+        }
+    }
+
+    /// Counts a costly request against the address's rate. `false`: the rate is used up.
+    pub fn try_take(&mut self, network: IpAddr, now: Instant) -> bool {
+        let rate = self.rate;
+        self.address(network, now).bucket.try_take(rate, now)
+    }
+
+    /// Each known address with the number of its connections.
+    pub fn connections(&self) -> impl Iterator<Item = (IpAddr, u32)> {
+        self.addresses.iter().map(|(network, address)| (*network, address.connections))
+    }
+
+    fn address(&mut self, network: IpAddr, now: Instant) -> &mut Address {
+        let rate = self.rate;
+        if self.addresses.len() >= self.tidy_at {
+            self.addresses.retain(|_, address| address.connections > 0 || !address.bucket.is_full(rate, now));
+            self.tidy_at = (self.addresses.len() * 2).max(TIDY_AT);
+        }
+        self.addresses.entry(network).or_insert_with(|| Address { connections: 0, bucket: Bucket::new(rate, now) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn connections_beyond_the_rate_wait_and_then_are_refused() {
+        let (mut table, now) = (PerAddress::new(Rate { per_second: 1.0, burst: 1.0 }), Instant::now());
+        let outcomes = [(); 3].map(|()| table.admit([192, 0, 2, 7].into(), 9, Duration::from_secs(1), now));
+        assert_eq!(outcomes, [Ok(Duration::ZERO), Ok(Duration::from_secs(1)), Err(Refusal::Rate)]);
+    }
+
+    #[test]
+    fn the_table_forgets_addresses_that_are_gone() {
+        let (mut table, mut now) = (PerAddress::new(Rate { per_second: 1.0, burst: 1.0 }), Instant::now());
+        for number in 0..100_000u32 {
+            now += Duration::from_millis(1);
+            let network = IpAddr::V4((0x0a00_0000 + number).into());
+            table.admit(network, 1, Duration::ZERO, now).unwrap();
+            table.release(network);
+        }
+        assert!(table.addresses.len() <= 4 * TIDY_AT);
+    }
+}

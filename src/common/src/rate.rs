@@ -1,0 +1,85 @@
+//! Rate limits as token buckets.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// A token bucket: so many per second in the long run, so many at once.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Rate {
+    /// Tokens that come back in a second.
+    pub per_second: f64,
+    /// The most that the bucket holds.
+    pub burst: f64,
+}
+
+/// A token bucket that may be overdrawn: what was read has been read, the next read waits.
+#[derive(Debug)]
+pub struct Bucket {
+    level: f64,
+    at: Instant,
+}
+
+impl Bucket {
+    /// A full bucket.
+    #[inline]
+    pub fn new(rate: Rate, now: Instant) -> Self {
+        Self { level: rate.burst, at: now }
+    }
+
+    /// Takes `amount`, and says how long it is until the bucket is out of debt.
+    #[inline]
+    pub fn take(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
+        let wait = self.wait_for(rate, amount, now);
+        self.level -= amount;
+        wait
+    }
+
+    /// What [`Bucket::take`] would say.
+    #[inline]
+    pub fn wait_for(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
+        self.refill(rate, now);
+        let debt = amount - self.level;
+        if debt <= 0.0 { Duration::ZERO } else { Duration::from_secs_f64(debt / rate.per_second.max(1e-3)) }
+    }
+
+    /// Takes one if there is one.
+    #[inline]
+    pub fn try_take(&mut self, rate: Rate, now: Instant) -> bool {
+        self.refill(rate, now);
+        let there = self.level >= 1.0;
+        if there {
+            self.level -= 1.0;
+        }
+        there
+    }
+
+    /// Whether the bucket has refilled completely.
+    #[inline]
+    pub fn is_full(&mut self, rate: Rate, now: Instant) -> bool {
+        self.refill(rate, now);
+        self.level >= rate.burst
+    }
+
+    #[inline]
+    fn refill(&mut self, rate: Rate, now: Instant) {
+        let elapsed = now.saturating_duration_since(self.at).as_secs_f64();
+        self.level = (self.level + elapsed * rate.per_second).min(rate.burst);
+        self.at = now;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bucket_in_debt_says_when_it_is_out_of_it() {
+        let rate = Rate { per_second: 10.0, burst: 5.0 };
+        let now = Instant::now();
+        let mut bucket = Bucket::new(rate, now);
+        assert_eq!(bucket.take(rate, 5.0, now), Duration::ZERO);
+        assert_eq!(bucket.take(rate, 20.0, now), Duration::from_secs(2));
+        assert_eq!(bucket.take(rate, 0.0, now + Duration::from_secs(2)), Duration::ZERO);
+    }
+}
