@@ -14,7 +14,7 @@ use instant_acme::{
     Account, AuthorizationStatus, ChallengeType, Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
 };
 use tokio::sync::watch;
-use vesta_xmpp::StanzaError;
+use vesta_xmpp::{BareJid, StanzaError};
 
 use crate::connection::Shared;
 use crate::metrics::{ByResult, ResultLabel};
@@ -45,6 +45,23 @@ pub struct AcmeConfig {
     pub ca: Option<PathBuf>,
     /// Listen addresses that answer only challenges.
     pub http: Vec<SocketAddr>,
+}
+
+impl AcmeConfig {
+    /// The entity of the module `shared_state` that holds a name's certificate, for a node that reads the database itself.
+    pub fn certificate_entity(&self, name: &str, first_host: &str) -> Option<BareJid> {
+        crate::shared_state::entity(&self.key("certificate", name), first_host)
+    }
+
+    /// The two parts of a stored certificate, in PEM.
+    pub fn chain_and_key(stored: &str) -> Option<(&str, &str)> {
+        stored.split_once(SEPARATOR)
+    }
+
+    /// Keys include the directory, so that a change from a staging server orders new certificates.
+    fn key(&self, kind: &str, name: &str) -> String {
+        format!("acme {kind} {} {name}", self.directory)
+    }
 }
 
 #[derive(Debug)]
@@ -106,15 +123,10 @@ impl Acme {
         }
     }
 
-    /// Keys include the directory, so that a change from a staging server orders new certificates.
-    fn key(&self, kind: &str, name: &str) -> String {
-        format!("acme {kind} {} {name}", self.config.directory)
-    }
-
     async fn load(&self, name: &str, installed: &mut Option<String>) -> Result<(), Error> {
-        let stored = SharedState::of(&self.shared).get(&self.key("certificate", name)).await?;
+        let stored = SharedState::of(&self.shared).get(&self.config.key("certificate", name)).await?;
         let Some(stored) = stored.filter(|stored| installed.as_ref() != Some(stored)) else { return Ok(()) };
-        let (chain, key) = stored.split_once(SEPARATOR).ok_or("the stored certificate has no key")?;
+        let (chain, key) = AcmeConfig::chain_and_key(&stored).ok_or("the stored certificate has no key")?;
         self.shared.certificates.install(name, chain, key)?;
         tracing::info!(name, "installed a certificate from ACME");
         *installed = Some(stored);
@@ -124,7 +136,7 @@ impl Acme {
     /// Orders a certificate unless another manager does. Returns whether a new one is stored.
     async fn renew(&self, name: &str) -> bool {
         // If the routers are unreachable, `load` has reported that.
-        if SharedState::of(&self.shared).lease(&self.key("lease", name), LEASE).await != Ok(true) {
+        if SharedState::of(&self.shared).lease(&self.config.key("lease", name), LEASE).await != Ok(true) {
             return false;
         }
         tracing::info!(name, directory = self.config.directory, "ordering a certificate by ACME");
@@ -150,7 +162,7 @@ impl Acme {
         authorized?;
         let key = order.finalize().await?;
         let chain = order.poll_certificate(&RetryPolicy::new().timeout(ORDER_TIMEOUT)).await?;
-        Ok(state.put(&self.key("certificate", name), &format!("{chain}{SEPARATOR}{key}")).await?)
+        Ok(state.put(&self.config.key("certificate", name), &format!("{chain}{SEPARATOR}{key}")).await?)
     }
 
     /// `published` collects the keys of the challenge responses.
@@ -177,7 +189,7 @@ impl Acme {
 
     async fn account(&self) -> Result<Account, Error> {
         let builder = self.config.ca.as_ref().map_or_else(Account::builder, Account::builder_with_root)?;
-        let (state, key) = (SharedState::of(&self.shared), self.key("account", ""));
+        let (state, key) = (SharedState::of(&self.shared), self.config.key("account", ""));
         if let Some(credentials) = state.get(&key).await? {
             return Ok(builder.from_credentials(serde_json::from_str(&credentials)?).await?);
         }

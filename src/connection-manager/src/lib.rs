@@ -49,3 +49,4 @@ pub use random::repeat as repeat_chance;
 pub use tls::TlsError;
 pub use tls::certificates::check_certificate;
 pub use tls::client_certificates::ClientCa;
+pub use tls::https::{HttpsCertificates, certificate_name};

@@ -251,6 +251,11 @@ impl Handle {
         self.shared.uplink.for_each_session(act);
     }
 
+    /// The hosts' certificates, for another listener in this process. The connection manager keeps them current.
+    pub fn https_certificates(&self) -> crate::HttpsCertificates {
+        crate::HttpsCertificates(self.shared.certificates.clone())
+    }
+
     /// Reads certificates whose files have changed now, rather than at the next look.
     pub fn reload_certificates(&self) {
         self.shared.certificates.reload_changed();

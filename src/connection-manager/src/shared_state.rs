@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use vesta_xmpp::sasl::Hash;
-use vesta_xmpp::{Element, StanzaError};
+use vesta_xmpp::{BareJid, Element, StanzaError};
 
 use crate::connection::Shared;
 use crate::random::hex;
 
+const SUBDOMAIN: &str = "shared-state";
 const NAMESPACE: &str = "urn:vesta:shared-state";
 
 /// The state, which is stored with the first virtual host.
@@ -39,7 +40,15 @@ impl<'a> SharedState<'a> {
     }
 
     async fn call(self, key: &str, request: Element) -> Result<Option<Element>, StanzaError> {
-        let entity = hex(&Hash::Sha256.of(key.as_bytes())[..16]);
-        self.shared.uplink.call((Some(&entity), "shared-state", &self.shared.offer().hosts[0]), &request).await
+        self.shared.uplink.call((Some(&localpart(key)), SUBDOMAIN, &self.shared.offer().hosts[0]), &request).await
     }
+}
+
+/// The address of the entity that holds a key's value.
+pub(crate) fn entity(key: &str, first_host: &str) -> Option<BareJid> {
+    BareJid::parse(&format!("{}@{SUBDOMAIN}.{first_host}", localpart(key))).ok()
+}
+
+fn localpart(key: &str) -> String {
+    hex(&Hash::Sha256.of(key.as_bytes())[..16])
 }

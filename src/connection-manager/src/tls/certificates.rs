@@ -191,6 +191,14 @@ pub fn check_certificate(files: &HostCertificate) -> Result<(), TlsError> {
     read(&Arc::new(rustls::crypto::aws_lc_rs::default_provider()), files).map(drop)
 }
 
+/// The names in a file's first certificate.
+pub(super) fn names_in(path: &Path) -> Result<Vec<String>, TlsError> {
+    let chain = parse_chain(path, &read_file(path)?)?;
+    let (_, leaf) = X509Certificate::from_der(&chain[0])
+        .map_err(|error| TlsError::Content { path: path.to_owned(), reason: error.to_string() })?;
+    Ok(names(&leaf).collect())
+}
+
 fn read(provider: &Arc<CryptoProvider>, files: &HostCertificate) -> Result<HostTls, TlsError> {
     parse(provider, files, &read_file(&files.certificate)?, &read_file(&files.key)?)
 }

@@ -7,6 +7,7 @@
 pub(crate) mod certificates;
 pub(crate) mod client_certificates;
 pub(crate) mod deferred;
+pub(crate) mod https;
 pub(crate) mod self_signed;
 
 use std::io;
