@@ -14,3 +14,45 @@ pub fn for_xml(text: &str) -> String {
 pub fn truncated(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }
+
+/// Whether a terminal or a reader of lines would obey a character instead of showing it: control characters, line and paragraph
+/// separators, and the controls of text direction (Unicode UAX #9).
+pub fn is_obeyed(character: char) -> bool {
+    character.is_control()
+        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// The text as one line that cannot act on a terminal (T60), with escapes such as `\n` and `\u{9b}`.
+pub fn escape(text: &str) -> String {
+    escape_with(text, |character| character.escape_default().collect())
+}
+
+/// As [`escape`], with the escapes of JSON and TOML, such as `\n` and `\u009b`. A line of JSON keeps its meaning.
+pub fn escape_as_json(text: &str) -> String {
+    escape_with(text, |character| match character {
+        '\n' | '\r' | '\t' => character.escape_default().collect(),
+        _ => format!("\\u{:04x}", u32::from(character)),
+    })
+}
+
+fn escape_with(text: &str, replacement: impl Fn(char) -> String) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if is_obeyed(character) { escaped.push_str(&replacement(character)) } else { escaped.push(character) }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn controls_are_escaped_and_ordinary_text_is_unchanged() {
+        let hostile = "a\n\t\u{1b}\u{7f}\u{9b}\u{2028}\u{202e}\u{2066}";
+        assert_eq!(escape(hostile), r"a\n\t\u{1b}\u{7f}\u{9b}\u{2028}\u{202e}\u{2066}");
+        assert_eq!(escape_as_json(hostile), r"a\n\t\u001b\u007f\u009b\u2028\u202e\u2066");
+        let ordinary = "C:\\ \"Caf\u{e9}\" \u{5e9}\u{5dc}\u{5d5}\u{5dd} \u{1f469}\u{200d}\u{1f4bb}";
+        assert_eq!([escape(ordinary), escape_as_json(ordinary)], [ordinary; 2]);
+    }
+}

@@ -96,7 +96,7 @@ impl Builder {
         match Command::run_from_arguments() {
             Ok(()) => ExitCode::SUCCESS,
             Err(failure) => {
-                eprintln!("vesta: {failure}");
+                failure.print();
                 failure.exit_code()
             }
         }

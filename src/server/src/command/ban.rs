@@ -1,4 +1,4 @@
-//! `vesta ctl ban …`: which addresses no connection manager accepts. It writes to the Redis that they share if one is configured, and
+//! `vesta ctl ban …`: which addresses no listener accepts. It writes to the Redis that they share if one is configured, and
 //! otherwise asks the server.
 
 use std::net::IpAddr;
@@ -63,7 +63,7 @@ impl Ban {
                 bans.sort();
                 for (network, left) in bans {
                     let left = Duration::from_secs(left.as_secs());
-                    output::line(format_args!("{network}\t{} left", String::from(Period(left))));
+                    output::row([network.to_string().as_str(), &format!("{} left", String::from(Period(left)))]);
                 }
             }
             BanAction::Lift { network } => {

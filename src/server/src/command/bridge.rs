@@ -40,7 +40,7 @@ impl BridgeArguments {
                     "--registration needs the protocol matrix, and a file with one [[bridges.matrix]]".into(),
                 ));
             }
-            output::line(settings.bridges.matrix[0].registration().map_err(invalid)?);
+            output::text(settings.bridges.matrix[0].registration().map_err(invalid)? + "\n");
             return Ok(());
         }
         if let Some(local) = settings.bridges.components().find(|it| bridges::is_local(it)) {

@@ -65,9 +65,7 @@ pub struct Wait {
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::Status { json: false } => print_status(&patiently(server.cluster_status()).await?),
-        Action::Status { json: true } => {
-            output::line(format_args!("{:#}", to_json(&patiently(server.cluster_status()).await?)))
-        }
+        Action::Status { json: true } => output::json(&to_json(&patiently(server.cluster_status()).await?)),
         Action::Decommission { router, wait } => {
             patiently(server.order(ClusterCommand::Decommission { router: router.clone() })).await?;
             output::line(format_args!(
@@ -147,7 +145,7 @@ fn summary(status: &ClusterStatus) -> String {
 fn print_status(status: &ClusterStatus) {
     let ClusterStatus { cluster, version, level, .. } = status;
     output::line(format_args!("cluster {cluster} (Vesta {version}, feature level {level})"));
-    output::line("\nrouters");
+    output::heading("routers");
     status.routers.iter().for_each(|router| output::line(format_args!("  {}", router_line(router, status))));
     output::line(format_args!("  {}", summary(status)));
     for router in &status.routers {
@@ -155,14 +153,14 @@ fn print_status(status: &ClusterStatus) {
             output::line(format_args!("  {} is not ready: {problem}", router.name));
         }
     }
-    output::line("\nconnection managers");
+    output::heading("connection managers");
     for manager in &status.managers {
         output::line(format_args!("  {:<20} {} sessions", manager.name, manager.sessions));
     }
-    output::line("\ngroups");
+    output::heading("groups");
     status.groups.iter().for_each(|group| output::line(format_args!("  {}", group_line(group))));
     let state = if status.database.reachable { "answers" } else { "DOES NOT ANSWER" };
-    output::line(format_args!("\ndatabase {state}: {}", status.database.note));
+    output::heading(format_args!("database {state}: {}", status.database.note));
 }
 
 /// How many shards a router has a replica of, and how many it leads.

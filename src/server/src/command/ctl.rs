@@ -213,7 +213,7 @@ pub(super) async fn patiently<T>(mut answer: impl Future<Output = T> + Unpin) ->
     match tokio::time::timeout(SOON, &mut answer).await {
         Ok(answer) => answer,
         Err(_) => {
-            eprintln!("vesta: no answer yet, the server may be waiting for another one or for its database");
+            output::note("vesta: no answer yet, the server may be waiting for another one or for its database");
             answer.await
         }
     }
@@ -283,13 +283,16 @@ async fn session(server: &AdministrationClient, action: &SessionAction) -> Resul
             let rows = patiently(server.sessions(domain.as_deref(), ROWS)).await?;
             for row in &rows {
                 let priority = row.priority.map_or_else(|| "-".to_owned(), |priority| priority.to_string());
-                output::line(format_args!(
-                    "{}\tmanager {}\tshard {}\tpriority {priority}",
-                    row.jid, row.manager, row.shard
-                ));
+                let columns = [
+                    row.jid.to_string(),
+                    format!("manager {}", row.manager),
+                    format!("shard {}", row.shard),
+                    format!("priority {priority}"),
+                ];
+                output::row(columns.iter().map(String::as_str));
             }
             if rows.len() == ROWS as usize {
-                eprintln!("(only the first {ROWS} are shown)");
+                output::note(format_args!("(only the first {ROWS} are shown)"));
             }
         }
         SessionAction::Close { jid: address } => {

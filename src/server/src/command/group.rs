@@ -124,11 +124,11 @@ impl Members {
             let members = batch.iter().map(|account| Element::new(NAMESPACE, "member").with("jid", account.as_str()));
             self.group.ask(server, Element::new(NAMESPACE, verb).with_children(members)).await.inspect_err(|_| {
                 if number > 0 {
-                    eprintln!(
+                    output::note(format_args!(
                         "vesta: {} of {} accounts are done; the command can be repeated",
                         number * BATCH,
                         accounts.len()
-                    );
+                    ));
                 }
             })?;
         }

@@ -142,8 +142,8 @@ impl Common {
                 let report = importer.abort()?;
                 if report.lines().next().is_some() {
                     self.print(&report, None);
-                    eprintln!(
-                        "The import has stopped. Run it again when the cause is fixed; nothing is imported twice."
+                    output::note(
+                        "The import has stopped. Run it again when the cause is fixed; nothing is imported twice.",
                     );
                 }
                 Err(error.into())
@@ -154,14 +154,14 @@ impl Common {
     fn print(&self, report: &Report, configuration: Option<String>) {
         if self.json {
             let report = serde_json::json!({ "dry_run": self.dry_run, "report": Vec::from_iter(report.lines()), "configuration": configuration });
-            return output::line(format_args!("{report:#}"));
+            return output::json(&report);
         }
         output::text(report);
         if let Some(configuration) = configuration {
             output::text(format_args!("\n# The matching configuration:\n{configuration}"));
         }
         if self.dry_run {
-            output::line("\n# This was a dry run. Nothing was imported.");
+            output::heading("# This was a dry run. Nothing was imported.");
         }
     }
 

@@ -1,4 +1,6 @@
-//! The command line.
+//! The command line. Commands print only through `output`, which escapes users' text.
+
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod backup;
 mod ban;
@@ -146,6 +148,20 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// Prints the failure to standard error. It takes one line, unless a parser has laid out its report on the operator's own input.
+    pub(crate) fn print(&self) {
+        let has_layout = match self {
+            Failure::Config(_) | Failure::Compose(ComposeError::Config(_)) => true,
+            // The reports of the TOML and regular expression parsers, on a setting or a rule.
+            Failure::Refused(vesta_admin::Error { kind: vesta_admin::ErrorKind::Invalid, detail }) => {
+                detail.ends_with("`\n") || detail.contains("regex parse error:\n")
+            }
+            _ => false,
+        };
+        let text = format!("vesta: {self}");
+        if has_layout { output::long_note(text) } else { output::note(text) }
+    }
+
     /// 78 (EX_CONFIG) for the configuration, 64 (EX_USAGE) for the request, 1 for the rest.
     pub fn exit_code(&self) -> ExitCode {
         match self {

@@ -1,32 +1,65 @@
-//! What commands print: to standard output, until nobody reads it any more (`vesta ctl … | head`).
+//! Everything that commands print. Each function escapes the characters that could forge a row or act on a terminal (T60), so callers
+//! pass users' text as it is. Line breaks and tabs between values come only from this file.
 
 use std::fmt::Display;
 use std::io::{ErrorKind, Write};
 
-/// Prints a line. When the reader has gone, the command has done its work.
+use vesta_common::text::{escape, escape_as_json};
+
+/// Prints one line.
 pub fn line(text: impl Display) {
-    write(format_args!("{text}\n"));
+    write(&(escape(&text.to_string()) + "\n"));
 }
 
-/// Prints text as it is.
+/// Prints an empty line, and then one line.
+pub fn heading(text: impl Display) {
+    write("\n");
+    line(text);
+}
+
+/// Prints tab-separated columns.
+pub fn row<'a>(columns: impl IntoIterator<Item = &'a str>) {
+    write(&(Vec::from_iter(columns.into_iter().map(escape)).join("\t") + "\n"));
+}
+
+/// Prints indented JSON. Its escapes do not change the value.
+pub fn json(value: &serde_json::Value) {
+    text(format_args!("{value:#}\n"));
+}
+
+/// Prints a document with its line breaks and tabs. Its format must itself quote those in users' text, as JSON and TOML do.
 pub fn text(text: impl Display) {
-    write(format_args!("{text}"));
+    write(&escape_document(&text.to_string()));
 }
 
-fn write(text: std::fmt::Arguments<'_>) {
-    match std::io::stdout().lock().write_fmt(text) {
+/// Prints one line to standard error.
+pub fn note(text: impl Display) {
+    write_error(&escape(&text.to_string()));
+}
+
+/// Prints a message of several lines to standard error. It must quote only the operator's own input.
+pub fn long_note(text: impl Display) {
+    write_error(&escape_document(&text.to_string()));
+}
+
+fn escape_document(text: &str) -> String {
+    let line = |line: &str| Vec::from_iter(line.split('\t').map(escape_as_json)).join("\t");
+    Vec::from_iter(text.split('\n').map(line)).join("\n")
+}
+
+/// When the reader has gone (`vesta ctl … | head`), the command has done its work.
+fn write(text: &str) {
+    match std::io::stdout().lock().write_all(text.as_bytes()) {
         Ok(()) => {}
         Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(0),
         Err(error) => {
-            eprintln!("vesta: standard output can't be written: {error}");
+            note(format_args!("vesta: standard output can't be written: {error}"));
             std::process::exit(1);
         }
     }
 }
 
-/// Prints tab-separated columns. Control characters in users' text are escaped, so that they cannot break the row or act on a terminal.
-pub fn row<'a>(columns: impl IntoIterator<Item = &'a str>) {
-    let escape =
-        |letter: char| if letter.is_control() { letter.escape_default().collect() } else { String::from(letter) };
-    line(columns.into_iter().map(|column| column.chars().map(escape).collect()).collect::<Vec<String>>().join("\t"));
+#[expect(clippy::print_stderr, reason = "the text is escaped")]
+fn write_error(line: &str) {
+    eprintln!("{line}");
 }

@@ -141,7 +141,7 @@ async fn show(server: &AdministrationClient, node: &Node) -> Result<(), Failure>
         }
     }
     for (list, attribute) in [("affiliations", "affiliation"), ("subscriptions", "subscription")] {
-        output::line(format_args!("\n{list}"));
+        output::heading(list);
         for entry in
             answered(node.ask(server, false, node.request(list, None)).await?)?.children().flat_map(Element::children)
         {

@@ -37,8 +37,8 @@ pub async fn run(config: Option<&Path>, data: &Path) -> Result<(), Failure> {
             }
         }
     }
-    output::line(EXPLANATION);
-    output::line(format_args!("\nType `{WORD}` to go on:"));
+    output::text(format_args!("{EXPLANATION}\n"));
+    output::heading(format_args!("Type `{WORD}` to go on:"));
     let mut line = String::new();
     let unreadable = |reason| Failure::Io { what: "the answer can't be read".into(), reason };
     std::io::stdin().lock().read_line(&mut line).map_err(unreadable)?;

@@ -166,7 +166,7 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
         let answer =
             answer.map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))?;
         if let Some(error) = answer.as_ref().err().filter(|_| options.json) {
-            output::line(format_args!("{:#}", json!({ "error": error })));
+            output::json(&json!({ "error": error }));
         }
         Ok(answer?)
     };
@@ -180,7 +180,7 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
         result["next"] = page["next"].take();
     }
     if options.json {
-        output::line(format_args!("{result:#}"))
+        output::json(&result)
     } else {
         print(command, &result)
     }

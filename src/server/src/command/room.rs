@@ -139,7 +139,7 @@ async fn list(server: &AdministrationClient, service: &BareJid) -> Result<(), Fa
         let question = Items::default().to_element().with_child(page.to_element());
         let answer = answered(ask(server, service, false, question).await?)?;
         for room in Items::parse(&answer).map_err(unreadable)?.items {
-            output::line(format_args!("{}\t{}", room.jid, room.name.unwrap_or_default()));
+            output::row([room.jid.to_string().as_str(), &room.name.unwrap_or_default()]);
         }
         let page = answer.child(ns::RSM, "set").and_then(|page| rsm::Page::parse(page).ok());
         match page.and_then(|page| page.last) {
@@ -159,19 +159,19 @@ async fn show(server: &AdministrationClient, room: &BareJid) -> Result<(), Failu
         let name = name.strip_prefix(PREFIX).unwrap_or(name);
         output::line(format_args!("{name}={}", field.values.join(",")));
     }
-    output::line(format_args!("\noccupants"));
+    output::heading("occupants");
     for role in [Role::Moderator, Role::Participant, Role::Visitor] {
         for Item { nick, jid, .. } in people(server, room, Item { role: Some(role), ..Item::default() }).await? {
             let jid = jid.map(|jid| jid.to_string()).unwrap_or_default();
-            output::line(format_args!("  {}\t{}\t{jid}", role.name(), nick.unwrap_or_default()));
+            output::row([format!("  {}", role.name()).as_str(), &nick.unwrap_or_default(), &jid]);
         }
     }
-    output::line(format_args!("\naffiliations"));
+    output::heading("affiliations");
     for affiliation in [Affiliation::Owner, Affiliation::Admin, Affiliation::Member, Affiliation::Outcast] {
         let wanted = Item { affiliation: Some(affiliation), ..Item::default() };
         for Item { nick, jid, .. } in people(server, room, wanted).await? {
             let jid = jid.map(|jid| jid.to_string()).unwrap_or_default();
-            output::line(format_args!("  {}\t{jid}\t{}", affiliation.name(), nick.unwrap_or_default()));
+            output::row([format!("  {}", affiliation.name()).as_str(), &jid, &nick.unwrap_or_default()]);
         }
     }
     Ok(())

@@ -78,7 +78,7 @@ impl SmokeTest {
             tokio::time::timeout(self.timeout.0, test).await.unwrap_or_else(|elapsed| Err(failed("the test", elapsed)));
         for account in accounts {
             if let Err(error) = carry_out(server, account.clone(), AccountAction::Remove).await {
-                eprintln!("vesta: cannot remove the temporary account {account}: {error}");
+                output::note(format_args!("vesta: cannot remove the temporary account {account}: {error}"));
                 outcome = outcome.and(Err(error));
             }
         }

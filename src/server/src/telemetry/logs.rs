@@ -5,7 +5,7 @@
 //! escapes. For people that is done to the fields of events and spans, where all such text comes in, so that the line
 //! can still be coloured; JSON, which would let some of them through, is escaped as a finished line.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::io::{self, Write};
 
 use tracing::{Metadata, Subscriber};
@@ -16,6 +16,7 @@ use tracing_subscriber::fmt::{FormatFields, MakeWriter};
 use tracing_subscriber::layer::Filter;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
+use vesta_common::text::escape_as_json;
 
 use crate::config::settings::LogFormat;
 
@@ -72,7 +73,7 @@ impl<'writer> FormatFields<'writer> for HarmlessFields {
     fn format_fields<R: RecordFields>(&self, mut writer: Writer<'writer>, fields: R) -> fmt::Result {
         let mut text = String::new();
         self.0.format_fields(Writer::new(&mut text), fields)?;
-        writer.write_str(&escape(&text))
+        writer.write_str(&escape_as_json(&text))
     }
 }
 
@@ -91,7 +92,7 @@ impl<W: Write> Write for HarmlessLines<W> {
     /// Takes a whole event, as the formatter hands it over, and writes it at once: lines of threads don't mix.
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(event);
-        let mut line = escape(text.strip_suffix('\n').unwrap_or(&text));
+        let mut line = escape_as_json(text.strip_suffix('\n').unwrap_or(&text));
         line.push('\n');
         self.0.write_all(line.as_bytes())?;
         Ok(event.len())
@@ -102,33 +103,10 @@ impl<W: Write> Write for HarmlessLines<W> {
     }
 }
 
-/// The text with nothing in it that a terminal or a reader of lines would obey. The escapes are JSON's, so that a JSON
-/// object still says the same.
-fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '\n' => escaped.push_str("\\n"),
-            '\r' => escaped.push_str("\\r"),
-            '\t' => escaped.push_str("\\t"),
-            _ if is_obeyed(character) => {
-                write!(escaped, "\\u{:04x}", u32::from(character)).expect("a string takes everything");
-            }
-            _ => escaped.push(character),
-        }
-    }
-    escaped
-}
-
-/// Control characters, line and paragraph separators, and what changes the direction of text (Unicode UAX #9).
-fn is_obeyed(character: char) -> bool {
-    character.is_control()
-        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
 #[cfg(test)]
 mod tests {
     use tracing_subscriber::layer::SubscriberExt;
+    use vesta_common::text::is_obeyed;
 
     use super::*;
     use crate::telemetry::tests::Lines;

@@ -1,0 +1,63 @@
+//! Users' text in the output of commands (T60).
+
+use serde_json::Value;
+use vesta_tests::deployment::{DOMAIN, Single};
+use vesta_tests::process::vesta;
+use vesta_tests::run;
+
+const HOSTILE: &str = "a\nforged\trow\u{9b}2J\u{202e}\u{2028}z";
+const ESCAPED: &str = r"a\nforged\trow\u{9b}2J\u{202e}\u{2028}z";
+
+fn assert_harmless(output: &str) {
+    assert!(!output.contains(['\u{9b}', '\u{202e}', '\u{2028}']) && !output.contains("\nforged"), "{output:?}");
+}
+
+#[test]
+fn users_text_cannot_forge_rows_or_drive_a_terminal() {
+    run(async {
+        let server = Single::start().await;
+        let ctl = async |arguments: &[&str]| server.access.administer(arguments, "").await;
+        let (service, owner) = (format!("rooms.{DOMAIN}"), format!("romeo@{DOMAIN}"));
+        let [garden, plain] = ["garden", "plain"].map(|name| format!("{name}@{service}"));
+        server.access.add_user(&owner).await;
+        for (room, title) in [(&garden, HOSTILE), (&plain, "Caf\u{e9} \\ \"2\"")] {
+            ctl(&["room", "create", room, "--owner", &owner, &format!("roomname={title}")]).await;
+        }
+        assert_eq!(
+            ctl(&["room", "list", &service]).await,
+            format!("{garden}\t{ESCAPED}\n{plain}\tCaf\u{e9} \\ \"2\"\n")
+        );
+        let shown = ctl(&["room", "show", &garden]).await;
+        assert!(shown.contains(&format!("roomname={ESCAPED}\n")), "{shown}");
+        assert!(shown.ends_with(&format!("\n\noccupants\n\naffiliations\n  owner\t{owner}\t\n")), "{shown}");
+
+        let json = ctl(&["--json", "room", "list", &service]).await;
+        assert_harmless(&json);
+        let listed: Value = serde_json::from_str(&json).unwrap();
+        assert!(listed["items"][0].as_object().unwrap().values().any(|value| value == HOSTILE), "{json}");
+
+        for arguments in [
+            &["user", "list", HOSTILE][..],
+            &["cluster", "decommission", HOSTILE],
+            &["--json", "webhook", "remove", HOSTILE],
+        ] {
+            let output = server.access.ctl(arguments, "").await;
+            assert_harmless(&(output.out + &output.errors));
+        }
+    });
+}
+
+#[test]
+fn an_import_report_escapes_imported_text() {
+    run(async {
+        let directory = tempfile::tempdir().unwrap();
+        let (file, data) = (directory.path().join("users.csv"), directory.path().join("data"));
+        std::fs::write(&file, format!("username,password\n{},a long password\n", HOSTILE.replace('\n', ""))).unwrap();
+        let arguments = ["import", "csv", file.to_str().unwrap(), "--data", data.to_str().unwrap()];
+        for options in [&[][..], &["--json"]] {
+            let report = vesta(&[&arguments, options].concat(), "").await.success();
+            assert!(report.contains("forged"), "{report}");
+            assert_harmless(&report);
+        }
+    });
+}
