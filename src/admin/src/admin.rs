@@ -26,6 +26,8 @@ pub struct Config {
     pub console_url: String,
     /// The proxies whose `X-Forwarded-For` is believed.
     pub trusted_proxies: Vec<ipnet::IpNet>,
+    /// The listener's limits on addresses.
+    pub limits: crate::listener::Limits,
     /// The shared secret of scripts written for Openfire's REST API.
     pub openfire_secret: Option<Secret>,
 }

@@ -6,7 +6,7 @@
 //! | `commands` | the commands |
 //! | [`access`] | roles, tokens and logins |
 //! | `rest`, `openfire`, `console`, [`xep0133`], [`grpc`] | the front ends |
-//! | [`listener`] | the HTTP listener of the first three |
+//! | [`listener`] | the HTTP and HTTPS listeners of the first three |
 //! | [`settings`] | hosts, settings and bans that change at run time |
 //! | [`nodes`], `peers` | what connection managers report; what other routers contribute |
 //! | `plugins`, [`bridges`] | the tasks of plug-ins, webhooks and rules; what bridges report |

@@ -142,6 +142,14 @@ impl Nodes {
         state.reports.iter().map(|(name, (_, report, _))| (name.clone(), report.clone())).collect()
     }
 
+    /// Whether a connection manager reports a running ban of this network.
+    pub(crate) fn reports_ban(&self, network: &str) -> bool {
+        let (mut state, now) = (self.0.lock(), now());
+        state.forget_old();
+        let mut bans = state.reports.values().flat_map(|(_, report, _)| &report.bans);
+        bans.any(|(banned, until)| banned == network && *until > now)
+    }
+
     pub(crate) fn total(&self) -> Load {
         let mut state = self.0.lock();
         state.forget_old();

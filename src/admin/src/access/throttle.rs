@@ -1,7 +1,9 @@
 //! Throttles guesses of administrators' passwords and secrets. The counters are in the database, so they hold across routers (T46).
+//! An address is an IPv4 address or an IPv6 /64, as at the client listeners.
 
 use std::net::IpAddr;
 
+use vesta_common::client_address::network_of;
 use vesta_xmpp::BareJid;
 
 use super::tokens::digest;
@@ -22,19 +24,28 @@ pub(super) struct Attempt {
 impl Admin {
     /// Counts a login before its check, so that parallel guesses cannot overtake the count.
     pub(super) async fn begin_login(&self, client: IpAddr, account: Option<&BareJid>) -> Result<Attempt> {
-        let of_account = account.map(|account| format!("login {client} {}", digest(account.as_str())));
-        let counters: Vec<_> = [format!("login {client}")].into_iter().chain(of_account).collect();
-        for (counter, limit) in counters.iter().zip([FAILURES_PER_ADDRESS, FAILURES_PER_ACCOUNT]) {
-            if self.count(counter, WINDOW_SECONDS).await? > limit {
+        let (network, limits) = (network_of(client), &self.config.limits);
+        // An exempt address is still throttled at each account, and at the shared secret, which has no account.
+        let of_address = (account.is_none() || !limits.is_exempt(client))
+            .then(|| (format!("login {network}"), FAILURES_PER_ADDRESS.min(limits.failed_logins.max(1).into())));
+        let of_account =
+            account.map(|account| (format!("login {network} {}", digest(account.as_str())), FAILURES_PER_ACCOUNT));
+        let mut counters = Vec::new();
+        for (counter, limit) in of_address.into_iter().chain(of_account) {
+            if self.count(&counter, WINDOW_SECONDS).await? > limit {
                 return Err(ErrorKind::Throttled.because("too many failed logins; try again in five minutes"));
             }
+            counters.push(counter);
         }
         Ok(Attempt { counters })
     }
 
     /// Counts a request of the single sign-on flow.
     pub(crate) async fn throttle_sso(&self, client: IpAddr) -> Result<()> {
-        match self.count(&format!("sso {client}"), WINDOW_SECONDS).await? > SSO_REQUESTS_PER_ADDRESS {
+        if self.config.limits.is_exempt(client) {
+            return Ok(());
+        }
+        match self.count(&format!("sso {}", network_of(client)), WINDOW_SECONDS).await? > SSO_REQUESTS_PER_ADDRESS {
             true => Err(ErrorKind::Throttled.because("too many logins; try again in five minutes")),
             false => Ok(()),
         }

@@ -177,7 +177,8 @@ pub(super) fn refusal(error: &Error, view: LoginView) -> Response {
     render(error.kind.status(), &LoginView { error: sentence(&error.detail), ..view })
 }
 
-/// The cookie is `Secure` unless the browser uses loopback, or the plain URL that the operator has configured.
+/// The cookie is `Secure` unless the browser uses loopback, or the plain URL that the operator has configured. The HTTPS
+/// listener makes every cookie `Secure`.
 pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str> {
     let (origin, host) = (header_text(headers, header::ORIGIN), header_text(headers, header::HOST));
     let name = host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(host, |(name, _)| name);
@@ -185,9 +186,9 @@ pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'
         ["localhost", "127.0.0.1", "[::1]"].contains(&name) || admin.config.console_url == format!("http://{host}");
     match origin {
         _ if is_plain_allowed && !origin.starts_with("https:") => Ok("Path=/; HttpOnly; SameSite=Strict"),
-        _ if origin.starts_with("http:") => {
-            Err(invalid("the console needs HTTPS; to allow plain HTTP, set console.public_url to this address"))
-        }
+        _ if origin.starts_with("http:") => Err(invalid(
+            "the console needs HTTPS; set console.https, or to allow plain HTTP, set console.public_url to this address",
+        )),
         _ => Ok("Path=/; HttpOnly; SameSite=Strict; Secure"),
     }
 }

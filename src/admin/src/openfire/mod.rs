@@ -140,7 +140,8 @@ async fn authenticate(admin: &Admin, head: &Parts, Client(client): Client) -> Re
     let secret =
         credentials(&head.headers, "Bearer").unwrap_or_else(|| header_text(&head.headers, header::AUTHORIZATION));
     match &admin.config.openfire_secret {
-        Some(shared) if !secret.starts_with("vesta_") => {
+        // A request without credentials asks for the challenge, and is no guess.
+        Some(shared) if !secret.is_empty() && !secret.starts_with("vesta_") => {
             admin.check_secret(shared, secret, client).await?;
             Ok(Caller { name: "shared secret".into(), account: None, grant: Grant::ALL, via: VIA })
         }

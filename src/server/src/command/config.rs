@@ -45,8 +45,8 @@ impl ConfigAction {
                 if settings.components.external.iter().any(|it| it.secret.is_some() || it.secret_file.is_some()) {
                     secrets::components(&settings)?;
                 } else if !settings.components.external.is_empty() {
-                    eprintln!(
-                        "vesta: warning: the components have no secrets, so only a connection manager can use this configuration"
+                    output::note(
+                        "vesta: warning: the components have no secrets, so only a connection manager can use this configuration",
                     );
                 }
                 settings.bridges.prepare(None).map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
@@ -55,8 +55,9 @@ impl ConfigAction {
                 for host in &settings.hosts {
                     secrets::complete_modules(&mut crate::config::load::modules_of(&settings.modules, host)?)?;
                 }
-                for warning in crate::telemetry::Export::resolve(&settings.telemetry, environment())?.warnings {
-                    eprintln!("vesta: warning: {warning}");
+                let export = crate::telemetry::Export::resolve(&settings.telemetry, environment())?;
+                for warning in export.warnings.into_iter().chain(settings.console.plaintext_warning()) {
+                    output::note(format_args!("vesta: warning: {warning}"));
                 }
                 match file {
                     Some(file) => output::line(format_args!("{} is good.", file.display())),
@@ -74,6 +75,7 @@ fn check_certificates(settings: &Settings) -> Result<(), ConfigError> {
     for files in host_certificates(settings) {
         check_certificate(&files).map_err(|error| invalid("hosts.certificate", format!("{}: {error}", files.host)))?;
     }
+    crate::compose::check_console_certificate(settings)?;
     let cluster = &settings.cluster;
     for (key, path) in
         [("cluster.ca", &cluster.ca), ("cluster.certificate", &cluster.certificate), ("cluster.key", &cluster.key)]

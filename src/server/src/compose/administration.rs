@@ -16,20 +16,21 @@ use crate::config::authentication::Authentication;
 use crate::config::{LiveSettings, Settings, runtime, secrets};
 
 /// Starts the layer, with the run-time settings applied. Also returns the console's URL, if it listens.
-pub async fn start(
+pub(super) async fn start(
     live: &LiveSettings,
     engines: &EngineBuilder,
     parts: &RouterParts,
     data: &std::path::Path,
+    console: Listeners,
 ) -> Result<(Arc<Admin>, Option<String>), ComposeError> {
     let file = live.get();
-    let console = Listeners::bind(&file, engines.roles).await?;
     let config = Config {
         admins: file.administration.admins.iter().filter_map(|account| BareJid::parse(account).ok()).collect(),
         audit_retention: file.administration.audit_retention.map(|period| period.0),
         default_domain: file.hosts[0].domain.clone(),
         console_url: console.url.clone(),
         trusted_proxies: file.clients.trusted_proxies.iter().map(|range| range.0).collect(),
+        limits: super::console::limits(&file),
         openfire_secret: secrets::openfire(&file)?,
     };
     let files = super::files(&file, data);
@@ -56,7 +57,7 @@ pub async fn start(
     if let Err(error) = admin.refresh_settings().await {
         tracing::warn!(%error, "cannot read the run-time settings; retrying");
     }
-    let url = console.serve(&admin, &parts.router);
+    let url = console.serve(&admin, parts);
     Ok((admin, url))
 }
 

@@ -1,37 +1,91 @@
-//! The console's listener.
+//! The console's listeners.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
 use std::sync::Arc;
 
 use tokio::net::TcpListener;
 use vesta_admin::Admin;
-use vesta_router::Router;
+use vesta_admin::listener::{self, Limits};
 
-use super::{ComposeError, Roles};
-use crate::config::Settings;
+use super::console_tls::{Certificates, ManagerCertificates};
+use super::router::RouterParts;
+use super::{CertificateExpiry, ComposeError, Roles};
+use crate::config::{LiveSettings, Settings};
 
 const DEFAULT_PORT: u16 = 9090;
 
-/// The console's bound socket, if it is enabled.
+/// The console's bound sockets.
 pub(super) struct Listeners {
     http: Option<TcpListener>,
+    https: Option<(TcpListener, Certificates)>,
     /// The URL at which people reach the console, without a final slash.
     pub(super) url: String,
 }
 
 impl Listeners {
-    pub(super) async fn bind(settings: &Settings, roles: Roles) -> Result<Self, ComposeError> {
-        let http = listen(settings, roles).await?;
-        let port = http.as_ref().and_then(|it| it.local_addr().ok()).map_or(DEFAULT_PORT, |address| address.port());
-        let public_url = settings.console.public_url.as_ref().map(|url| url.trim_end_matches('/').to_owned());
-        Ok(Self { http, url: public_url.unwrap_or_else(|| format!("http://localhost:{port}")) })
+    pub(super) async fn bind(
+        live: &LiveSettings,
+        data: &Path,
+        roles: Roles,
+        of_manager: &ManagerCertificates,
+        expiry: &CertificateExpiry,
+    ) -> Result<Self, ComposeError> {
+        let settings = live.get();
+        let https = match settings.console.https.filter(|_| settings.console.enabled) {
+            Some(address) => {
+                let certificates = Certificates::load(live, data, (roles == Roles::All).then_some(of_manager), expiry)?;
+                Some((super::node::bind("console.https", address).await?, certificates))
+            }
+            None => None,
+        };
+        let http = listen(&settings, roles).await?;
+        let url = match (&settings.console.public_url, &https) {
+            (Some(url), _) => url.trim_end_matches('/').to_owned(),
+            (None, Some((socket, certificates))) => https_url(address_of("console.https", socket)?, &certificates.name),
+            (None, None) => {
+                let address = http.as_ref().map(|socket| address_of("console.http", socket)).transpose()?;
+                format!("http://localhost:{}", address.map_or(DEFAULT_PORT, |address| address.port()))
+            }
+        };
+        if let Some(warning) = settings.console.plaintext_warning() {
+            tracing::warn!("{warning}");
+        }
+        Ok(Self { http, https, url })
     }
 
     /// Serves until the router stops. Returns the URL, if the console listens.
-    pub(super) fn serve(self, admin: &Arc<Admin>, router: &Router) -> Option<String> {
-        router.spawn(vesta_admin::listener::serve(self.http?, admin.clone()));
-        tracing::info!(url = self.url, "the console is open");
-        Some(self.url)
+    pub(super) fn serve(self, admin: &Arc<Admin>, parts: &RouterParts) -> Option<String> {
+        let Self { http, https, url } = self;
+        if http.is_none() && https.is_none() {
+            return None;
+        }
+        if let Some(socket) = http {
+            parts.router.spawn(listener::serve(socket, admin.clone()));
+        }
+        if let Some((socket, certificates)) = https {
+            let (admin, certificates) = (admin.clone(), certificates.keep_current(parts));
+            parts.router.spawn(async move {
+                let tls = certificates.wait().await.server_config();
+                listener::serve_tls(socket, admin, tls).await;
+            });
+        }
+        tracing::info!(url, "the console is open");
+        Some(url)
+    }
+}
+
+/// The keys of the client listeners that also apply to the console.
+pub(super) fn limits(settings: &Settings) -> Limits {
+    let limits = &settings.limits;
+    Limits {
+        exempt: limits.exempt.iter().map(|range| range.0).collect(),
+        connections_per_address: limits.connections_per_address,
+        connection_rate: super::manager::connection_rate(settings),
+        failed_logins: limits.failed_logins,
+        handshake_timeout: limits.handshake_timeout.0,
+        header_timeout: limits.login_timeout.0,
+        tcp_user_timeout: settings.clients.tcp_user_timeout.0,
     }
 }
 
@@ -40,9 +94,41 @@ async fn listen(settings: &Settings, roles: Roles) -> Result<Option<TcpListener>
         _ if !settings.console.enabled => Ok(None),
         Some(address) => super::node::bind("console.http", address).await.map(Some),
         None if roles == Roles::All => {
-            let taken = |error: &_| tracing::warn!(%error, "the console is off, because its default port 9090 is unavailable; set console.http");
+            let subject = if settings.console.https.is_some() { "the console's plain listener" } else { "the console" };
+            let taken = |error: &_| tracing::warn!(%error, "{subject} is off, because its default port 9090 is unavailable; set console.http");
             Ok(TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT))).await.inspect_err(taken).ok())
         }
         None => Ok(None),
+    }
+}
+
+fn address_of(key: &'static str, socket: &TcpListener) -> Result<SocketAddr, ComposeError> {
+    socket.local_addr().map_err(|reason| ComposeError::Listen { key, address: "its address".into(), reason })
+}
+
+/// The URL as browsers write it in `Origin`. The certificate's `name` does not lead to a listener on loopback.
+fn https_url(address: SocketAddr, name: &str) -> String {
+    let url = match address.ip() {
+        ip if ip == Ipv4Addr::LOCALHOST => format!("https://localhost:{}", address.port()),
+        ip if ip.is_loopback() => format!("https://{address}"),
+        _ => format!("https://{name}:{}", address.port()),
+    };
+    url::Url::parse(&url).map_or(url, |parsed| parsed.origin().ascii_serialization())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_https_url_names_a_host_that_reaches_the_listener() {
+        for (address, name, url) in [
+            ("127.0.0.1:9443", "example.com", "https://localhost:9443"),
+            ("[::1]:9443", "example.com", "https://[::1]:9443"),
+            ("0.0.0.0:9443", "example.com", "https://example.com:9443"),
+            ("0.0.0.0:443", "b\u{fc}cher.example", "https://xn--bcher-kva.example"),
+        ] {
+            assert_eq!(https_url(address.parse().unwrap(), name), url);
+        }
     }
 }

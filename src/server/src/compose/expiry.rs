@@ -7,6 +7,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
+use vesta_connection_manager::HttpsCertificates;
 use vesta_wire::tls::NodeTls;
 
 type HostExpiries = Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>;
@@ -16,6 +17,7 @@ type HostExpiries = Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>;
 pub struct CertificateExpiry {
     node: Arc<OnceLock<NodeTls>>,
     hosts: Arc<OnceLock<HostExpiries>>,
+    console: Arc<OnceLock<HttpsCertificates>>,
 }
 
 impl CertificateExpiry {
@@ -28,6 +30,11 @@ impl CertificateExpiry {
     pub(super) fn watch_hosts(&self, expiries: impl Fn() -> Vec<(String, i64)> + Send + Sync + 'static) {
         self.hosts.get_or_init(|| Box::new(expiries));
     }
+
+    /// Reports the certificates that only the console uses from now on.
+    pub(super) fn watch_console(&self, certificates: HttpsCertificates) {
+        self.console.get_or_init(|| certificates);
+    }
 }
 
 impl fmt::Debug for CertificateExpiry {
@@ -38,7 +45,8 @@ impl fmt::Debug for CertificateExpiry {
 
 impl Collector for CertificateExpiry {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let help = "When a certificate in use expires, in seconds since 1970, by kind (host, node, ca) and domain.";
+        let help =
+            "When a certificate in use expires, in seconds since 1970, by kind (host, console, node, ca) and domain.";
         let mut metric =
             encoder.encode_descriptor("vesta_certificate_expiry_timestamp_seconds", help, None, MetricType::Gauge)?;
         let node = self
@@ -52,6 +60,9 @@ impl Collector for CertificateExpiry {
         }
         for (domain, expires) in self.hosts.get().map(|expiries| expiries()).unwrap_or_default() {
             ConstGauge::new(expires).encode(metric.encode_family(&[("kind", "host"), ("domain", &domain)])?)?;
+        }
+        for (domain, expires) in self.console.get().map(HttpsCertificates::expiries).unwrap_or_default() {
+            ConstGauge::new(expires).encode(metric.encode_family(&[("kind", "console"), ("domain", &domain)])?)?;
         }
         Ok(())
     }

@@ -14,11 +14,14 @@ use super::{ComposeError, RedisReputation, node_name, open_files};
 use crate::config::Settings;
 use crate::config::secrets::Credentials;
 
+/// The directory in the data directory that holds self-signed certificates.
+const CERTIFICATES: &str = "certificates";
+
 /// Everything but where the routers are.
 pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Config, ComposeError> {
     let hosts: Vec<String> = settings.hosts.iter().map(|host| host.domain.clone()).collect();
     let clients = &settings.clients;
-    let mut config = Config::new(hosts, data.join("certificates"));
+    let mut config = Config::new(hosts, data.join(CERTIFICATES));
     config.name = node_name(settings).into();
     config.trusted_proxies = clients.trusted_proxies.iter().map(|range| range.0).collect();
     config.starttls = clients.starttls.clone();
@@ -35,8 +38,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
         offer.invitations = engine.takes_invitations(&host.domain);
     }
     super::authentication::configure_manager(&mut config, settings, engine)?;
-    config.tls = TlsConfig { certificates: host_certificates(settings), ..config.tls };
-    config.tls.reload_every = clients.certificate_reload_interval.0.max(Duration::from_secs(1));
+    config.tls = tls(settings, data);
     config.limits = limits(settings);
     config.liveness = LivenessConfig {
         ping_after: clients.keepalive_interval.0,
@@ -74,6 +76,22 @@ pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
     given.chain(super::web::certificate(settings)).collect()
 }
 
+/// Where the hosts' certificates come from.
+pub(super) fn tls(settings: &Settings, data: &Path) -> TlsConfig {
+    let reload_every = certificate_reload_interval(settings);
+    TlsConfig { certificates: host_certificates(settings), data: data.join(CERTIFICATES), reload_every }
+}
+
+pub(super) fn certificate_reload_interval(settings: &Settings) -> Duration {
+    settings.clients.certificate_reload_interval.0.max(Duration::from_secs(1))
+}
+
+/// The rate of one address's new connections.
+pub(super) fn connection_rate(settings: &Settings) -> Rate {
+    let per_second = settings.limits.connections_per_second;
+    Rate { per_second, burst: 10.0 * per_second }
+}
+
 fn limits(settings: &Settings) -> LimitsConfig {
     let limits = &settings.limits;
     let twice = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
@@ -93,10 +111,7 @@ fn limits(settings: &Settings) -> LimitsConfig {
         connections_max,
         exempt: limits.exempt.iter().map(|range| range.0).collect(),
         connections_per_address: limits.connections_per_address,
-        connection_rate: Rate {
-            per_second: limits.connections_per_second,
-            burst: 10.0 * limits.connections_per_second,
-        },
+        connection_rate: connection_rate(settings),
         stanza_rate: twice(limits.stanzas_per_second),
         byte_rate: twice(limits.bytes_per_second.0 as f64),
         attempts_max: limits.login_attempts,

@@ -3,6 +3,7 @@
 mod administration;
 pub mod authentication;
 mod console;
+mod console_tls;
 mod engine;
 mod expiry;
 mod identity;
@@ -23,6 +24,7 @@ mod web;
 use std::path::PathBuf;
 
 pub use self::redis::RedisReputation;
+pub use console_tls::check_console_certificate;
 pub use engine::plugins;
 pub use expiry::CertificateExpiry;
 pub use identity::{node_name, node_tls_files};

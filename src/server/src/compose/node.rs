@@ -18,6 +18,8 @@ use vesta_wire::grpc::{GrpcDialer, Services, bind_socket, serve, serve_socket};
 use vesta_wire::link::AttachDialer;
 use vesta_wire::tls::Security;
 
+use super::console::Listeners;
+use super::console_tls::ManagerCertificates;
 use super::engine::EngineBuilder;
 use super::in_process::{Alone, LocalDialer};
 use super::reporting::Reporter;
@@ -45,6 +47,7 @@ pub struct Node {
     engines: EngineBuilder,
     /// The administration layer and the console's URL, if the console listens.
     console: Option<(Arc<Admin>, String)>,
+    manager_certificates: ManagerCertificates,
     /// Cancelled once the connection manager has the run-time settings.
     synchronized: CancellationToken,
     health: Health,
@@ -89,6 +92,7 @@ impl Node {
             statefulset: None,
             engines: EngineBuilder::new(roles),
             console: None,
+            manager_certificates: ManagerCertificates::default(),
             synchronized: CancellationToken::new(),
             health,
             registry: Arc::new(registry),
@@ -212,7 +216,10 @@ impl Node {
         self.spawn(self.live.clone().follow("database credentials", current, secrets::storage, move |new| {
             store.set_postgres_url(&new.url, new.password.as_deref())
         }));
-        let (admin, url) = administration::start(&self.live, &self.engines, parts, &self.data).await?;
+        let console =
+            Listeners::bind(&self.live, &self.data, self.engines.roles, &self.manager_certificates, &self.expiry)
+                .await?;
+        let (admin, url) = administration::start(&self.live, &self.engines, parts, &self.data, console).await?;
         self.console = url.map(|url| (admin.clone(), url));
         Ok(Arc::new(vesta_admin::grpc::Service(admin)))
     }
@@ -263,6 +270,7 @@ impl Node {
             synchronized: self.synchronized.clone(),
         };
         self.spawn(reporter.run());
+        self.manager_certificates.set(handle.https_certificates()).expect("a node starts one connection manager");
         self.expiry.watch_hosts(handle.certificate_expiries());
         self.spawn(self.live.clone().on_reload(handle.certificate_reloader()));
         Ok(self.manager.insert(handle))

@@ -12,12 +12,19 @@ use super::{ConfigError, address};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Console {
-    /// `false` closes the listener.
+    /// `false` closes both listeners.
     pub enabled: bool,
-    /// Listen address. It is plain HTTP, so put a proxy with TLS in front of a public one. Default: `127.0.0.1:9090` for `vesta serve`,
-    /// and none in a cluster.
+    /// Listen address for plain HTTP, from this machine or from a proxy with TLS. An address beyond loopback causes a warning. Default:
+    /// `127.0.0.1:9090` for `vesta serve`, and none in a cluster.
     #[serde(deserialize_with = "address::optional")]
     pub http: Option<SocketAddr>,
+    /// Listen address for HTTPS, such as `":9443"`. It uses the hosts' certificates unless `certificate` is set. Default: none.
+    #[serde(deserialize_with = "address::optional")]
+    pub https: Option<SocketAddr>,
+    /// PEM file with a certificate for `https`, followed by its chain. Reloaded when it changes.
+    pub certificate: Option<PathBuf>,
+    /// PEM file with the certificate's private key.
+    pub key: Option<PathBuf>,
     /// The URL at which people reach the console, without a path. An `http://` URL allows logins without TLS.
     pub public_url: Option<String>,
     /// File with a shared secret for Openfire's REST API, so that scripts can keep theirs. An API token works in its place too.
@@ -26,12 +33,50 @@ pub struct Console {
 
 impl Default for Console {
     fn default() -> Self {
-        Self { enabled: true, http: None, public_url: None, openfire_secret_file: None }
+        Self {
+            enabled: true,
+            http: None,
+            https: None,
+            certificate: None,
+            key: None,
+            public_url: None,
+            openfire_secret_file: None,
+        }
     }
 }
 
 impl Console {
+    /// The warning about a plain listener that other machines can reach.
+    pub fn plaintext_warning(&self) -> Option<String> {
+        let address = self.http.filter(|address| self.enabled && !address.ip().to_canonical().is_loopback())?;
+        Some(format!(
+            "console.http listens on {address} without TLS, so passwords and tokens cross the network in plaintext; use console.https, \
+             or let only a proxy with TLS reach this address"
+        ))
+    }
+
     pub(super) fn validate(&self) -> Result<(), ConfigError> {
+        let shares_port = self.http.zip(self.https).is_some_and(|(http, https)| {
+            let overlaps = http.ip() == https.ip()
+                || (http.is_ipv4() == https.is_ipv4() && (http.ip().is_unspecified() || https.ip().is_unspecified()));
+            overlaps && http.port() == https.port() && http.port() != 0
+        });
+        let rules = [
+            (
+                "console.certificate",
+                self.certificate.is_some() != self.key.is_some(),
+                "set both console.certificate and console.key",
+            ),
+            (
+                "console.certificate",
+                self.certificate.is_some() && self.https.is_none(),
+                "it needs console.https, such as \":9443\"",
+            ),
+            ("console.https", shares_port, "console.http has this port; choose another"),
+        ];
+        if let Some((key, _, reason)) = rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
+            return Err(ConfigError::Invalid { key, reason: reason.into() });
+        }
         let Some(url) = &self.public_url else { return Ok(()) };
         super::web::base_url("console.public_url", url)?;
         if url.trim_end_matches('/').matches('/').count() > 2 {

@@ -3,6 +3,7 @@
 mod access;
 mod commands;
 mod console;
+mod listener;
 mod output;
 mod runtime;
 mod xmpp;

@@ -42,7 +42,7 @@ fn one_manager_orders_and_all_use_the_certificate() {
         pebble.logs("ACME directory available").await;
 
         let settings = format!(
-            "hosts = [{{ domain = '{DOMAIN}' }}]\n[acme]\nenabled = true\nhttp = []\ndirectory = 'https://{acme}/dir'\nca = {:?}",
+            "hosts = [{{ domain = '{DOMAIN}' }}]\nconsole.https = '127.0.0.1:0'\n[acme]\nenabled = true\nhttp = []\ndirectory = 'https://{acme}/dir'\nca = {:?}",
             own.certificate
         );
         // Stands for the load balancer at port 80. The challenges wait in its backlog until the managers' addresses are known.
@@ -69,6 +69,13 @@ fn one_manager_orders_and_all_use_the_certificate() {
                         (client(root.clone(), name, https), format!("https://{name}:{}/ws", https.port()));
                     until("a certificate from Pebble", async || client.get(&url).send().await.ok()).await;
                 }
+            }
+            for router in &cluster.routers {
+                let log = router.process.log();
+                let port = log.split("https://localhost:").nth(1).and_then(|rest| rest.split('"').next()).unwrap();
+                let client = client(root.clone(), DOMAIN, ([127, 0, 0, 1], 0).into());
+                let url = format!("https://{DOMAIN}:{port}/");
+                until("the certificate at the console", async || client.get(&url).send().await.ok()).await;
             }
         };
         tokio::select! {

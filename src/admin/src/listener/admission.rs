@@ -1,0 +1,108 @@
+//! Keeps one address from taking all of a listener's connections (T10).
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ipnet::IpNet;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use vesta_common::client_address::{is_in, network_of};
+use vesta_common::per_address::{PerAddress, Refusal};
+use vesta_common::rate::Rate;
+
+/// A quarter of a listener's connections. The limit for clients is meant for a listener with a million.
+const CONNECTIONS_PER_ADDRESS_MAX: u32 = 64;
+/// A script that opens a connection for each request is slowed to the rate instead of failing.
+const RATE_WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// The limits that the console shares with the client listeners.
+#[derive(Clone, Debug)]
+pub struct Limits {
+    /// The ranges to which no per-address limit or ban applies.
+    pub exempt: Vec<IpNet>,
+    /// Most connections of one address to one listener. Values above 64 count as 64.
+    pub connections_per_address: u32,
+    /// New connections of one address.
+    pub connection_rate: Rate,
+    /// Most failed logins of one address within five minutes. Values above 100 count as 100.
+    pub failed_logins: u32,
+    /// For a PROXY protocol header, and for a TLS handshake.
+    pub handshake_timeout: Duration,
+    /// For a request's headers, and for an idle connection. Values above 15 s count as 15 s.
+    pub header_timeout: Duration,
+    /// How long sent data may remain unacknowledged by TCP.
+    pub tcp_user_timeout: Duration,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            exempt: Vec::new(),
+            connections_per_address: CONNECTIONS_PER_ADDRESS_MAX,
+            connection_rate: Rate { per_second: 50.0, burst: 500.0 },
+            failed_logins: 100,
+            handshake_timeout: Duration::from_secs(10),
+            header_timeout: Duration::from_secs(15),
+            tcp_user_timeout: Duration::from_secs(60),
+        }
+    }
+}
+
+impl Limits {
+    pub(crate) fn is_exempt(&self, client: IpAddr) -> bool {
+        is_in(&self.exempt, client)
+    }
+}
+
+/// Counts each address's connections to one listener.
+pub(super) struct Admission {
+    limits: Limits,
+    table: Arc<Mutex<PerAddress>>,
+}
+
+/// One connection of an address, released on drop.
+pub(super) struct Slot {
+    table: Arc<Mutex<PerAddress>>,
+    network: IpAddr,
+}
+
+impl Admission {
+    pub(super) fn new(mut limits: Limits) -> Self {
+        limits.connections_per_address = limits.connections_per_address.min(CONNECTIONS_PER_ADDRESS_MAX);
+        Self { table: Arc::new(Mutex::new(PerAddress::new(limits.connection_rate))), limits }
+    }
+
+    /// Admits a connection, after the wait that the rate requires. An exempt address needs no slot.
+    pub(super) async fn connection(&self, client: IpAddr, is_banned: bool) -> Result<Option<Slot>, Refusal> {
+        /// Enough to learn of the ban and to lift it.
+        const CONNECTIONS_WHILE_BANNED: u32 = 4;
+        if self.limits.is_exempt(client) {
+            return Ok(None);
+        }
+        let (network, usual) = (network_of(client), self.limits.connections_per_address);
+        let connections_max = if is_banned { usual.min(CONNECTIONS_WHILE_BANNED) } else { usual };
+        let wait = self.table.lock().admit(network, connections_max, RATE_WAIT_MAX, Instant::now())?;
+        let slot = Slot { table: self.table.clone(), network };
+        if !wait.is_zero() {
+            tokio::time::sleep(wait).await;
+        }
+        Ok(Some(slot))
+    }
+
+    /// Admits a request that a proxy has forwarded. It occupies one of the proxy's connections, so it counts as one of the client's.
+    pub(super) fn forwarded_request(&self, client: IpAddr) -> Result<Option<Slot>, Refusal> {
+        if self.limits.is_exempt(client) {
+            return Ok(None);
+        }
+        let network = network_of(client);
+        self.table.lock().occupy(network, self.limits.connections_per_address, Instant::now())?;
+        Ok(Some(Slot { table: self.table.clone(), network }))
+    }
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.table.lock().release(self.network);
+    }
+}

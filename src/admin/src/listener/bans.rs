@@ -1,0 +1,28 @@
+//! Which addresses are banned. The sources are those of `ban.list`.
+
+use std::net::IpAddr;
+
+use vesta_common::client_address::network_of;
+
+use crate::Admin;
+use crate::settings::BAN;
+use crate::types::now;
+
+/// The connection managers' reports lag behind a ban that was just lifted, by less than this.
+const REPORT_LAG_MS: u64 = 10_000;
+
+impl Admin {
+    /// Bans that are automatic or only in Redis are known from the connection managers' reports.
+    pub(super) fn is_banned(&self, client: IpAddr) -> bool {
+        if self.config.limits.is_exempt(client) {
+            return false;
+        }
+        let (network, now) = (network_of(client).to_string(), now());
+        let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
+        match entries.iter().find(|entry| entry.key == BAN && entry.scope == network) {
+            Some(entry) if entry.value.parse().is_ok_and(|until: u64| until > now) => true,
+            Some(entry) if entry.changed_at + REPORT_LAG_MS > now => false,
+            _ => self.nodes.reports_ban(&network),
+        }
+    }
+}

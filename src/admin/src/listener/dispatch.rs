@@ -1,0 +1,108 @@
+//! One request: finds its sender, applies bans and limits, runs its route, and adds the headers that every response has.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use axum::http::{HeaderMap, HeaderValue, Request, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use tower::ServiceExt;
+use vesta_common::client_address::{behind_proxies, is_in};
+
+use super::admission::{Admission, Slot};
+use super::request::Client;
+use crate::{Admin, ErrorKind, console, openfire, rest};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
+
+const SECURITY_HEADERS: [(&str, &str); 4] = [
+    (
+        "content-security-policy",
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; \
+         base-uri 'none'; frame-ancestors 'none'",
+    ),
+    ("x-content-type-options", "nosniff"),
+    ("referrer-policy", "same-origin"),
+    ("cache-control", "no-store"),
+];
+
+/// What the connections of one listener share.
+pub(super) struct Dispatcher {
+    pub(super) admin: Arc<Admin>,
+    pub(super) admission: Admission,
+    routes: Router,
+    has_tls: bool,
+}
+
+impl Dispatcher {
+    pub(super) fn new(admin: Arc<Admin>, has_tls: bool) -> Self {
+        let routes = console::routes().merge(rest::routes()).merge(openfire::routes()).with_state(admin.clone());
+        Self { admission: Admission::new(admin.config.limits.clone()), admin, routes, has_tls }
+    }
+
+    pub(super) fn is_trusted_proxy(&self, address: IpAddr) -> bool {
+        is_in(&self.admin.config.trusted_proxies, address)
+    }
+
+    pub(super) async fn respond(&self, peer: IpAddr, request: Request<Incoming>) -> Response {
+        let mut response = self.route(peer, request).await;
+        for (name, value) in SECURITY_HEADERS {
+            response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
+        }
+        if self.has_tls {
+            secure_cookies(response.headers_mut());
+        }
+        response
+    }
+
+    async fn route(&self, peer: IpAddr, mut request: Request<Incoming>) -> Response {
+        let hops = request.headers().get_all("x-forwarded-for").iter().map(HeaderValue::as_bytes);
+        let client = behind_proxies(peer, hops, |hop| self.is_trusted_proxy(hop));
+        if self.admin.is_banned(client) && !is_about_bans(request.uri().path()) {
+            return refusal(ErrorKind::Forbidden, "this address is banned");
+        }
+        let admitted = if self.is_trusted_proxy(peer) { self.admission.forwarded_request(client) } else { Ok(None) };
+        let Ok(slot) = admitted else {
+            return refusal(ErrorKind::Throttled, "this address has too many requests in progress");
+        };
+        request.extensions_mut().insert(Client(client));
+        match tokio::time::timeout(REQUEST_TIMEOUT, self.routes.clone().oneshot(request.map(Body::new))).await {
+            Ok(Ok(response)) => response.map(|body| holding(slot, body)),
+            Err(_) => StatusCode::REQUEST_TIMEOUT.into_response(),
+        }
+    }
+}
+
+/// An operator can list and lift bans from a banned address. These routes take only API tokens, which are too long to guess.
+fn is_about_bans(path: &str) -> bool {
+    path.strip_prefix("/api/v1/bans").is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+fn refusal(kind: ErrorKind, reason: &str) -> Response {
+    ([(header::CONNECTION, "close")], kind.because(reason)).into_response()
+}
+
+/// Keeps the slot until the body is sent, which takes hours for an event stream.
+fn holding(slot: Option<Slot>, body: Body) -> Body {
+    let Some(slot) = slot else { return body };
+    // The closure owns the slot. Unlike `map_frame`, `map_err` keeps the body's length.
+    Body::new(body.map_err(move |error| {
+        let _owned = &slot;
+        error
+    }))
+}
+
+/// Marks every cookie `Secure`, whichever route has set it.
+fn secure_cookies(headers: &mut HeaderMap) {
+    const ATTRIBUTE: &[u8] = b"; Secure";
+    for (_, cookie) in headers.iter_mut().filter(|(name, _)| *name == header::SET_COOKIE) {
+        if !cookie.as_bytes().ends_with(ATTRIBUTE) {
+            let secured = HeaderValue::from_bytes(&[cookie.as_bytes(), ATTRIBUTE].concat());
+            *cookie = secured.expect("a valid value stays valid with ASCII letters appended");
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! Reads the parts of a request, for the front ends.
+
+use std::net::IpAddr;
+
+use axum::body::Body;
+use axum::http::{HeaderMap, header};
+
+/// The address of whoever sent a request.
+#[derive(Clone, Copy)]
+pub(crate) struct Client(pub(crate) IpAddr);
+
+/// A header's text, or an empty one.
+pub(crate) fn header_text(headers: &HeaderMap, name: header::HeaderName) -> &str {
+    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+/// The pairs of a query string or a form.
+pub(crate) fn pairs(encoded: &[u8]) -> Vec<(String, String)> {
+    url::form_urlencoded::parse(encoded).into_owned().collect()
+}
+
+/// The credentials in the `Authorization` header, if it has this scheme.
+pub(crate) fn credentials<'a>(headers: &'a HeaderMap, scheme: &str) -> Option<&'a str> {
+    let (given, credentials) = header_text(headers, header::AUTHORIZATION).split_once(' ')?;
+    given.eq_ignore_ascii_case(scheme).then(|| credentials.trim())
+}
+
+/// Reads a request's body.
+pub(crate) async fn body(body: Body) -> crate::error::Result<bytes::Bytes> {
+    axum::body::to_bytes(body, 1024 * 1024)
+        .await
+        .map_err(|_| crate::error::invalid("the body is incomplete or larger than 1 MiB"))
+}

@@ -1,0 +1,197 @@
+//! The certificates of `console.https`.
+//!
+//! | case | source | kept current by |
+//! |---|---|---|
+//! | `console.certificate` is set | its files | this file |
+//! | one process | the connection manager's certificates | the connection manager |
+//! | a cluster's router | the hosts' files; else ACME's certificates in the database; else self-signed ones | this file |
+
+use std::collections::HashMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::SetOnce;
+use tokio::time::{Instant, sleep};
+use vesta_connection_manager::{AcmeConfig, HostCertificate, HttpsCertificates, TlsConfig, TlsError, certificate_name};
+use vesta_engine::{DomainKind, Store};
+use vesta_xmpp::Element;
+
+use super::router::RouterParts;
+use super::{CertificateExpiry, ComposeError};
+use crate::config::{ConfigError, LiveSettings, Settings};
+
+/// How often a router looks for the renewal of a certificate from ACME.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
+/// The key under which the module `shared_state` stores an entity's value.
+const SHARED_VALUE: &str = "value";
+
+type Error = Box<dyn std::error::Error + Send + Sync>;
+
+/// The certificates of this process's connection manager, which starts after the console.
+pub(super) type ManagerCertificates = Arc<SetOnce<HttpsCertificates>>;
+
+/// The certificates that the console serves.
+pub(super) struct Certificates {
+    /// The name that the default certificate is for.
+    pub(super) name: String,
+    source: Source,
+    live: LiveSettings,
+}
+
+enum Source {
+    Manager(ManagerCertificates),
+    Own(HttpsCertificates),
+    Hosts(HttpsCertificates, TlsConfig),
+}
+
+/// The files of `console.certificate`, and the name that browsers will expect in them.
+///
+/// # Errors
+/// The certificate is unreadable.
+fn own_files(settings: &Settings) -> Result<Option<HostCertificate>, TlsError> {
+    let console = &settings.console;
+    let Some((certificate, key)) = console.certificate.clone().zip(console.key.clone()) else { return Ok(None) };
+    let public = console.public_url.as_ref().and_then(|url| Some(url::Url::parse(url).ok()?.host_str()?.to_owned()));
+    let named = certificate_name(&certificate)?.map(|name| if name.contains(':') { format!("[{name}]") } else { name });
+    let host = public.or(named).unwrap_or_else(|| settings.hosts[0].domain.clone());
+    Ok(Some(HostCertificate { host, certificate, key }))
+}
+
+fn own_error(error: TlsError) -> ConfigError {
+    let reason = format!("{error}; name a PEM certificate and its key in console.certificate and console.key");
+    ConfigError::Invalid { key: "console.certificate", reason }
+}
+
+/// Loads `console.certificate` as a starting server would.
+///
+/// # Errors
+/// The certificate and key are unreadable, or do not belong together.
+pub fn check_console_certificate(settings: &Settings) -> Result<(), ConfigError> {
+    let files = own_files(settings).map_err(own_error)?;
+    files.iter().try_for_each(vesta_connection_manager::check_certificate).map_err(own_error)
+}
+
+impl Certificates {
+    /// `of_manager` is `None` on a cluster's router.
+    pub(super) fn load(
+        live: &LiveSettings,
+        data: &Path,
+        of_manager: Option<&ManagerCertificates>,
+        expiry: &CertificateExpiry,
+    ) -> Result<Self, ComposeError> {
+        let settings = live.get();
+        let mut config = super::manager::tls(&settings, data);
+        let mut name = settings.hosts[0].domain.clone();
+        let source = match (own_files(&settings).map_err(own_error)?, of_manager) {
+            (Some(files), _) => {
+                name = files.host.clone();
+                config.certificates = vec![files];
+                Source::Own(HttpsCertificates::load(&config, std::slice::from_ref(&name)).map_err(own_error)?)
+            }
+            (None, Some(of_manager)) => Source::Manager(of_manager.clone()),
+            (None, None) => {
+                let hosts = Vec::from_iter(settings.hosts.iter().map(|host| host.domain.clone()));
+                let certificates = HttpsCertificates::load(&config, &hosts).map_err(|error| ComposeError::Setting {
+                    key: "console.https",
+                    reason: format!(
+                        "cannot use the hosts' certificates: {error}; give this router the files of hosts.certificate and hosts.key, \
+                         or set console.certificate and console.key"
+                    ),
+                })?;
+                Source::Hosts(certificates, config)
+            }
+        };
+        if let Source::Own(certificates) | Source::Hosts(certificates, _) = &source {
+            expiry.watch_console(certificates.clone());
+        }
+        Ok(Self { name, source, live: live.clone() })
+    }
+
+    /// Starts the tasks that follow renewals and new hosts. They end with the router.
+    pub(super) fn keep_current(self, parts: &RouterParts) -> Arc<SetOnce<HttpsCertificates>> {
+        let settings = self.live.get();
+        let (certificates, hosts) = match self.source {
+            Source::Manager(of_manager) => return of_manager,
+            Source::Own(certificates) => (certificates, None),
+            Source::Hosts(certificates, config) => (certificates, Some(config)),
+        };
+        let (on_hangup, watched) = (certificates.clone(), certificates.clone());
+        parts.router.spawn(self.live.on_reload(move || on_hangup.reload_changed()));
+        let interval = super::manager::certificate_reload_interval(&settings);
+        let mut follower = hosts.map(|config| HostFollower {
+            config,
+            acme: super::web::acme(&settings),
+            first_host: settings.hosts[0].domain.clone(),
+            installed: HashMap::new(),
+            parts: parts.clone(),
+        });
+        parts.router.spawn(async move {
+            let mut last_error = None;
+            loop {
+                let error = refresh(&watched, follower.as_mut()).await.err().map(|error| error.to_string());
+                if let Some(error) = error.as_ref().filter(|_| error != last_error) {
+                    tracing::warn!(error, "cannot update the console's certificates; retrying");
+                }
+                last_error = error;
+                sleep(interval).await;
+            }
+        });
+        Arc::new(SetOnce::new_with(Some(certificates)))
+    }
+}
+
+async fn refresh(certificates: &HttpsCertificates, follower: Option<&mut HostFollower>) -> Result<(), Error> {
+    let reloaded = certificates.clone();
+    tokio::task::spawn_blocking(move || reloaded.reload_changed()).await?;
+    match follower {
+        Some(follower) => follower.refresh(certificates).await,
+        None => Ok(()),
+    }
+}
+
+/// Gives a router a certificate for each host, including those added at run time.
+struct HostFollower {
+    config: TlsConfig,
+    acme: Option<AcmeConfig>,
+    /// Holds the shared state.
+    first_host: String,
+    /// Each host's certificate from ACME, and when the database was last read for it.
+    installed: HashMap<String, (String, Instant)>,
+    parts: RouterParts,
+}
+
+impl HostFollower {
+    async fn refresh(&mut self, certificates: &HttpsCertificates) -> Result<(), Error> {
+        let mut hosts =
+            Vec::from_iter(self.parts.router.engine().routes().domains(DomainKind::Host).map(str::to_owned));
+        let (updated, config, names) = (certificates.clone(), self.config.clone(), hosts.clone());
+        tokio::task::spawn_blocking(move || updated.set_hosts(&config, &names)).await??;
+        hosts.retain(|host| self.config.certificates.iter().all(|files| files.host != *host));
+        self.installed.retain(|host, _| hosts.contains(host));
+        let mut outcome = Ok(());
+        for host in hosts {
+            // One host's failure must not hold up the others' renewals.
+            outcome = outcome.and(self.install_from_acme(certificates, host).await);
+        }
+        outcome
+    }
+
+    async fn install_from_acme(&mut self, certificates: &HttpsCertificates, host: String) -> Result<(), Error> {
+        let Some(entity) = self.acme.as_ref().and_then(|acme| acme.certificate_entity(&host, &self.first_host)) else {
+            return Ok(());
+        };
+        if self.installed.get(&host).is_some_and(|(_, read_at)| read_at.elapsed() < RENEWAL_INTERVAL) {
+            return Ok(());
+        }
+        let Some(value) = self.parts.store.data(&entity, SHARED_VALUE).await? else { return Ok(()) };
+        let stored = Element::parse(&value)?.text();
+        if self.installed.get(&host).is_none_or(|(installed, _)| *installed != stored) {
+            let (chain, key) = AcmeConfig::chain_and_key(&stored).ok_or("the stored certificate has no key")?;
+            certificates.install(&host, chain, key)?;
+            tracing::info!(host, "the console uses a certificate from ACME");
+        }
+        self.installed.insert(host, (stored, Instant::now()));
+        Ok(())
+    }
+}

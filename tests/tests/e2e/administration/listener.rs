@@ -1,0 +1,299 @@
+//! The console's listeners: their limits on an address, and TLS (T10, T46).
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+
+use reqwest::StatusCode;
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpSocket, TcpStream};
+use vesta_tests::deployment::{Certificate, Cluster, DOMAIN, Options, PASSWORD, Single, free_address};
+use vesta_tests::process::{Process, vesta};
+use vesta_tests::{run, until, within};
+
+use super::{Api, console_url, http, options};
+
+const ANN: &str = "ann@vesta.example";
+const BEHIND_PROXY: &str = "clients.trusted_proxies = ['127.0.0.1']\n";
+const LIVENESS: &str = "GET /plugins/restapi/v1/system/liveness HTTP/1.1\r\nHost: localhost\r\n\r\n";
+
+fn console_address(process: &Process) -> SocketAddr {
+    let port = console_url(process).rsplit(':').next().and_then(|port| port.parse().ok()).expect("a port");
+    (Ipv4Addr::LOCALHOST, port).into()
+}
+
+fn form(fields: &[(&str, &str)]) -> String {
+    url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish()
+}
+
+/// A wrong password, forwarded for `client`.
+async fn guess(http: &reqwest::Client, url: &str, client: &str, account: &str) -> StatusCode {
+    let request = http.post(format!("{url}/login")).body(form(&[("account", account), ("password", "wrong")]));
+    request.header("x-forwarded-for", client).send().await.expect("a response").status()
+}
+
+/// Connects from 127.0.0.`source`.
+async fn connect(source: u8, to: SocketAddr) -> TcpStream {
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.bind(([127, 0, 0, source], 0).into()).expect("a loopback address");
+    socket.connect(to).await.expect("the listener is open")
+}
+
+/// The status of the next response. `None`: the server has closed the connection.
+async fn status(stream: &mut TcpStream, request: &str) -> Option<u16> {
+    stream.write_all(request.as_bytes()).await.ok()?;
+    let mut head = Vec::new();
+    while !head.ends_with(b"\r\n\r\n") {
+        head.push(within("a response", stream.read_u8()).await.ok()?);
+    }
+    String::from_utf8_lossy(&head).split(' ').nth(1)?.parse().ok()
+}
+
+#[test]
+fn every_spelling_of_one_address_shares_its_throttle() {
+    run(async {
+        let server = Single::start_with(&options(BEHIND_PROXY)).await;
+        let (http, url) = (http(), console_url(&server.process));
+        let ipv6 =
+            ["2001:db8:1:2::1", "[2001:db8:1:2::2]:4711", "[2001:db8:1:2:ffff::3]", "192.0.2.9, 2001:db8:1:2::4"];
+        let ipv4 = ["192.0.2.7", "::ffff:192.0.2.7", "192.0.2.7:4711", "[::ffff:192.0.2.7]:1, ::ffff:127.0.0.1"];
+        for (spellings, neighbour) in [(ipv6, "2001:db8:1:3::1"), (ipv4, "192.0.2.8")] {
+            for client in spellings.iter().cycle().take(10) {
+                assert_eq!(guess(&http, &url, client, ANN).await, 401, "{client}");
+            }
+            for client in spellings {
+                assert_eq!(guess(&http, &url, client, ANN).await, 429, "{client}");
+            }
+            assert_eq!(guess(&http, &url, neighbour, ANN).await, 401);
+        }
+    });
+}
+
+#[test]
+fn one_network_is_throttled_at_passwords_the_secret_and_single_sign_on() {
+    run(async {
+        let directory = tempfile::tempdir().unwrap();
+        let secret = directory.path().join("secret");
+        std::fs::write(&secret, "right").unwrap();
+        let settings = format!(
+            "{BEHIND_PROXY}limits.failed_logins = 12\nlimits.exempt = ['2001:db8:e::/48']\nconsole.openfire_secret_file = {secret:?}"
+        );
+        let server = Single::start_with(&options(&settings)).await;
+        let (http, url) = (http(), console_url(&server.process));
+        let get = async |path: &str, client: String| {
+            let request = http.get(format!("{url}{path}")).header("authorization", "wrong");
+            request.header("x-forwarded-for", client).send().await.unwrap().status()
+        };
+        for number in 1..=13 {
+            let (account, expected) = (format!("user{number}"), if number <= 12 { 401 } else { 429 });
+            assert_eq!(guess(&http, &url, &format!("2001:db8:1::{number}"), &account).await, expected);
+            assert_eq!(get("/plugins/restapi/v1/users", format!("2001:db8:2::{number}")).await, expected);
+            // An exempt address may fail at many accounts, but not often at one, nor at the secret.
+            assert_eq!(guess(&http, &url, "2001:db8:e::1", &account).await, 401);
+            assert_eq!(guess(&http, &url, "2001:db8:e::1", ANN).await, if number <= 10 { 401 } else { 429 });
+            assert_eq!(get("/plugins/restapi/v1/users", "2001:db8:e::1".into()).await, expected);
+        }
+        for number in 1..=201 {
+            assert_eq!(get("/login/oidc", format!("2001:db8:3::{number}")).await == 429, number > 200);
+        }
+    });
+}
+
+#[test]
+fn one_address_cannot_take_all_connections() {
+    run(async {
+        let server = Single::start_with(&options(&format!("{BEHIND_PROXY}limits.exempt = ['127.0.0.4']"))).await;
+        let address = console_address(&server.process);
+        let mut held = Vec::new();
+        for number in 1..=65 {
+            let expected = (number <= 64).then_some(200);
+            let header = format!("PROXY TCP6 2001:db8::{number} 2001:db8:f::1 1 2\r\n");
+            for (source, header, expected) in [(2, "", expected), (1, &header, expected), (4, "", Some(200))] {
+                let mut stream = connect(source, address).await;
+                assert_eq!(status(&mut stream, &format!("{header}{LIVENESS}")).await, expected, "{source}, {number}");
+                held.push(stream);
+            }
+        }
+        assert_eq!(status(&mut connect(3, address).await, LIVENESS).await, Some(200));
+        held.clear();
+        until("room for the address", async || status(&mut connect(2, address).await, LIVENESS).await).await;
+    });
+}
+
+#[test]
+fn unfinished_requests_through_a_proxy_count_as_their_senders_connections() {
+    run(async {
+        let server = Single::start_with(&options(&format!("{BEHIND_PROXY}limits.connections_per_address = 2"))).await;
+        let (address, mut held) = (console_address(&server.process), Vec::new());
+        for (client, expected) in [("2001:db8::1", 100), ("2001:db8::2", 100), ("2001:db8::3", 429), ("192.0.2.7", 100)]
+        {
+            let head = format!(
+                "POST /login HTTP/1.1\r\nHost: localhost\r\nX-Forwarded-For: {client}\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n"
+            );
+            let mut stream = connect(1, address).await;
+            assert_eq!(status(&mut stream, &head).await, Some(expected), "{client}");
+            held.push(stream);
+        }
+    });
+}
+
+#[test]
+fn connections_beyond_the_rate_are_closed() {
+    run(async {
+        let server = Single::start_with(&options("limits.connections_per_second = 0.1")).await;
+        let address = console_address(&server.process);
+        assert_eq!(status(&mut connect(2, address).await, LIVENESS).await, Some(200));
+        until("a refusal", async || status(&mut connect(2, address).await, LIVENESS).await.is_none().then_some(()))
+            .await;
+        assert_eq!(status(&mut connect(3, address).await, LIVENESS).await, Some(200));
+    });
+}
+
+#[test]
+fn a_banned_address_can_only_list_and_lift_bans() {
+    run(async {
+        let server = Single::start_with(&options(&format!("{BEHIND_PROXY}limits.exempt = ['192.0.2.7']"))).await;
+        let (http, url) = (http(), console_url(&server.process));
+        let api = Api::new(&server.process, &server.access, "operator").await;
+        for address in ["2001:db8::1", "192.0.2.7", "127.0.0.2", "127.0.0.1"] {
+            server.access.administer(&["ban", "add", address], "").await;
+        }
+        for (client, expected) in [("2001:db8::2", 403), ("2001:db8:1::1", 401), ("192.0.2.7", 401)] {
+            assert_eq!(guess(&http, &url, client, ANN).await, expected, "{client}");
+        }
+        assert_eq!(status(&mut connect(2, console_address(&server.process)).await, LIVENESS).await, Some(403));
+        assert_eq!(api.request("GET /domains", Value::Null).await.0, 403);
+        api.ok("DELETE /bans/127.0.0.1", Value::Null).await;
+        api.get("/domains").await;
+    });
+}
+
+#[test]
+fn an_automatic_ban_holds_at_the_console() {
+    run(async {
+        let server = Single::start_with(&options("limits.failed_logins = 1")).await;
+        let mut config = server.access.client(ANN, 0);
+        config.password = "wrong".into();
+        assert!(vesta_client::Client::connect(config).await.is_err());
+        let address = console_address(&server.process);
+        until("the ban", async || status(&mut connect(1, address).await, LIVENESS).await.filter(|it| *it == 403)).await;
+    });
+}
+
+fn https_options(more: &str) -> Options {
+    options(&format!("console.https = '127.0.0.1:0'\nclients.certificate_reload_interval = '1 s'\n{more}"))
+}
+
+/// A client that trusts only one certificate file, and finds `name` on this machine.
+fn trusting(certificate: &Path, name: &str) -> Option<reqwest::Client> {
+    let root = reqwest::Certificate::from_pem(&std::fs::read(certificate).ok()?).ok()?;
+    let builder = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
+    builder.resolve(name, (Ipv4Addr::LOCALHOST, 0).into()).tls_certs_only([root]).build().ok()
+}
+
+/// Waits until the console shows the certificate to those who ask for `name`.
+async fn serves(process: &Process, certificate: &Path, name: &str) {
+    let url = format!("https://{name}:{}/assets/console.css", console_address(process).port());
+    let response = until("the certificate", async || trusting(certificate, name)?.get(&url).send().await.ok()).await;
+    assert_eq!(response.status(), 200);
+}
+
+/// Checks the first host's certificate, its renewal, and the certificate of a host that is added at run time.
+async fn follows_the_hosts(process: &Process, access: &vesta_tests::deployment::Access, data: &Path) {
+    let file = &access.certificate.certificate;
+    serves(process, file, DOMAIN).await;
+    Certificate::make(file.parent().expect("a directory"));
+    serves(process, file, &format!("admin.{DOMAIN}")).await;
+    access.administer(&["domain", "add", "new.example"], "").await;
+    serves(process, &data.join("certificates/new.example.crt.pem"), "new.example").await;
+}
+
+#[test]
+fn https_follows_the_hosts_certificates_in_one_process() {
+    run(async {
+        let server = Single::start_with(&https_options("")).await;
+        follows_the_hosts(&server.process, &server.access, &server.access.administered).await;
+    });
+}
+
+#[test]
+fn https_follows_the_hosts_certificates_on_a_router() {
+    run(async {
+        let cluster = Cluster::start_with(&https_options("")).await;
+        follows_the_hosts(&cluster.routers[1].process, &cluster.access, &cluster.routers[1].data()).await;
+    });
+}
+
+#[test]
+fn https_with_its_own_certificate_has_a_fitting_link_and_secure_cookies() {
+    run(async {
+        let directory = tempfile::tempdir().unwrap();
+        let own = Certificate::make_for(directory.path(), vec!["localhost".into()]);
+        let plain = free_address(None);
+        let settings = format!(
+            "limits.handshake_timeout = '3 s'\nclients.certificate_reload_interval = '1 s'\n\
+             [console]\nhttp = '{plain}'\nhttps = '127.0.0.1:0'\ncertificate = {:?}\nkey = {:?}",
+            own.certificate, own.key
+        );
+        let server = Single::start_with(&Options::with_overrides(&settings)).await;
+        let mut silent = connect(1, console_address(&server.process)).await;
+        let (https, url) = (trusting(&own.certificate, "localhost").unwrap(), console_url(&server.process));
+        let link = server.access.administer(&["console", "setup"], "").await;
+        assert!(link.starts_with("https://localhost:") && link.starts_with(&url), "{link}");
+        let token = link.trim().split_once('=').unwrap().1;
+        let fields = form(&[("token", token), ("account", ANN), ("password", PASSWORD), ("repeated", PASSWORD)]);
+        let cookie = |response: reqwest::Response| response.headers()["set-cookie"].to_str().unwrap().to_owned();
+        let secure = cookie(https.post(format!("{url}/setup")).body(fields.clone()).send().await.unwrap());
+        assert_eq!(secure.matches("; Secure").count(), 1, "{secure}");
+        let insecure = cookie(http().post(format!("http://{plain}/login")).body(fields).send().await.unwrap());
+        assert!(!insecure.contains("Secure"), "{insecure}");
+
+        Certificate::make_for(directory.path(), vec!["localhost".into()]);
+        serves(&server.process, &own.certificate, "localhost").await;
+        assert!(within("the handshake timeout", silent.read_u8()).await.is_err());
+        let (_, metrics) = vesta_tests::http::get(server.http, "/metrics").await.unwrap();
+        assert!(metrics.contains("{kind=\"console\",domain=\"localhost\"}"));
+        assert!(!server.process.log().contains("without TLS"));
+    });
+}
+
+#[test]
+fn a_router_without_the_hosts_files_names_the_key_and_the_remedy() {
+    run(async {
+        let mut cluster = Cluster::start_with(&https_options("")).await;
+        std::fs::remove_file(&cluster.access.certificate.key).unwrap();
+        let router = &mut cluster.routers[2];
+        router.process.kill().await;
+        router.restart();
+        assert_eq!(router.process.ended().await.code(), Some(78));
+        let log = router.process.log();
+        assert!(log.contains("vesta: console.https: ") && log.contains("set console.certificate"), "{log}");
+    });
+}
+
+#[test]
+fn config_check_covers_the_console() {
+    run(async {
+        let directory = tempfile::tempdir().unwrap();
+        let (own, file) = (Certificate::make(directory.path()), directory.path().join("vesta.toml"));
+        let files = |key: &Path| format!("certificate = {}\nkey = {}", json!(own.certificate), json!(key));
+        for (table, code, message) in [
+            (format!("https = ':9443'\n{}", files(&own.key)), 0, ""),
+            ("http = '[::1]:9090'".into(), 0, ""),
+            ("http = ':9090'\nenabled = false".into(), 0, ""),
+            ("http = ':9090'".into(), 0, "warning: console.http listens on 0.0.0.0:9090 without TLS"),
+            (format!("https = ':9443'\n{}", files(&own.certificate)), 78, "console.certificate: "),
+            (files(&own.key), 78, "it needs console.https"),
+            ("https = ':9443'\ncertificate = 'a.pem'".into(), 78, "set both"),
+            ("https = ':9090'\nhttp = 'localhost:9090'".into(), 78, "console.https: "),
+        ] {
+            std::fs::write(&file, format!("[console]\n{table}")).unwrap();
+            let output = vesta(&["config", "check", file.to_str().unwrap()], "").await;
+            assert_eq!(output.code, Some(code), "{table}: {output:?}");
+            assert!(
+                output.errors.contains(message) && output.errors.is_empty() == message.is_empty(),
+                "{table}: {output:?}"
+            );
+        }
+    });
+}
