@@ -55,6 +55,11 @@ console:
   host: ""
   # -- Keeps a full-text index of archived messages.
   searchIndex: false
+  https:
+    # -- Also serves the console with TLS, at port 443 of its Service. Routers then mount the domains' certificates, unless `console.https.existingSecret` is set.
+    enabled: false
+    # -- Secret of type `kubernetes.io/tls` with a certificate for the console. Default: the domains' certificates.
+    existingSecret: ""
   ingress:
     # -- Creates an Ingress for `console.host`. `web.trustedProxies` and `networkPolicy.consoleFrom` should name its controller.
     enabled: false

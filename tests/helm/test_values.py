@@ -135,6 +135,37 @@ def test_routers_serve_the_console_inside_the_cluster_unless_an_ingress_is_asked
     assert objects["Ingress/vesta-console"]["spec"]["rules"][0]["host"] == "admin.example.com"
 
 
+@pytest.mark.parametrize(("base", "component"), [(CLUSTER, "router"), (TRIAL, "trial")])
+def test_console_https_is_off_until_enabled_and_uses_the_domains_certificates_or_its_own(base, component):
+    def console(https):
+        tls = {"mode": "existingSecret", "existingSecret": "domain-tls"}
+        objects = render(base | {"tls": tls, "console": {"https": https}})
+        config = tomllib.loads(objects[f"ConfigMap/vesta-{component}"]["data"]["vesta.toml"])
+        pod = objects[f"StatefulSet/vesta-{component}"]["spec"]["template"]["spec"]
+        secrets = {volume["name"]: volume["secret"]["secretName"] for volume in pod["volumes"] if "secret" in volume}
+        return objects, config, secrets
+
+    # `helm upgrade --reuse-values` from a release without these values leaves the table out.
+    for https in ({}, None):
+        objects, config, secrets = console(https)
+        assert "console-https" not in json.dumps(objects) and "https" not in config["console"]
+        assert ("tls-0" in secrets) == (component == "trial")
+
+    objects, config, secrets = console({"enabled": True})
+    assert config["console"] == {"http": ":9090", "https": ":9443", "public_url": "https://localhost:9443"}
+    assert config["hosts"][0]["key"] == "/etc/vesta/tls-0/tls.key" and secrets["tls-0"] == "domain-tls"
+    assert [port["port"] for port in objects["Service/vesta-console"]["spec"]["ports"]] == [9090, 443]
+    (container,) = objects[f"StatefulSet/vesta-{component}"]["spec"]["template"]["spec"]["containers"]
+    assert {"name": "console-https", "containerPort": 9443} in container["ports"]
+    assert {"ports": [{"port": "console"}, {"port": "console-https"}]} in objects[f"NetworkPolicy/vesta-{component}"]["spec"]["ingress"]
+
+    objects, config, secrets = console({"enabled": True, "existingSecret": "admin-tls"})
+    assert config["console"]["key"] == "/etc/vesta/console-tls/tls.key" and secrets["console-tls"] == "admin-tls"
+    assert ("tls-0" in secrets) == (component == "trial")
+    assert "admin-tls" not in json.dumps(objects.get("Deployment/vesta-manager"))
+    assert "console.https.enabled" in refusal(base | {"console": {"https": {"existingSecret": "admin-tls"}}})
+
+
 def test_federation_opens_its_ports_and_only_routers_get_a_components_secret():
     gate = {"domain": "irc.example.com", "existingSecret": "gate-secret", "privileges": {"roster": "get"}}
     tls = {"mode": "certManager", "issuerRef": {"name": "acme"}}

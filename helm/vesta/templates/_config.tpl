@@ -5,10 +5,11 @@
 {{- $v := $root.Values -}}
 {{- $name := include "vesta.fullname" $root -}}
 
+{{- $consoleCertificate := include "vesta.consoleCertificate" $root -}}
 {{- $hosts := list -}}
 {{- range $index, $entry := include "vesta.domains" $root | fromJsonArray -}}
   {{- $host := omit $entry "tlsSecret" -}}
-  {{- if ne $component "router" -}}
+  {{- if or (ne $component "router") (eq $consoleCertificate "hosts") -}}
     {{- $_ := set $host "certificate" (printf "/etc/vesta/tls-%d/tls.crt" $index) -}}
     {{- $_ := set $host "key" (printf "/etc/vesta/tls-%d/tls.key" $index) -}}
   {{- end -}}
@@ -69,6 +70,10 @@
 
 {{- if ne $component "manager" -}}
   {{- $_ := set $config "console" (dict "http" ":9090") -}}
+  {{- if $consoleCertificate }}{{ $_ := merge $config.console (dict "https" ":9443" "public_url" "https://localhost:9443") }}{{ end -}}
+  {{- if eq $consoleCertificate "own" -}}
+    {{- $_ := merge $config.console (dict "certificate" "/etc/vesta/console-tls/tls.crt" "key" "/etc/vesta/console-tls/tls.key") -}}
+  {{- end -}}
   {{- with $v.console.host }}{{ $_ := set $config.console "public_url" (printf "https://%s" .) }}{{ end -}}
 {{- end -}}
 {{- if and (eq $component "router") $v.web.trustedProxies }}{{ $_ := set $config "clients" (dict "trusted_proxies" $v.web.trustedProxies) }}{{ end -}}

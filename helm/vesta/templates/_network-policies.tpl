@@ -48,7 +48,7 @@ spec:
       {{- end }}
     {{- end }}
     {{- if ne $component "manager" }}
-    - ports: [{port: console}]
+    - ports: [{port: console}{{ if include "vesta.consoleCertificate" $ }}, {port: console-https}{{ end }}]
       {{- with $policy.consoleFrom }}
       from: {{ toJson . }}
       {{- end }}

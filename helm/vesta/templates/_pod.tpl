@@ -129,15 +129,21 @@ spec:
 - name: node
   secretName: {{ include "vesta.roleSecret" (list $root (ternary "connection-manager" "session-router" (eq $component "manager"))) | quote }}
 {{- end }}
+{{- $consoleCertificate := include "vesta.consoleCertificate" $root }}
+{{- if or (ne $component "router") (eq $consoleCertificate "hosts") }}
+{{- range $index, $entry := include "vesta.domains" $root | fromJsonArray }}
+- {name: tls-{{ $index }}, secretName: {{ quote $entry.tlsSecret }}}
+{{- end }}
+{{- end }}
+{{- if and (ne $component "manager") (eq $consoleCertificate "own") }}
+- {name: console-tls, secretName: {{ quote $v.console.https.existingSecret }}}
+{{- end }}
 {{- if eq $component "router" }}
 {{ include "vesta.databaseSecrets" (list $root $v.postgresql.existingSecret) }}
 {{- with and $v.s3.routers $v.s3.existingSecret }}
 - {name: s3, secretName: {{ quote . }}, items: [{key: secret, path: secret}]}
 {{- end }}
 {{- else }}
-{{- range $index, $entry := include "vesta.domains" $root | fromJsonArray }}
-- {name: tls-{{ $index }}, secretName: {{ quote $entry.tlsSecret }}}
-{{- end }}
 {{- with $v.s3.existingSecret }}
 - {name: s3, secretName: {{ quote . }}, items: [{key: secret, path: secret}]}
 {{- end }}

@@ -6,6 +6,7 @@
 {{- $env := include "vesta.databaseEnv" . | fromYamlArray -}}
 {{- if $routers.zoneAware }}{{ $env = append $env (dict "name" "VESTA_KUBERNETES_NODE" "value" "$(NODE_NAME)") }}{{ end -}}
 {{- $pod := dict "root" . "component" "router" "values" $routers "args" (list "session-router") "env" $env "ports" (dict "grpc" 5280 "console" 9090) -}}
+{{- if include "vesta.consoleCertificate" . }}{{ $_ := set $pod.ports "console-https" 9443 }}{{ end -}}
 {{- $_ := set $pod "secrets" (include "vesta.serverSecrets" (list . "router") | fromYamlArray) -}}
 {{- $_ := set $pod "data" (ternary "volume" "emptyDir" $routers.persistence.enabled) -}}
 {{- $_ := set $pod "apiAccess" (or $routers.followStatefulSet $routers.zoneAware) -}}

@@ -4,6 +4,7 @@
 {{- $pod := dict "root" . "component" "trial" "values" $trial "args" (list "serve") -}}
 {{- $_ := set $pod "ports" (dict "starttls" 5222 "direct-tls" 5223 "web" 7070 "grpc" 5280 "console" 9090) -}}
 {{- $_ := merge $pod.ports (include "vesta.peerPorts" . | fromJson) -}}
+{{- if include "vesta.consoleCertificate" . }}{{ $_ := set $pod.ports "console-https" 9443 }}{{ end -}}
 {{- $_ := set $pod "secrets" (include "vesta.serverSecrets" (list . "trial") | fromYamlArray) -}}
 {{- $_ := set $pod "data" (ternary "volume" "emptyDir" $trial.persistence.enabled) -}}
 apiVersion: apps/v1
