@@ -3,6 +3,8 @@
 mod access;
 mod commands;
 mod console;
+mod listener;
+mod output;
 mod rights;
 mod runtime;
 mod xmpp;
