@@ -18,16 +18,12 @@ use crate::settings::{Configuration, Current};
 pub struct Config {
     /// Accounts that are administrators of all domains.
     pub admins: Vec<BareJid>,
-    /// How long audit entries are kept. `None`: for ever.
-    pub audit_retention: Option<std::time::Duration>,
     /// The domain of commands that name none.
     pub default_domain: String,
     /// The URL at which people reach the console, without a final slash.
     pub console_url: String,
     /// The proxies whose `X-Forwarded-For` is believed.
     pub trusted_proxies: Vec<ipnet::IpNet>,
-    /// The listener's limits on addresses.
-    pub limits: crate::listener::Limits,
     /// The shared secret of scripts written for Openfire's REST API.
     pub openfire_secret: Option<Secret>,
 }
@@ -55,6 +51,7 @@ pub struct Parts {
 /// A router's administration layer.
 pub struct Admin {
     pub(crate) config: Config,
+    pub(crate) limits: crate::listener::Limits,
     pub(crate) router: Arc<Router>,
     pub(crate) backend: Arc<dyn Administration>,
     pub(crate) store: Arc<SqlStore>,
@@ -70,9 +67,20 @@ impl Admin {
     /// Starts the background tasks, which end with the router.
     pub fn start(parts: Parts) -> Arc<Self> {
         let Parts { config, router, backend, store, configuration, warnings, hub, files } = parts;
-        let (settings, nodes) = Default::default();
-        let admin =
-            Arc::new(Self { config, router, backend, store, configuration, warnings, settings, nodes, hub, files });
+        let ((settings, nodes), limits) = (Default::default(), configuration.listener_limits());
+        let admin = Arc::new(Self {
+            config,
+            limits,
+            router,
+            backend,
+            store,
+            configuration,
+            warnings,
+            settings,
+            nodes,
+            hub,
+            files,
+        });
         let handler: Weak<Self> = Arc::downgrade(&admin);
         admin.router.inspection.set_handler(handler);
         admin.router.spawn(crate::settings::follow(admin.clone()));

@@ -125,6 +125,16 @@ pub trait Configuration: Send + Sync {
     /// The plug-ins, webhooks and rules that this router has applied.
     fn plugins(&self) -> vesta_plugins::Config;
 
+    /// How long audit entries are kept. `None`: for ever.
+    fn audit_retention(&self) -> Option<Duration> {
+        None
+    }
+
+    /// The console listener's limits on addresses.
+    fn listener_limits(&self) -> crate::listener::Limits {
+        Default::default()
+    }
+
     /// Makes this router use the rows.
     fn apply(&self, entries: &[Entry]) -> std::result::Result<(), String>;
 }

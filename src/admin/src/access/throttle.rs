@@ -24,7 +24,7 @@ pub(super) struct Attempt {
 impl Admin {
     /// Counts a login before its check, so that parallel guesses cannot overtake the count.
     pub(super) async fn begin_login(&self, client: IpAddr, account: Option<&BareJid>) -> Result<Attempt> {
-        let (network, limits) = (network_of(client), &self.config.limits);
+        let (network, limits) = (network_of(client), &self.limits);
         // An exempt address is still throttled at each account, and at the shared secret, which has no account.
         let of_address = (account.is_none() || !limits.is_exempt(client))
             .then(|| (format!("login {network}"), FAILURES_PER_ADDRESS.min(limits.failed_logins.max(1).into())));
@@ -42,7 +42,7 @@ impl Admin {
 
     /// Counts a request of the single sign-on flow.
     pub(crate) async fn throttle_sso(&self, client: IpAddr) -> Result<()> {
-        if self.config.limits.is_exempt(client) {
+        if self.limits.is_exempt(client) {
             return Ok(());
         }
         match self.count(&format!("sso {}", network_of(client)), WINDOW_SECONDS).await? > SSO_REQUESTS_PER_ADDRESS {

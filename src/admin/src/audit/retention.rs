@@ -14,7 +14,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 
 /// It is idempotent, and one index lookup if nothing is due, so every router may call it.
 pub(crate) async fn apply(admin: &Admin) -> Result<()> {
-    let Some(retention) = admin.config.audit_retention else { return Ok(()) };
+    let Some(retention) = admin.configuration.audit_retention() else { return Ok(()) };
     let before = now().saturating_sub(retention.as_millis().try_into().unwrap_or(u64::MAX));
     for _ in 0..STEPS_MAX {
         if admin.store.expire_audit_entries(before, STEP).await? < STEP {

@@ -14,7 +14,7 @@ const REPORT_LAG_MS: u64 = 10_000;
 impl Admin {
     /// Bans that are automatic or only in Redis are known from the connection managers' reports.
     pub(super) fn is_banned(&self, client: IpAddr) -> bool {
-        if self.config.limits.is_exempt(client) {
+        if self.limits.is_exempt(client) {
             return false;
         }
         let (network, now) = (network_of(client).to_string(), now());

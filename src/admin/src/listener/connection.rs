@@ -26,7 +26,7 @@ pub(super) async fn serve(
     dispatcher: Arc<Dispatcher>,
     tls: Option<TlsAcceptor>,
 ) -> io::Result<()> {
-    let limits = &dispatcher.admin.config.limits;
+    let limits = &dispatcher.admin.limits;
     socket2::SockRef::from(&socket).set_tcp_user_timeout(Some(limits.tcp_user_timeout))?;
     socket.set_nodelay(true)?;
     if dispatcher.is_trusted_proxy(peer) {
@@ -60,7 +60,7 @@ async fn serve_http(
     peer: IpAddr,
     dispatcher: &Arc<Dispatcher>,
 ) -> io::Result<()> {
-    let header_timeout = dispatcher.admin.config.limits.header_timeout.min(HEADER_TIMEOUT_MAX);
+    let header_timeout = dispatcher.admin.limits.header_timeout.min(HEADER_TIMEOUT_MAX);
     let dispatcher = dispatcher.clone();
     let service = service_fn(move |request| {
         let dispatcher = dispatcher.clone();

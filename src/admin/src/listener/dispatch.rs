@@ -41,7 +41,7 @@ pub(super) struct Dispatcher {
 impl Dispatcher {
     pub(super) fn new(admin: Arc<Admin>, has_tls: bool) -> Self {
         let routes = console::routes().merge(rest::routes()).merge(openfire::routes()).with_state(admin.clone());
-        Self { admission: Admission::new(admin.config.limits.clone()), admin, routes, has_tls }
+        Self { admission: Admission::new(admin.limits.clone()), admin, routes, has_tls }
     }
 
     pub(super) fn is_trusted_proxy(&self, address: IpAddr) -> bool {

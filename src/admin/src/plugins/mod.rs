@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use serde_json::json;
 use tokio::task::JoinSet;
-use tokio_util::task::AbortOnDropHandle;
 use vesta_plugins::Config;
 use vesta_plugins::config::Plugin;
 use vesta_plugins::grpc::Client;
@@ -53,7 +52,7 @@ async fn follow(admin: Arc<Admin>) {
 }
 
 /// Each enabled plug-in's entry, with the task that keeps its stream open.
-type Streams = Vec<(Plugin, AbortOnDropHandle<()>)>;
+type Streams = Vec<(Plugin, JoinSet<()>)>;
 
 /// Restarts only the streams whose entries have changed, because a stream's end can lose the events that are in flight.
 fn update_streams(admin: &Admin, config: &Config, streams: &mut Streams) {
@@ -64,7 +63,7 @@ fn update_streams(admin: &Admin, config: &Config, streams: &mut Streams) {
             continue;
         }
         match Client::new(plugin, config.ca_file.as_deref(), admin.hub.clone()) {
-            Ok(client) => streams.push((plugin.clone(), AbortOnDropHandle::new(tokio::spawn(client.stay_attached())))),
+            Ok(client) => drop(streams.push_mut((plugin.clone(), JoinSet::new())).1.spawn(client.stay_attached())),
             Err(error) => tracing::error!(error, "cannot attach a plug-in; correct its entry"),
         }
     }

@@ -244,7 +244,7 @@ async fn nobody_waits_for_a_session_that_one_stream_has_left_and_no_other_has_re
     assert_eq!(second.next_ids(session, 4).await, ["log-2", "log-3", "log-4", "log-5"]);
 }
 
-/// T16, T20: neither a guess nor another account's id is of use, and no attempt disturbs the session.
+/// T16, T19: neither a guess nor another account's id is of use, and no attempt disturbs the session.
 #[tokio::test(start_paused = true)]
 async fn without_its_secret_a_session_is_not_to_be_had() {
     let mut it = Verona::new().await;

@@ -26,16 +26,15 @@ pub(super) async fn start(
     let file = live.get();
     let config = Config {
         admins: file.administration.admins.iter().filter_map(|account| BareJid::parse(account).ok()).collect(),
-        audit_retention: file.administration.audit_retention.map(|period| period.0),
         default_domain: file.hosts[0].domain.clone(),
         console_url: console.url.clone(),
         trusted_proxies: file.clients.trusted_proxies.iter().map(|range| range.0).collect(),
-        limits: super::console::limits(&file),
         openfire_secret: secrets::openfire(&file)?,
     };
     let files = super::files(&file, data);
     let applied = Mutex::new((Vec::new(), file.clone()));
     let configuration = RouterConfiguration {
+        limits: super::console::limits(&file),
         file,
         applied,
         live: live.clone(),
@@ -66,6 +65,7 @@ struct RouterConfiguration {
     file: Arc<Settings>,
     /// The rows in use, and their result.
     applied: Mutex<(Vec<Entry>, Arc<Settings>)>,
+    limits: vesta_admin::listener::Limits,
     live: LiveSettings,
     engines: EngineBuilder,
     router: Arc<Router>,
@@ -100,6 +100,14 @@ impl Configuration for RouterConfiguration {
         let effective = self.applied.lock().1.clone();
         let config = Authentication::of(&effective, effective.hosts.iter().find(|it| it.domain == host)?).ok()?;
         Some(IdentitySettings { ldap: config.ldap, oidc: config.oidc })
+    }
+
+    fn audit_retention(&self) -> Option<std::time::Duration> {
+        self.file.administration.audit_retention.map(|period| period.0)
+    }
+
+    fn listener_limits(&self) -> vesta_admin::listener::Limits {
+        self.limits.clone()
     }
 
     fn plugins(&self) -> vesta_plugins::Config {

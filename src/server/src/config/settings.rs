@@ -405,8 +405,8 @@ pub struct Administration {
     /// and `cluster.key`. Routers use `cluster.listen` instead.
     #[serde(deserialize_with = "address::optional")]
     pub grpc: Option<SocketAddr>,
-    /// Accounts that administer all domains, over XMPP and in the console. Create them before you allow registration, because whoever
-    /// registers such a name has its rights.
+    /// Accounts that administer all domains, over XMPP and in the console. Nobody can register these names, so create
+    /// them with `vesta ctl user add`.
     pub admins: Vec<String>,
     /// How long audit log entries are kept, such as `"400 days"`. At least one day. Default: for ever. It cannot be changed at run time.
     pub audit_retention: Option<Period>,
