@@ -173,6 +173,13 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: New
         return Err(invalid("the name must have 1 to 100 characters"));
     }
     let grant = Grant { role, domain: domain.map(|domain| domain.to_string()) };
+    // Such a token would be refused at its first use.
+    if let Some(account) = &call.caller.account
+        && !call.grant_of(account).await?.is_some_and(|own| own.covers(&grant))
+    {
+        return Err(ErrorKind::Forbidden
+            .because("a role from single sign-on does not apply to tokens; you need a granted role"));
+    }
     let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
     let secret = call.issue(&call.caller, "api", name.trim(), &grant, lifetime).await?;
     Ok(Issued { id: tokens::digest(&secret)[..ID_DIGITS].into(), token: secret })

@@ -81,9 +81,7 @@ struct Link {
 
 async fn invite(call: Call, Invited { invited }: Invited) -> Result<Link> {
     // An invitation must not create an account that the configuration names as an administrator.
-    if call.grant_of(&invited.to_bare()).await?.is_some_and(|grant| !call.caller.grant.covers(&grant)) {
-        return Err(crate::ErrorKind::Forbidden.because(format!("{invited} has more rights than you")));
-    }
+    call.check_outranks(&call.caller, &invited.to_bare()).await?;
     let request = Element::new(NAMESPACE, "create").with("account", "true").with_optional("username", invited.local());
     let answer = ask(&call, invited.domain(), request).await?;
     Ok(Link { link: answer.attribute("uri").ok_or_else(|| invalid(answer.text()))?.into() })

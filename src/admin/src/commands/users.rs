@@ -212,6 +212,9 @@ struct NewProvider {
 
 async fn set_provider(call: Call, NewProvider { account, provider, password }: NewProvider) -> Result<Done> {
     check(&call, &account).await?;
+    if call.caller.account.as_ref() == Some(&account) {
+        return Err(invalid("you cannot change the provider of your own account"));
+    }
     let provider = match provider {
         Provider::Internal => INTERNAL,
         Provider::Ldap => vesta_identity::ldap::NAME,
@@ -227,13 +230,13 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
         (_, None) => String::new(),
         (_, Some(_)) => return Err(invalid(format!("{provider} manages the password, so leave it out"))),
     };
+    let request = Element::new(NAMESPACE, "set-provider").with("provider", provider).with_text(password);
+    call.ask(&account, true, request).await?;
     let roles = call.store.roles_of_host(account.domain()).await?;
     // The roles that the earlier owner's groups gave end with that owner.
     if roles.iter().any(|(holder, _, source)| *holder == account.0 && !source.is_empty() && source != provider) {
         call.store.set_role(&account, None, "").await?;
     }
-    let request = Element::new(NAMESPACE, "set-provider").with("provider", provider).with_text(password);
-    call.ask(&account, true, request).await?;
     call.store.set_sso_role(&account, None).await?;
     done(format!("{account} belongs to the provider {provider}."))
 }

@@ -95,6 +95,8 @@ fn nobody_changes_an_account_to_which_a_setting_gives_more_rights() {
             assert_eq!(passwd(&manager).await, 403, "{key}");
             let vacant = json!({ "account": format!("vacant@{DOMAIN}"), "password": "mine" });
             assert_eq!(manager.request("POST /users", vacant).await.0, 403, "{key}");
+            let invited = json!({ "invited": format!("vacant@{DOMAIN}") });
+            assert_eq!(manager.request("POST /invitations", invited).await.0, 403, "{key}");
             assert_eq!(passwd(&tenant).await, 200, "{key}");
             ctl(access, &format!("setting reset {key} --domain {DOMAIN}")).await;
         }

@@ -67,7 +67,7 @@ fn a_stream_gets_no_session_after_its_access_has_ended() {
 #[test]
 fn a_stream_from_before_a_new_password_cannot_resume_the_session_that_has_set_it() {
     run(async {
-        let server = Single::start().await;
+        let server = Single::start_with(&Options::with_overrides("modules.registration.enabled = true")).await;
         server.access.add_user(ANN).await;
         let (mut thief, mut ann) =
             (unbound(&server.access).await, Player::logged_in("ann", user(&server.access, "ann", PASSWORD)).await);
