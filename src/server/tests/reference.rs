@@ -116,9 +116,11 @@ fn metrics_reference_is_current() {
 }
 
 #[test]
-fn metrics_of_the_release_keep_their_names() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/00025e8/metrics.txt");
-    let (released, page) = (std::fs::read_to_string(file).expect("the list of released metrics"), metrics_page());
-    let missing: Vec<_> = released.lines().filter(|name| !page.contains(&format!("| `{name}` |"))).collect();
-    assert!(!released.is_empty() && missing.is_empty(), "missing: {missing:?}");
+fn metrics_of_the_releases_keep_their_names() {
+    for release in ["00025e8", "9ea2409"] {
+        let file = format!("{}/../../tests/released/{release}/metrics.txt", env!("CARGO_MANIFEST_DIR"));
+        let (released, page) = (std::fs::read_to_string(file).expect("the list of released metrics"), metrics_page());
+        let missing: Vec<_> = released.lines().filter(|name| !page.contains(&format!("| `{name}` |"))).collect();
+        assert!(!released.is_empty() && missing.is_empty(), "missing from {release}: {missing:?}");
+    }
 }

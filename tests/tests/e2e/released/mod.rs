@@ -1,0 +1,118 @@
+//! Compatibility with the releases: their stored data and their default configurations.
+//!
+//! `tests/released/COMMIT` holds files that a release's binary wrote while it performed the `write*.xmpp` transcripts there. The tests
+//! start the current server on those files and perform the `read*.xmpp` transcripts. Recorded files never change.
+
+mod administration;
+mod recording;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use vesta_tests::deployment::{Access, Cluster, Options, Single};
+use vesta_tests::process::{Process, vesta};
+use vesta_tests::transcript::{Bindings, Transcript, continue_with};
+use vesta_tests::{postgres, run};
+
+/// A release, by its commit.
+#[derive(Clone, Copy, PartialEq)]
+struct Release(&'static str);
+
+const FIRST: Release = Release("00025e8");
+const SECOND: Release = Release("9ea2409");
+
+impl Release {
+    fn file(self, name: &str) -> PathBuf {
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(self.0).join(name)
+    }
+
+    fn read(self, name: &str) -> String {
+        std::fs::read_to_string(self.file(name)).unwrap_or_else(|error| panic!("cannot read {name}: {error}"))
+    }
+
+    /// All of these transcripts share one virtual host.
+    fn transcript(self, name: &str) -> Transcript {
+        let parsed = Transcript::parse("released", &self.read(&format!("{name}.xmpp")));
+        let mut transcript = parsed.unwrap_or_else(|error| panic!("{name}.xmpp: {error}"));
+        transcript.name = name.into();
+        transcript
+    }
+
+    fn host(self) -> String {
+        self.transcript("write").host
+    }
+
+    fn options(self, data: Option<&str>) -> Options {
+        let (base, data) = (self.read("vesta.toml"), data.map(|name| self.file(name)));
+        // The harness sets this key by its first name, which every release knows.
+        let base = base.replace("\ndrain_timeout =", "\ndrain =");
+        let overrides = if self == FIRST { "" } else { administration::SETTINGS }.into();
+        Options { base, data, overrides, ..Options::with_hosts([self.host()]) }
+    }
+
+    /// The ids that the release gave to its clients.
+    fn client_ids(self, name: &str) -> Bindings {
+        Bindings(serde_json::from_str(&self.read(name)).expect("a JSON object of strings"))
+    }
+
+    /// Reads back all durable data. `router` serves the console.
+    async fn find_everything(self, access: &Access, router: &Process, ids: &str) {
+        continue_with(&self.transcript("read"), access, self.client_ids(ids)).await;
+        if self != FIRST {
+            administration::read(access, router, &self.host(), &self.client_ids(ids)).await;
+            continue_with(&self.transcript("read_features"), access, self.client_ids(ids)).await;
+        }
+    }
+
+    async fn open_postgres(self) {
+        let (database, mut psql) = (postgres::database().await, Command::new("psql"));
+        succeed(
+            psql.args(["--quiet", "--no-psqlrc", "-v", "ON_ERROR_STOP=1", &database, "-f"])
+                .arg(self.file("postgres.sql")),
+        );
+        let cluster = Cluster::start_of(1, &self.options(Some("raft.tar.gz")), &database).await;
+        continue_with(&self.transcript("read_session"), &cluster.access, self.client_ids("postgres-ids.json")).await;
+        self.find_everything(&cluster.access, &cluster.routers[0].process, "postgres-ids.json").await;
+    }
+}
+
+#[test]
+fn sqlite_data_backups_and_default_configurations_of_the_releases_open() {
+    run(async {
+        for (release, data) in [(FIRST, "sqlite.tar.gz"), (SECOND, "sqlite.tar.gz"), (SECOND, "backup.tar.gz")] {
+            let mut single = Single::start_with(&release.options(Some(data))).await;
+            release.find_everything(&single.access, &single.process, "sqlite-ids.json").await;
+            if release != FIRST {
+                administration::download(&mut single.process, &release.client_ids("sqlite-ids.json")).await;
+            }
+        }
+    });
+}
+
+#[test]
+fn postgres_and_raft_data_of_the_releases_open() {
+    run(async {
+        FIRST.open_postgres().await;
+        SECOND.open_postgres().await;
+    });
+}
+
+#[test]
+fn an_export_of_the_release_is_imported() {
+    run(async {
+        let mut single = Single::start_with(&SECOND.options(None)).await;
+        assert!(single.process.terminate().await.success());
+        let paths =
+            [SECOND.file("export.xml"), single.access.administered.clone(), single.directory().join("vesta.toml")];
+        let [export, data, config] = paths.each_ref().map(|path| path.to_str().unwrap());
+        vesta(&["import", "xep0227", export, "--data", data, "--config", config], "").await.success();
+        single.restart().await;
+        continue_with(&SECOND.transcript("read_features"), &single.access, SECOND.client_ids("sqlite-ids.json")).await;
+    });
+}
+
+fn succeed(command: &mut Command) -> String {
+    let output = command.output().expect("the program is installed");
+    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).expect("text")
+}

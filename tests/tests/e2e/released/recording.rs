@@ -1,0 +1,99 @@
+//! Records a new release's files.
+
+use std::path::Path;
+use std::process::Command;
+
+use vesta_tests::deployment::{Access, Cluster, Single};
+use vesta_tests::player::Player;
+use vesta_tests::process::vesta;
+use vesta_tests::transcript::{Bindings, continue_with, perform};
+use vesta_tests::{http, postgres, run, until};
+
+use super::{Release, SECOND, administration, succeed};
+
+const RELEASE: Release = SECOND;
+/// More presence changes than a shard's Raft log holds before it takes a snapshot.
+const ENTRIES_FOR_A_SNAPSHOT: usize = 1_100;
+
+fn write(name: &str, text: String) {
+    std::fs::write(RELEASE.file(name), text).expect("a writable directory");
+}
+
+fn write_ids(name: &str, ids: &Bindings) {
+    write(name, format!("{:#}\n", serde_json::json!(ids.0)));
+}
+
+async fn store_everything(access: &Access) -> Bindings {
+    let mut ids = perform(&RELEASE.transcript("write"), access).await;
+    administration::write(access, &RELEASE.host(), &mut ids).await;
+    continue_with(&RELEASE.transcript("write_features"), access, ids).await
+}
+
+#[test]
+#[ignore = "records a new release's files: set RELEASE, and name its binary in VESTA_TEST_BINARY"]
+fn record_a_release() {
+    assert!(!RELEASE.file("raft.tar.gz").exists(), "release {} is already recorded", RELEASE.0);
+    run(async {
+        write("vesta.toml", vesta(&["config", "print-default"], "").await.success());
+        record_single().await;
+        record_cluster().await;
+    });
+}
+
+async fn record_single() {
+    let mut single = Single::start_with(&RELEASE.options(None)).await;
+    let mut ids = store_everything(&single.access).await;
+    administration::upload(&single.access, &mut single.process, &RELEASE.host(), &mut ids).await;
+    write_ids("sqlite-ids.json", &ids);
+    let directory = single.directory();
+    let paths = [
+        directory.join("backup"),
+        RELEASE.file("export.xml"),
+        single.access.administered.clone(),
+        directory.join("vesta.toml"),
+    ];
+    let [backup, export, data, config] = paths.each_ref().map(|path| path.to_str().expect("a plain path"));
+    for (command, target) in [("backup", backup), ("export", export)] {
+        vesta(&[command, target, "--data", data, "--config", config], "").await.success();
+    }
+    pack(&paths[0], "backup.tar.gz");
+    assert!(single.process.terminate().await.success());
+    pack(&single.access.administered, "sqlite.tar.gz");
+}
+
+async fn record_cluster() {
+    let database = postgres::database().await;
+    let mut cluster = Cluster::start_of(1, &RELEASE.options(None), &database).await;
+    let ids = store_everything(&cluster.access).await;
+    write_ids("postgres-ids.json", &continue_with(&RELEASE.transcript("write_session"), &cluster.access, ids).await);
+    force_snapshot(&cluster.access).await;
+    for manager in &mut cluster.managers {
+        manager.process.kill().await;
+    }
+    let router = &mut cluster.routers[0];
+    let unlinked = async || (http::metric(router.http, "vesta_router_managers").await == Some(0)).then_some(());
+    until("the router to lose its connection managers", unlinked).await;
+    assert!(router.process.terminate().await.success());
+    pack(&router.data(), "raft.tar.gz");
+    let dump = succeed(Command::new("pg_dump").args(["--no-owner", "--no-privileges", &database]));
+    // Older versions of psql do not know these two commands.
+    let is_portable = |line: &&str| !line.starts_with("\\restrict") && !line.starts_with("\\unrestrict");
+    write("postgres.sql", dump.lines().filter(is_portable).map(|line| format!("{line}\n")).collect());
+}
+
+/// Makes the shard of `write_session.xmpp`'s account take a snapshot.
+async fn force_snapshot(access: &Access) {
+    let address = format!("nurse@{}/busy", RELEASE.host());
+    let mut player = Player::online("nurse", access.client(&address, 0)).await;
+    for number in 0..ENTRIES_FOR_A_SNAPSHOT {
+        player.send(&format!("<presence><status>{number}</status></presence>")).await;
+        player.wait_for("its own presence", |it| it.name() == "presence").await;
+    }
+    player.leave().await;
+}
+
+fn pack(directory: &Path, archive: &str) {
+    let mut tar = Command::new("tar");
+    tar.args(["--sparse", "--exclude=*.sock", "--owner=0", "--group=0", "--numeric-owner", "-czf"]);
+    succeed(tar.arg(RELEASE.file(archive)).arg("-C").arg(directory).arg("."));
+}
