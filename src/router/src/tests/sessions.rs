@@ -31,6 +31,14 @@ fn romeo() -> BareJid {
     BareJid::parse("romeo@example.com").expect("a JID")
 }
 
+/// One router with the accounts of Juliet and Romeo. Only an account that exists can bind a resource.
+async fn world_with_accounts() -> World {
+    let world = World::of_one().await;
+    world.make_account(&juliet()).await;
+    world.make_account(&romeo()).await;
+    world
+}
+
 /// Waits for unavailable presence of somebody.
 async fn sees_leave(manager: &mut Manager, session: SessionId, who: &str) {
     manager
@@ -87,7 +95,7 @@ async fn a_login_is_answered_by_the_leader_of_the_account() {
 /// RFC 6120 §7.6, §7.7.
 #[tokio::test(start_paused = true)]
 async fn a_resource_is_bound_as_asked_for_or_made_up() {
-    let world = World::of_one().await;
+    let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let balcony = manager.bind("juliet@example.com/balcony").await;
     assert_eq!(manager.jid(balcony).as_str(), "juliet@example.com/balcony");
@@ -98,7 +106,7 @@ async fn a_resource_is_bound_as_asked_for_or_made_up() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stream_that_asks_again_to_be_bound_gets_the_session_that_it_has() {
-    let world = World::of_one().await;
+    let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let first = manager.bind_stream(&juliet(), None, StreamId(77)).await;
     let jid = manager.jid(first).clone();
@@ -147,7 +155,7 @@ fn first_frame(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard {
 /// P7: a room has looked for its people just before one of them goes. Whoever has spoken there does not wait for that one for ever.
 #[tokio::test(start_paused = true)]
 async fn nobody_waits_for_a_session_that_has_gone() {
-    let world = World::of_one().await;
+    let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let speaking = manager.bind("romeo@example.com/orchard").await;
     let leaving = manager.bind("juliet@example.com/balcony").await;
@@ -170,7 +178,7 @@ async fn nobody_waits_for_a_session_that_has_gone() {
 /// A room passes something on to somebody who can't be reached: that is for the room to know, and not for whoever has said it there.
 #[tokio::test(start_paused = true)]
 async fn who_speaks_is_told_of_no_error_that_is_for_somebody_else() {
-    let world = World::of_one().await;
+    let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let speaking = manager.bind("romeo@example.com/orchard").await;
     let verona = world.router(VERONA);
@@ -225,7 +233,7 @@ async fn sessions_of_a_lost_manager_end_after_the_grace_and_their_contacts_see_i
 /// The sweep looks at the replicated state, where a session is before its manager has heard of it.
 #[tokio::test(start_paused = true)]
 async fn a_session_that_the_sweep_saw_while_it_was_bound_goes_on() {
-    let world = World::of_one().await;
+    let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.online(&juliet(), "balcony").await;
     let leading = world.router(VERONA).leading(session.shard).expect("the only router leads");
@@ -240,7 +248,7 @@ async fn a_session_that_the_sweep_saw_while_it_was_bound_goes_on() {
 
 #[tokio::test(start_paused = true)]
 async fn sessions_of_a_manager_that_is_back_in_time_go_on() {
-    let world = World::of_one().await;
+    let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let balcony = manager.online(&juliet(), "balcony").await;
     let orchard = manager.online(&romeo(), "orchard").await;
@@ -271,7 +279,7 @@ async fn a_newer_run_of_a_manager_ends_the_sessions_of_the_older_one_at_once() {
 /// P7: the client's session ends, and nothing that it did not take is lost.
 #[tokio::test(start_paused = true)]
 async fn a_full_outbox_ends_the_session_and_its_stanzas_go_where_others_go_that_nobody_takes() {
-    let world = World::of_one().await;
+    let world = world_with_accounts().await;
     world.make_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let balcony = manager.online(&juliet(), "balcony").await;
@@ -311,7 +319,7 @@ async fn contacts_learn_of_an_end_that_nobody_told_them_of() {
 /// P1: nor does such an end take a message along that another session had, which ends before anybody notices.
 #[tokio::test(start_paused = true)]
 async fn what_two_sessions_had_that_end_together_comes_to_who_came_later() {
-    let world = World::of_one().await;
+    let world = world_with_accounts().await;
     world.make_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
