@@ -221,6 +221,8 @@ async fn accounts(server: &Server, romeo: &User) -> Outcome {
     if let Some(vesta) = &server.vesta {
         vesta.access.administer(&["role", "grant", romeo.account.as_str(), "administrator"], "").await;
     }
+    // A new role ends the earlier sessions.
+    let romeo = User::online(server.config("romeo")).await;
     until("the commands", async || romeo.commands(server.jid("")).await.ok().filter(|it| !it.is_empty())).await;
     let (stage, nurse) = (romeo.execute(server.jid(""), ADD_USER).await?, server.jid("nurse@"));
     assert!(stage.submit(&[("colour", "red")]).await.is_err());
