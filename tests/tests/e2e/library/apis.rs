@@ -218,13 +218,16 @@ async fn settings(server: &Server, romeo: &User) -> Outcome {
 async fn accounts(server: &Server, romeo: &User) -> Outcome {
     const ADD_USER: &str = "http://jabber.org/protocol/admin#add-user";
     assert!(is_refused(account::register(&server.config("romeo")).await, Condition::Conflict));
+    // A new role ends an account's sessions, so at Vesta another account gets it.
+    let mut prince = None;
     if let Some(vesta) = &server.vesta {
-        vesta.access.administer(&["role", "grant", romeo.account.as_str(), "administrator"], "").await;
+        vesta.access.add_user(server.jid("prince@").as_str()).await;
+        vesta.access.administer(&["role", "grant", server.jid("prince@").as_str(), "administrator"], "").await;
+        prince = Some(User::online(server.config("prince")).await);
     }
-    // A new role ends the earlier sessions.
-    let romeo = User::online(server.config("romeo")).await;
-    until("the commands", async || romeo.commands(server.jid("")).await.ok().filter(|it| !it.is_empty())).await;
-    let (stage, nurse) = (romeo.execute(server.jid(""), ADD_USER).await?, server.jid("nurse@"));
+    let administrator = prince.as_ref().unwrap_or(romeo);
+    until("the commands", async || administrator.commands(server.jid("")).await.ok().filter(|it| !it.is_empty())).await;
+    let (stage, nurse) = (administrator.execute(server.jid(""), ADD_USER).await?, server.jid("nurse@"));
     assert!(stage.submit(&[("colour", "red")]).await.is_err());
     let done =
         stage.submit(&[("accountjid", nurse.as_str()), ("password", PASSWORD), ("password-verify", PASSWORD)]).await?;

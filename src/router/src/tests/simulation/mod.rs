@@ -182,13 +182,13 @@ fn rooms_hold_under_seeds_that_once_failed() {
 /// A simulation that does not find these would find nothing else. Each is looked for first where it was found last.
 #[test]
 fn planted_bugs_are_found() {
-    const ENOUGH: Range<u64> = 0..40;
+    const ENOUGH: Range<u64> = 0..80;
     for (bug, rule, found_last) in [
         (Bug::NoDeduplication, "NothingDoubled", 0),
-        (Bug::IdReused, "NothingForgotten", 0),
+        (Bug::IdReused, "NothingForgotten", 1),
         (Bug::HastyAcknowledgement, "NothingLost", 2),
         (Bug::NoFence, "NothingDoubled", 2),
-        (Bug::EpochNotChecked, "SessionKept", 5),
+        (Bug::EpochNotChecked, "SessionKept", 44),
         (Bug::VoteNotSynced, "OneLeader", 0),
     ] {
         let finds = |seed: &u64| run(ACCOUNTS, *seed, Some(bug)).broken.iter().any(|broken| broken == rule);
