@@ -69,6 +69,17 @@ def test_an_administrator_sets_up_single_sign_on_and_groups_become_roles(server,
         sign_on(impostor, server.console, name)
         expect(impostor.get_by_role("alert")).to_contain_text(refusal)
 
+    # Her role is listed, gives no tokens, and can be revoked.
+    ann.goto(f"{server.console}/run/token.create")
+    ann.get_by_label("Name").fill("script")
+    ann.get_by_role("button", name="Create token").click()
+    expect(ann.get_by_role("alert")).to_contain_text("does not apply to tokens")
+    assert "ann@localhost\tadministrator\t\tdatabase\toidc" in server.ctl("role", "list")
+    assert "comes back" in server.ctl("role", "revoke", "ann@localhost")
+    assert "ann@" not in server.ctl("role", "list")
+    ann.goto(f"{server.console}/users")
+    expect(ann.get_by_label("Password", exact=True)).to_be_visible()
+
     ben = new_page()
     sign_on(ben, server.console, "ben")
     expect(ben.get_by_role("alert")).to_contain_text("ben@localhost has no role")

@@ -162,7 +162,7 @@ def test_a_domains_administrator_changes_only_that_domains_entries(either):
         add_users(either, "victim", "boss@other.test")
         insert(either, "boss@other.test", "archive.search", {"account": "victim@localhost", "reason": "test"})
         insert(either, "boss@other.test", "cluster.restart", {}, domain="")
-        assert "2 audit entries outside" in local.ok("DELETE /users/boss@other.test/personal-data")["message"]
+        assert "2 audit entries keep the name" in local.ok("DELETE /users/boss@other.test/personal-data")["message"]
         entries = api.audit()
         assert {last(entries, it)["actor"] for it in ("archive.search", "cluster.restart")} == {"boss@other.test"}
         assert pseudonyms(entries) == {last(entries, "user.add")["input"]["account"]}
@@ -170,6 +170,22 @@ def test_a_domains_administrator_changes_only_that_domains_entries(either):
         api.ok("DELETE /users/boss@other.test/personal-data")
         assert pseudonyms(api.audit()) == pseudonyms(entries)
         assert "boss@" not in either.dump()
+
+
+def test_a_second_account_cannot_erase_its_creator_as_an_actor(either):
+    with either:
+        api, spy = Api.of_ctl(either), administrator(either, "spy@localhost")
+        add_users(either, "victim")
+        spy.ok("GET /archive?account=victim@localhost&reason=curiosity")
+        spy.ok("POST /users", {"account": "puppet@localhost", "password": PASSWORD})
+        spy.ok("PUT /roles/puppet@localhost", {"role": "administrator"})
+        puppet = Api.of_account(either, "puppet@localhost", "cover")
+        assert "keep the name" in puppet.ok("DELETE /users/spy@localhost/personal-data")["message"]
+        assert last(api.audit(), "archive.search")["actor"] == 'token "deploy" of spy@localhost'
+
+        either.ctl("user", "erase", "spy@localhost")
+        assert len(pseudonyms(api.audit())) == 1
+        assert "spy@" not in either.dump()
 
 
 def add_entries(vesta, count, age_days, account):

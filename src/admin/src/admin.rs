@@ -142,12 +142,16 @@ impl Admin {
     /// The room services of a virtual host, beginning with the main one. None if rooms are disabled.
     pub(crate) fn room_services(&self, domain: &str) -> Result<Vec<BareJid>> {
         let host = self.host_of(domain).ok_or_else(|| missing(format!("domain {domain}")))?;
-        let subdomain = self.setting(&host, "modules.muc.subdomain")?;
-        let additional = self.setting(&host, "modules.muc.additional_services")?;
+        Ok(self.configured_room_services(&host)?.into_iter().filter(|it| self.is_service_of(it, &host)).collect())
+    }
+
+    /// The addresses that a host's settings name for room services, whether or not they are served.
+    pub(crate) fn configured_room_services(&self, host: &str) -> Result<Vec<BareJid>> {
+        let subdomain = self.setting(host, "modules.muc.subdomain")?;
+        let additional = self.setting(host, "modules.muc.additional_services")?;
         let additional_services = additional.split(", ").filter(|it| !it.is_empty()).map(str::to_owned).collect();
         let config = vesta_modules::xep0045_muc::Config { subdomain, additional_services, ..Default::default() };
-        let services = config.subdomains().into_iter().filter_map(|it| BareJid::parse(&format!("{it}.{host}")).ok());
-        Ok(services.filter(|service| self.is_service_of(service, &host)).collect())
+        Ok(config.subdomains().into_iter().filter_map(|it| BareJid::parse(&format!("{it}.{host}")).ok()).collect())
     }
 
     /// Fails unless the address is at a room service.

@@ -1,6 +1,7 @@
 //! Hosts, settings and bans that change at run time. They are rows in the database, which every router polls and passes on to the
 //! connection managers.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -117,6 +118,11 @@ pub trait Configuration: Send + Sync {
     /// a collision, and must still load.
     fn check_addresses(&self, _before: &[Entry], _after: &[Entry]) -> std::result::Result<(), String> {
         Ok(())
+    }
+
+    /// The virtual host that owns the data at each domain, with these rows.
+    fn data_owners(&self, _entries: &[Entry]) -> std::result::Result<BTreeMap<String, String>, String> {
+        Ok(BTreeMap::new())
     }
 
     /// The settings that this router has applied to a virtual host.

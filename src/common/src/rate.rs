@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A token bucket: so many per second in the long run, so many at once.
+/// A token bucket: a sustained rate per second, and a burst.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Rate {
     /// Tokens that come back in a second.

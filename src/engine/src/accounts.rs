@@ -13,7 +13,7 @@ use vesta_xmpp::{Secret, StreamError};
 use crate::engine::AdminError;
 use crate::extension::EventKind;
 use crate::hooks::{AccountError, AccountRemoved, Context};
-use crate::login::{Cause, INTERNAL, SELF_REGISTERED, ownership, revocation};
+use crate::login::{Cause, INTERNAL, SELF_REGISTERED, revocation};
 use crate::ports::Undecided;
 use crate::roster::subscribing;
 use crate::store::{AccessChange, Change, Credentials, StoreError};
@@ -66,10 +66,6 @@ async fn create_with(context: &mut Context<'_>, credentials: &Credentials) -> Re
 pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
     let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
     match access.owner().filter(|owner| *owner != INTERNAL) {
-        // An administrator may give a password to an account whose provider the host no longer has.
-        Some(owner) if context.session.is_none() && !context.login_policy().has(owner) => {
-            ownership::set_owner(context, INTERNAL, Some(password)).await
-        }
         // Otherwise the user would keep their access after the provider has removed them.
         Some(owner) => Err(AccountError::Password(format!(
             "the provider {owner} manages this account's password; an administrator can change that with `user set-provider`"

@@ -11,7 +11,7 @@
 //! | `<devices/>`, `<revoke id=''/>` | Lists the devices and counts the sessions; revokes one |
 //! | `<revoke cause=''/>` | Ends all sessions and tokens, after the caller has raised the generation |
 //! | `<finish-removal/>` | Completes the account's removal, if one is pending |
-//! | `<forget jid=''/>` | Revokes the [grants](crate::grants) to a removed account. Entities take it too |
+//! | `<forget jid=''/>` | Revokes the [grants] to a removed account. Entities take it too |
 //! | `<respond>IQ</respond>` | Sends the response to a [deferred](crate::hooks::DeferredIq) request |
 
 use std::sync::Arc;

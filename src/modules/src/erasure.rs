@@ -101,7 +101,9 @@ pub async fn invitations_for(store: &dyn Store, account: &BareJid) -> Result<Vec
     for (key, value) in store.data_with_prefix(&service, "invitation:").await? {
         let invitation = stored(&value)?;
         let mut usernames = ["username", "claimed"].into_iter().filter_map(|name| invitation.attribute(name));
-        if usernames.any(|name| Some(name) == account.local()) || names(&invitation, "creator", account) {
+        if usernames.any(|name| Some(name) == account.local())
+            || ["creator", "issuer"].into_iter().any(|role| names(&invitation, role, account))
+        {
             found.push((service.clone(), key));
         }
     }

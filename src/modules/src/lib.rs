@@ -106,6 +106,7 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Timestamp;
+use vesta_engine::hooks::Hooks;
 use vesta_engine::module::{Module, Spec};
 
 pub use account::Account;
@@ -202,6 +203,28 @@ pub struct Config {
 /// those who ask how long it has been up.
 pub fn all(config: &Config, started_at: Timestamp) -> Vec<Arc<dyn Module>> {
     list(config, started_at).into_iter().filter_map(|(enabled, module)| enabled.then_some(module)).collect()
+}
+
+/// One module that stands for those that `config` switches off ([`Hooks::disabled`]).
+pub fn disabled(config: &Config) -> Arc<dyn Module> {
+    let modules = list(config, Timestamp::default()).into_iter();
+    Arc::new(Disabled(modules.filter_map(|(enabled, module)| (!enabled).then_some(module)).collect()))
+}
+
+struct Disabled(Vec<Arc<dyn Module>>);
+
+impl Module for Disabled {
+    fn name(&self) -> &'static str {
+        "disabled"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        self.0.iter().for_each(|module| hooks.disabled(module.clone()));
+    }
 }
 
 /// Every specification that this server fulfils, by modules and elsewhere, in the order of numbers.

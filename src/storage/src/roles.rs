@@ -23,7 +23,25 @@ impl StoredRole {
     }
 }
 
+fn read_held(row: &Row) -> Result<(BareJid, StoredRole, String), Fault> {
+    Ok((read_owner(row)?, StoredRole::read(row)?, row.get("source")?))
+}
+
 impl SqlStore {
+    /// Deletes a host that was added at run time, with its settings and the roles and tokens that are limited to it.
+    pub async fn remove_host(&self, host: &str) -> Result<(), StoreError> {
+        for sql in [
+            "DELETE FROM admin_roles WHERE domain = $1",
+            "DELETE FROM sso_roles WHERE domain = $1",
+            "DELETE FROM directory_state WHERE domain = $1",
+            "DELETE FROM admin_tokens WHERE domain = $1",
+            "DELETE FROM runtime_settings WHERE scope = $1 AND key <> 'ban'",
+        ] {
+            self.reader.rows(sql, &[Value::Text(host)]).await?;
+        }
+        Ok(())
+    }
+
     async fn role_by(&self, sql: &'static str, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
         Ok(self.reader.ready()?.rows(sql, &[Value::Jid(account)]).await?.first().map(StoredRole::read).transpose()?)
     }
@@ -33,7 +51,28 @@ impl SqlStore {
         self.role_by("SELECT role, domain FROM admin_roles WHERE account = $1", account).await
     }
 
-    /// Replaces or revokes that role. `source` is the provider that manages it, or empty.
+    /// The roles of one account or of all, limited to one domain or not. Each has the provider that manages it, or an empty string.
+    pub async fn roles(
+        &self,
+        account: Option<&BareJid>,
+        domain: &str,
+    ) -> Result<Vec<(BareJid, StoredRole, String)>, StoreError> {
+        macro_rules! select {
+            ($condition:literal) => {
+                concat!(
+                    "SELECT account, role, domain, source FROM admin_roles WHERE $2 IN ('', domain) AND ",
+                    $condition,
+                    " UNION ALL SELECT account, role, domain, 'oidc' FROM sso_roles WHERE $2 IN ('', domain) AND ",
+                    $condition
+                )
+            };
+        }
+        let sql = if account.is_some() { select!("account = $1") } else { select!("$1 = ''") };
+        let values = [Value::Text(account.map_or("", |it| it.as_str())), Value::Text(domain)];
+        Ok(self.reader.ready()?.rows(sql, &values).await?.iter().map(read_held).collect::<Result<_, _>>()?)
+    }
+
+    /// Replaces or revokes the role that [`SqlStore::role`] returns. `source` is the provider that manages it, or empty.
     pub async fn set_role(&self, account: &BareJid, role: Option<&StoredRole>, source: &str) -> Result<(), StoreError> {
         let Some(StoredRole { role, domain }) = role else {
             return self
@@ -52,8 +91,7 @@ impl SqlStore {
     pub async fn roles_of_host(&self, host: &str) -> Result<Vec<(BareJid, StoredRole, String)>, StoreError> {
         let sql = "SELECT r.account, r.role, r.domain, r.source FROM admin_roles r CROSS JOIN accounts a \
                    WHERE a.account = r.account AND a.domain = $1";
-        let read = |row: &Row| Ok((read_owner(row)?, StoredRole::read(row)?, row.get("source")?));
-        Ok(self.reader.rows(sql, &[Value::Text(host)]).await?.iter().map(read).collect::<Result<_, Fault>>()?)
+        Ok(self.reader.rows(sql, &[Value::Text(host)]).await?.iter().map(read_held).collect::<Result<_, _>>()?)
     }
 
     /// The role that the account's groups at the OpenID provider gave it at its last console login.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use vesta_engine::hooks::{Hooks, Privilege};
 use vesta_engine::login::Cause;
 use vesta_engine::module::{Module, Spec};
+use vesta_identity::oidc;
 use vesta_xmpp::BareJid;
 
 use super::{Caller, Grant, Role};
@@ -31,13 +32,35 @@ impl Module for ConfiguredAdministrators {
     }
 }
 
+/// A stored role.
+pub(crate) struct HeldRole {
+    pub(crate) account: BareJid,
+    pub(crate) grant: Grant,
+    /// The provider whose groups give it. Empty if an administrator has granted it.
+    pub(crate) provider: String,
+}
+
 impl Admin {
     /// The role with which an account runs commands.
     pub(crate) async fn grant_of(&self, account: &BareJid) -> Result<Option<Grant>> {
         if self.config.admins.contains(account) {
             return Ok(Some(Grant::ALL));
         }
-        self.store.role(account).await?.as_ref().map(Grant::from_stored).transpose()
+        // A role from single sign-on applies only to the console session of that login.
+        let granted = self.roles(Some(account), "").await?.into_iter().find(|held| held.provider != oidc::NAME);
+        Ok(granted.map(|held| held.grant))
+    }
+
+    /// The stored roles of one account or of all, in one domain or in all. Those of a provider that the host no longer has do not count.
+    pub(crate) async fn roles(&self, account: Option<&BareJid>, domain: &str) -> Result<Vec<HeldRole>> {
+        let (stored, mut roles) = (self.store.roles(account, domain).await?, Vec::new());
+        let engine = self.router.engine();
+        for (account, role, provider) in stored {
+            if provider.is_empty() || engine.login_policy(account.domain()).is_some_and(|it| it.has(&provider)) {
+                roles.push(HeldRole { account, grant: Grant::from_stored(&role)?, provider });
+            }
+        }
+        Ok(roles)
     }
 
     /// Everything that whoever controls the account could do, each as the role that allows as much.
@@ -51,8 +74,11 @@ impl Admin {
             Grant { role, domain: Some(host.clone()) }
         };
         let mut rights: Vec<_> = self.router.engine().privileges(account).iter().map(as_grant).collect();
-        rights.extend(self.grant_of(account).await?);
-        rights.extend(self.store.sso_role(account).await?.as_ref().map(Grant::from_stored).transpose()?);
+        rights.extend(self.config.admins.contains(account).then_some(Grant::ALL));
+        // Also those of a provider that the host no longer has, because it may come back.
+        for (_, role, _) in self.store.roles(Some(account), "").await? {
+            rights.push(Grant::from_stored(&role)?);
+        }
         Ok(rights)
     }
 

@@ -8,6 +8,7 @@ use vesta_xmpp::BareJid;
 
 use super::subjects::{self, Subject, texts};
 use crate::Admin;
+use crate::access::Caller;
 use crate::error::{ErrorKind, Result};
 use crate::mentions::{self, PSEUDONYM_PREFIX};
 use crate::registry::Input;
@@ -28,8 +29,28 @@ const PERSONAL: [(&str, &str, &[&str]); 6] = [
     ("user.set-contact", "contact", &["name"]),
 ];
 
-/// Pseudonymizes an account in the entries of one domain, or of all. Returns how many entries of other domains still name it.
-pub(crate) async fn apply(admin: &Admin, account: &BareJid, only_domain: Option<&str>) -> Result<u64> {
+/// The entries that an erasure may change.
+#[derive(Clone, Copy)]
+pub(crate) struct Reach<'a> {
+    /// Only this domain's.
+    domain: Option<&'a str>,
+    /// Also those of the account's own actions.
+    includes_actor: bool,
+}
+
+impl<'a> Reach<'a> {
+    /// A caller with an account may be a second account of the erased administrator, so it cannot replace an actor.
+    pub(crate) fn of(caller: &'a Caller) -> Self {
+        Self { domain: caller.grant.domain.as_deref(), includes_actor: caller.account.is_none() }
+    }
+
+    fn includes(self, old: &Entry, new: &Entry) -> bool {
+        self.domain.is_none_or(|domain| domain == old.domain) && (self.includes_actor || old.actor == new.actor)
+    }
+}
+
+/// Pseudonymizes an account in the entries within reach. Returns how many others still name it.
+pub(crate) async fn apply(admin: &Admin, account: &BareJid, reach: Reach<'_>) -> Result<u64> {
     let mut random = [0; 8];
     aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.because("no randomness is available"))?;
     let fresh = format!("{PSEUDONYM_PREFIX}{:016x}@{}", u64::from_be_bytes(random), account.domain());
@@ -38,7 +59,7 @@ pub(crate) async fn apply(admin: &Admin, account: &BareJid, only_domain: Option<
     let (mut next, mut left) = (Some(0), 0);
     while let Some(after) = next {
         let skipped;
-        (skipped, next) = step(admin, &erasure, only_domain, after).await?;
+        (skipped, next) = step(admin, &erasure, reach, after).await?;
         left += skipped;
     }
     if left == 0 {
@@ -47,14 +68,14 @@ pub(crate) async fn apply(admin: &Admin, account: &BareJid, only_domain: Option<
     Ok(left)
 }
 
-/// Returns how many entries of other domains it has skipped, and where the next step begins.
-async fn step(admin: &Admin, erasure: &Erasure<'_>, only: Option<&str>, after: u64) -> Result<(u64, Option<u64>)> {
+/// Returns how many entries were out of reach, and where the next step begins.
+async fn step(admin: &Admin, erasure: &Erasure<'_>, reach: Reach<'_>, after: u64) -> Result<(u64, Option<u64>)> {
     for _ in 0..ATTEMPTS {
         let (entries, next) = admin.store.audit_entries_about(erasure.account, after).await?;
         let (mut skipped, mut is_complete) = (0, true);
         for (id, old) in entries {
             let Some(new) = erasure.rewrite(&old) else { continue };
-            match only.is_none_or(|domain| domain == old.domain) {
+            match reach.includes(&old, &new) {
                 true => is_complete &= admin.store.replace_audit_entry(id, &old, &new).await?,
                 false => skipped += 1,
             }

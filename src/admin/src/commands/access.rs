@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::login::Cause;
 use vesta_storage::sql::Record;
 
 use super::{Nothing, OneAccount, or_empty, users};
@@ -67,21 +68,35 @@ struct Holder {
     /// Missing for all domains.
     domain: Option<String>,
     source: Source,
+    /// The provider whose groups give the role. Missing if it was granted.
+    provider: Option<String>,
 }
 
 async fn roles(call: Call, List { domain, paging }: List) -> Result<Page<Holder>> {
     let configured = call.config.admins.iter().filter(|_| domain.is_none());
     let mut holders: Vec<_> = configured
-        .map(|it| Holder { account: it.to_string(), role: Administrator, domain: None, source: Source::File })
+        .map(|it| Holder {
+            account: it.to_string(),
+            role: Administrator,
+            domain: None,
+            source: Source::File,
+            provider: None,
+        })
         .collect();
-    let sql = "SELECT account, role, domain FROM admin_roles WHERE $1 IN ('', domain)";
-    for row in call.store.query(sql, &[or_empty(&domain).into()]).await? {
-        let (account, Grant { role, domain }) = (row.text("account")?, Grant::read(&row)?);
-        if holders.iter().all(|holder| holder.account != account) {
-            holders.push(Holder { account, role, domain, source: Source::Database });
+    for held in call.roles(None, or_empty(&domain)).await? {
+        if domain.is_some() || !call.config.admins.contains(&held.account) {
+            let (Grant { role, domain }, provider) = (held.grant, Some(held.provider).filter(|it| !it.is_empty()));
+            holders.push(Holder {
+                account: held.account.to_string(),
+                role,
+                domain,
+                source: Source::Database,
+                provider,
+            });
         }
     }
-    Ok(paging.select(holders, |holder| holder.account.clone()))
+    Ok(paging
+        .select(holders, |holder| format!("{} {}", holder.account, holder.provider.as_deref().unwrap_or_default())))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -111,9 +126,22 @@ async fn grant(call: Call, NewRole { account, role, domain }: NewRole) -> Result
 
 async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     check_changeable(&call, &account)?;
-    call.store.role(&account).await?.ok_or_else(|| missing(format!("role of {account}")))?;
+    let roles = call.store.roles(Some(&account), "").await?;
+    if roles.is_empty() {
+        return Err(missing(format!("role of {account}")));
+    }
+    // First, so that a failure leaves no console session with a role that is no longer listed.
+    if call.store.sso_role(&account).await?.is_some() {
+        call.end_access(&account, Cause::Role).await?;
+        call.store.set_sso_role(&account, None).await?;
+    }
     call.change_role(&account, None, "").await?;
-    done(format!("{account} has no role."))
+    done(match roles.iter().map(|(.., provider)| provider).find(|it| !it.is_empty()) {
+        Some(provider) => format!(
+            "{account} has no role. It comes back unless the user leaves their group at the provider {provider}."
+        ),
+        None => format!("{account} has no role."),
+    })
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -207,6 +235,6 @@ struct SetupLink {
 }
 
 async fn setup(call: Call, _: Nothing) -> Result<SetupLink> {
-    let text = "there is an administrator already; use `vesta ctl role grant` and `vesta ctl user passwd`";
+    let text = "there is an administrator already; to add one, run `vesta ctl user add` and `vesta ctl role grant`";
     Ok(SetupLink { link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.because(text))? })
 }

@@ -9,7 +9,7 @@ use super::or_empty;
 use crate::access::Role::{Administrator, Viewer};
 use crate::error::{ErrorKind, Result, invalid, missing};
 use crate::registry::{Call, Effect, Registry};
-use crate::settings::{HOST, Setting, Source};
+use crate::settings::{Entry, HOST, Setting, Source};
 use crate::types::{Domain, Done, Page, Paging, Prose, done, matches};
 
 pub(super) fn register(registry: &mut Registry) {
@@ -71,8 +71,36 @@ async fn add(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     if let Some(host) = call.host_of(name.as_str()) {
         return Err(ErrorKind::Conflict.because(format!("{name} is served already, by {host}")));
     }
+    check_stored_data(&call, name.as_str(), HOST, Some("")).await?;
     call.put_entry(name.as_str(), HOST, Some("")).await?;
     done(format!("Added {name}."))
+}
+
+/// Fails if writing or deleting this row would give a host the stored data of another one (T63). Data whose owner is unknown, because
+/// its host or service was removed, can be claimed by an administrator of all domains.
+async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
+    let mut entries = call.entries().await?;
+    // Invalid rows have no owners, and must stay correctable.
+    let Ok(before) = call.configuration.data_owners(&entries) else { return Ok(()) };
+    entries.retain(|entry| entry.scope != scope || entry.key != key);
+    entries.extend(value.map(|value| Entry {
+        scope: scope.into(),
+        key: key.into(),
+        value: value.into(),
+        changed_at: 0,
+    }));
+    for (domain, host) in call.configuration.data_owners(&entries).map_err(invalid)? {
+        let cause = match before.get(&domain) {
+            Some(owner) if *owner == host => continue,
+            Some(owner) => format!("{domain} has stored data of {owner}, which {host} must not get"),
+            None if call.caller.grant.domain.is_none() => continue,
+            None => format!("{domain} has stored data of an earlier service; ask an administrator of all domains"),
+        };
+        if !call.store.accounts(&domain, None, 1).await?.is_empty() {
+            return Err(ErrorKind::Conflict.because(cause));
+        }
+    }
+    Ok(())
 }
 
 async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
@@ -80,22 +108,15 @@ async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     if !call.entries().await?.iter().any(|entry| entry.key == HOST && entry.scope == name.as_str()) {
         return Err(ErrorKind::Conflict.because(format!("{name} is in the configuration file; remove it there")));
     }
-    for domain in [name.0.clone()].into_iter().chain(call.room_services(name.as_str())?) {
+    for domain in [name.0.clone()].into_iter().chain(call.configured_room_services(name.as_str())?) {
         if let Some(record) = call.store.accounts(domain.as_str(), None, 1).await?.first() {
             return Err(
                 ErrorKind::Conflict.because(format!("{name} still has accounts or rooms, such as {}", record.account))
             );
         }
     }
-    for sql in [
-        "DELETE FROM admin_roles WHERE domain = $1",
-        "DELETE FROM sso_roles WHERE domain = $1",
-        "DELETE FROM directory_state WHERE domain = $1",
-        "DELETE FROM admin_tokens WHERE domain = $1",
-        "DELETE FROM runtime_settings WHERE scope = $1 AND key <> 'ban'",
-    ] {
-        call.store.query(sql, &[name.as_str().into()]).await?;
-    }
+    check_stored_data(&call, name.as_str(), HOST, None).await?;
+    call.store.remove_host(name.as_str()).await?;
     call.refresh_settings().await?;
     done(format!("Removed {name}."))
 }
@@ -145,9 +166,18 @@ pub(super) async fn change(call: &Call, domain: &Option<Domain>, key: &str, valu
         return Err(ErrorKind::Forbidden
             .because(format!("your role is limited to {own}, so you cannot give rights to {other}")));
     }
+    let subdomains = value.filter(|_| key == "modules.muc.additional_services").unwrap_or_default();
+    let is_subdomain = |name: &str| {
+        BareJid::parse(&format!("{name}.host")).is_ok_and(|it| it.local().is_none())
+            && !name.split('.').any(str::is_empty)
+    };
+    if let Some(name) = subdomains.split([',', '\n']).map(str::trim).find(|it| !it.is_empty() && !is_subdomain(it)) {
+        return Err(invalid(format!("{name:?} is not a subdomain, such as \"conference\"")));
+    }
     if setting.source == Source::File && value.is_some() {
         return Err(ErrorKind::Conflict.because(format!("the configuration file sets {key}, and the file wins")));
     }
+    check_stored_data(call, or_empty(domain), key, value).await?;
     call.put_entry(or_empty(domain), key, value).await
 }
 

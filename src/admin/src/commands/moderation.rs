@@ -59,8 +59,8 @@ struct Invitation {
 
 async fn invitations(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<Invitation>> {
     let invitation = |it: &Element| {
-        let [id, user_name, creator, expires] =
-            ["id", "username", "creator", "expires"].map(|name| attribute(it, name));
+        let [id, user_name, expires] = ["id", "username", "expires"].map(|name| attribute(it, name));
+        let creator = it.attribute("creator").or(it.attribute("issuer")).unwrap_or_default().into();
         Invitation { id, user_name, creator, expires }
     };
     Ok(ask(&call, domain.as_str(), Element::new(NAMESPACE, "list")).await?.children().map(invitation).collect())
@@ -83,6 +83,12 @@ async fn invite(call: Call, Invited { invited }: Invited) -> Result<Link> {
     // An invitation must not create an account that the configuration names as an administrator.
     call.check_outranks(&call.caller, &invited.to_bare()).await?;
     let request = Element::new(NAMESPACE, "create").with("account", "true").with_optional("username", invited.local());
+    let request = match call.caller.account.as_ref().zip(call.caller.generation) {
+        Some((issuer, generation)) => {
+            request.with("issuer", issuer.as_str()).with("generation", generation.0.to_string())
+        }
+        None => request,
+    };
     let answer = ask(&call, invited.domain(), request).await?;
     Ok(Link { link: answer.attribute("uri").ok_or_else(|| invalid(answer.text()))?.into() })
 }

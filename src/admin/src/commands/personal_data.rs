@@ -17,6 +17,7 @@ use vesta_xmpp::BareJid;
 use super::{OneAccount, users};
 use crate::Admin;
 use crate::access::Role::Administrator;
+use crate::audit::pseudonyms::Reach;
 use crate::erasure::{self, Options, Report};
 use crate::error::{Result, invalid, missing};
 use crate::registry::{Call, Effect, Registry, text_of};
@@ -97,7 +98,7 @@ async fn erase(call: Call, Erase { account, keep_conversations }: Erase) -> Resu
     if call.caller.account.as_ref() == Some(&account) {
         return Err(invalid("you cannot erase your own account; ask another administrator"));
     }
-    let options = Options { keep_conversations, audit_domain: call.caller.grant.domain.as_deref() };
+    let options = Options { keep_conversations, audit_reach: Reach::of(&call.caller) };
     done(describe(&account, &erasure::erase(&call, &account, options).await?))
 }
 
@@ -119,7 +120,7 @@ fn describe(account: &BareJid, report: &Report) -> String {
     }
     if *audit_entries_left > 0 {
         text += &format!(
-            " {audit_entries_left} audit entries outside your domain keep the name until an administrator of all domains runs the command."
+            " {audit_entries_left} audit entries keep the name until `vesta ctl user erase` runs, because they record the account's own actions or are outside your domain."
         );
     }
     if !report.is_purged {

@@ -149,7 +149,8 @@ async fn show(call: Call, OneAccount { account }: OneAccount) -> Result<Details>
     let sql = "SELECT COUNT(*) AS count FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting";
     let offline_messages =
         call.store.query(sql, &[account.as_str().into()]).await?.first().map_or(Ok(0), |it| it.number("count"))?;
-    let role = call.grant_of(&account).await?.map(|grant| grant.role);
+    let stored = call.roles(Some(&account), "").await?.into_iter().map(|held| held.grant.role);
+    let role = stored.chain(call.config.admins.contains(&account).then_some(Role::Administrator)).max();
     let access = call.store.access(&account).await?.unwrap_or_default();
     let provider = access.owner().or(access.has_password.then_some(INTERNAL)).map(str::to_owned);
     let sessions = sessions::total(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
@@ -204,7 +205,8 @@ enum Provider {
 struct NewProvider {
     /// The account, as user@domain.
     account: Account,
-    /// The provider that owns it from now on. Its user of that name gets the account, with its data and its role.
+    /// The provider that owns it from now on. Its user of that name gets the account, with its data and its granted role.
+    /// A role from the earlier provider's groups ends.
     provider: Provider,
     /// The new password, for the provider internal.
     password: Option<Password>,
@@ -232,12 +234,11 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
     };
     let request = Element::new(NAMESPACE, "set-provider").with("provider", provider).with_text(password);
     call.ask(&account, true, request).await?;
-    let roles = call.store.roles_of_host(account.domain()).await?;
     // The roles that the earlier owner's groups gave end with that owner.
-    if roles.iter().any(|(holder, _, source)| *holder == account.0 && !source.is_empty() && source != provider) {
+    call.store.set_sso_role(&account, None).await?;
+    if call.store.roles(Some(&account), "").await?.iter().any(|(.., source)| !source.is_empty() && source != provider) {
         call.store.set_role(&account, None, "").await?;
     }
-    call.store.set_sso_role(&account, None).await?;
     done(format!("{account} belongs to the provider {provider}."))
 }
 

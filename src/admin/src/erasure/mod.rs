@@ -30,8 +30,7 @@ const PRUNE_STEP: u32 = 2_000;
 pub(crate) struct Options<'a> {
     /// Other accounts, rooms and nodes keep the account's messages and items.
     pub(crate) keep_conversations: bool,
-    /// Only this domain's audit entries are changed.
-    pub(crate) audit_domain: Option<&'a str>,
+    pub(crate) audit_reach: audit::pseudonyms::Reach<'a>,
 }
 
 /// What an erasure has deleted, and what it had to leave.
@@ -69,7 +68,7 @@ pub(crate) async fn erase(admin: &Admin, account: &BareJid, options: Options<'_>
         report.messages = messages::erase(admin, account).await?;
     }
     records::erase(admin, account).await?;
-    report.audit_entries_left = audit::pseudonyms::apply(admin, account, options.audit_domain).await?;
+    report.audit_entries_left = audit::pseudonyms::apply(admin, account, options.audit_reach).await?;
     report.is_purged = admin.store.purge_deleted().await?;
     Ok(report)
 }

@@ -1,4 +1,4 @@
-//! Finds a domain's server (RFC 6120 §3.2, XEP-0368) and connects to it (RFC 8305), but never to a private address (T56).
+//! Finds a domain's server (RFC 6120 §3.2, XEP-0368) and connects to it (RFC 8305), but to no private address that the operator has not allowed (T56).
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;

@@ -241,6 +241,8 @@ pub struct Hooks {
     iq: HashMap<&'static str, Vec<IqEntry>>,
     registration: Option<Arc<dyn RegistrationHandler>>,
     pub(crate) services: Vec<(String, Arc<dyn Service>)>,
+    /// The domains of disabled modules' services.
+    pub(crate) reserved_domains: Vec<String>,
     pub(crate) filters: Vec<Arc<dyn Filter>>,
     pub(crate) watchers: Vec<Arc<dyn Watcher>>,
     pub(crate) responders: Vec<(&'static str, Arc<dyn IqResponder>)>,
@@ -451,6 +453,16 @@ impl Hooks {
     /// account, no login takes it over, and nobody can register its name.
     pub fn privilege(&mut self, account: BareJid, privilege: Privilege) {
         self.privileges.push((account, privilege));
+    }
+
+    /// Keeps what must hold while a module is disabled, because it may be enabled again: its privileges, its bans, and the owner of its
+    /// services' data. None of its handlers runs.
+    pub fn disabled(&mut self, module: Arc<dyn crate::module::Module>) {
+        let mut declared = Self::new(self.host.clone());
+        module.register(&mut declared);
+        self.privileges.extend(declared.privileges);
+        self.bans.extend(declared.bans);
+        self.reserved_domains.extend(declared.services.into_iter().map(|(domain, _)| domain));
     }
 
     pub(crate) fn iq_handler(

@@ -42,10 +42,9 @@ impl<'a> Surroundings<'a> {
     }
 }
 
-/// The first rule that applies decides. An owner that is no longer among the host's providers counts as none.
+/// The first rule that applies decides. An owner keeps its accounts after it has left the host's providers.
 pub(super) fn claim(provider: &str, access: &Access, around: Surroundings<'_>) -> Claim {
-    let policy = around.policy;
-    let owner = access.owner().filter(|owner| policy.has(owner));
+    let (policy, owner) = (around.policy, access.owner());
     let is_sso = !policy.password_providers().any(|name| name == provider);
     let is_linked = access.link(provider).is_some();
     let has_password = access.has_password && !access.is_external();
@@ -60,12 +59,11 @@ pub(super) fn claim(provider: &str, access: &Access, around: Surroundings<'_>) -
         _ if is_sso && is_linked => Claim::Open,
         Some(owner) if owner != INTERNAL && is_sso => Claim::Open,
         Some(owner) if owner != INTERNAL => Claim::Refuse("it belongs to another provider"),
-        None if is_linked => Claim::TakeOver,
         _ if access.has_role || around.is_privileged => Claim::Refuse("it has a role, and is not this provider's"),
         _ if is_sso && access.is_self_registered() => Claim::Refuse("a user has registered it"),
         _ if is_internal && may_share => Claim::Share,
         _ if is_internal => Claim::Refuse("it is an internal account"),
-        _ if access.has_password || access.owner().is_some() => Claim::TakeOver,
+        _ if access.has_password => Claim::TakeOver,
         _ => Claim::Open,
     }
 }

@@ -153,10 +153,7 @@ impl Policy {
 
     /// The only provider whose password opens an account. `None`: the first one that knows the user decides.
     pub fn password_owner<'a>(&self, access: &'a Access, is_privileged: bool) -> Option<&'a str> {
-        match access.owner() {
-            Some(owner) => Some(owner).filter(|owner| self.has(owner)),
-            None => (access.has_role || is_privileged).then_some(INTERNAL),
-        }
+        access.owner().or((access.has_role || is_privileged).then_some(INTERNAL))
     }
 
     /// [`Policy::check_owned_password`] for an account without an owner.

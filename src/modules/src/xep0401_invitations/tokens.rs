@@ -1,12 +1,14 @@
 //! The open invitations of a host. They are the values of the service `invitations.HOST`, whose leader alone writes them, so that a token
 //! is used once. Only a token's hash is stored; it is also the invitation's id.
 
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
+use vesta_engine::login::Generation;
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::date_time::DateTime;
@@ -22,6 +24,7 @@ use crate::refusal::respond;
 /// | request | attributes | effect |
 /// |---|---|---|
 /// | `create` | `creator`, `contact`, `account`, `register`, `username` | answers with `uri` and `expires`, or with `<refused/>` |
+/// | | `issuer`, `generation` | an administrator instead of a `creator`; the invitation ends with that generation |
 /// | `list` | | answers with all invitations |
 /// | `check`, `claim` | `id`, `username` | answers if it can register an account; `claim` reserves it for that name |
 /// | `release`, `revoke` | `id` | undoes a claim; removes it |
@@ -43,6 +46,27 @@ fn is_open(context: &Context<'_>, invitation: &Element) -> bool {
         .attribute("expires")
         .and_then(DateTime::parse)
         .is_some_and(|expires| expires > DateTime::from_unix_ms(context.now().0))
+}
+
+/// Whether the access of the administrator who has issued an invitation still lasts. They may be of another host.
+async fn has_valid_issuer(context: &Context<'_>, invitation: &Element) -> Result<bool, StoreError> {
+    let Some(issuer) = invitation.attribute("issuer").and_then(|it| BareJid::parse(it).ok()) else { return Ok(true) };
+    let issued = Generation::parse(invitation.attribute("generation"));
+    Ok(context.store().access(&issuer).await?.is_some_and(|access| access.check(issued).is_ok()))
+}
+
+/// The invitations that can be used, and the others.
+async fn partition(context: &Context<'_>) -> Result<(Vec<Element>, Vec<Element>), StoreError> {
+    let (mut usable, mut ended, mut issuers) = (Vec::new(), Vec::new(), BTreeMap::new());
+    for invitation in all(context).await? {
+        let is_valid =
+            match issuers.entry(["issuer", "generation"].map(|it| invitation.attribute(it).map(str::to_owned))) {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(new) => *new.insert(has_valid_issuer(context, &invitation).await?),
+            };
+        if is_valid && is_open(context, &invitation) { &mut usable } else { &mut ended }.push(invitation);
+    }
+    Ok((usable, ended))
 }
 
 fn key(invitation: &Element) -> String {
@@ -71,7 +95,7 @@ impl Invitations {
     async fn create(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
         let [creator, contact, account, username] =
             ["creator", "contact", "account", "username"].map(|name| request.attribute(name));
-        let (open, expired): (Vec<_>, Vec<_>) = all(context).await?.into_iter().partition(|it| is_open(context, it));
+        let (open, expired) = partition(context).await?;
         let is_limited = creator.is_some_and(|creator| !self.is_administrator(creator));
         let refusal = if account.is_some() && self.config.accounts == Accounts::Nobody {
             Some("Invitations to register are disabled (modules.invitations.accounts).".to_owned())
@@ -106,7 +130,9 @@ impl Invitations {
         let invitation = Element::new(NAMESPACE, "invitation")
             .with("id", hashed(&token))
             .with("expires", expires)
-            .with_optional("creator", creator);
+            .with_optional("creator", creator)
+            .with_optional("issuer", request.attribute("issuer"))
+            .with_optional("generation", request.attribute("generation"));
         let invitation = invitation
             .with_optional("contact", contact)
             .with_optional("account", account)
@@ -128,6 +154,9 @@ async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
         .transpose()?
         .filter(|it| is_open(context, it))
         .ok_or(Condition::ItemNotFound)?;
+    if !has_valid_issuer(context, &invitation).await? {
+        return Err(Condition::ItemNotFound.into());
+    }
     let (username, claimed) =
         (request.attribute("username"), invitation.attribute("claimed").filter(|name| !name.is_empty()));
     let allows = |what| invitation.attribute(what).is_some();
@@ -169,14 +198,11 @@ impl Service for Invitations {
         context.fence_off().await?;
         match request.name() {
             "create" => self.create(context, &request).await,
-            "list" => {
-                Ok(Some(request.with_children(all(context).await?.into_iter().filter(|it| is_open(context, it)))))
-            }
+            "list" => Ok(Some(request.with_children(partition(context).await?.0))),
             "forget" => {
-                let own = all(context)
-                    .await?
-                    .into_iter()
-                    .filter(|it| it.attribute("creator") == request.attribute("creator"));
+                let is_own =
+                    |it: &Element| it.attribute("creator").or(it.attribute("issuer")) == request.attribute("creator");
+                let own = all(context).await?.into_iter().filter(is_own);
                 Ok(context.write(own.map(|it| remove(&it)).collect()).await.map(|()| None)?)
             }
             _ => use_invitation(context, &request).await,
@@ -185,7 +211,7 @@ impl Service for Invitations {
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account = &context.account.jid;
-        if let Some(service) = service_address(account.domain()).filter(|service| service.domain() == domain)
+        if let Ok(service) = BareJid::parse(domain)
             && context.store().account_exists(&service).await?
         {
             context.administer(&service, Element::new(NAMESPACE, "forget").with("creator", account.as_str())).await?;

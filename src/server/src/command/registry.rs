@@ -201,8 +201,15 @@ fn print(command: &Command, result: &Value) {
             }
             items.iter().for_each(|item| output::row(row(item).iter().map(String::as_str)));
         }
-        None if command.outputs.len() == 1 => output::row(row(result).iter().map(String::as_str)),
-        None => names.zip(row(result)).for_each(|(name, value)| output::row([name, &value])),
+        None => {
+            for name in names {
+                // A list continues on the next lines. Those have no tab, so they cannot pass for another field.
+                let items = result[name].as_array().map_or(std::slice::from_ref(&result[name]), Vec::as_slice);
+                let first = items.first().map(text_of).unwrap_or_default();
+                output::row((command.outputs.len() > 1).then_some(name).into_iter().chain([first.as_str()]));
+                items.iter().skip(1).for_each(|item| output::line(text_of(item)));
+            }
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! A router's administration layer.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -94,6 +95,11 @@ impl Configuration for RouterConfiguration {
         let found = collisions(after)?;
         let known = if found.is_empty() { Vec::new() } else { collisions(before).unwrap_or_default() };
         found.iter().find(|collision| !known.contains(collision)).map_or(Ok(()), |collision| Err(collision.to_string()))
+    }
+
+    fn data_owners(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, String> {
+        let engine = self.engines.build(&runtime::overlay(&self.file, entries)?).map_err(|error| error.to_string())?;
+        Ok(engine.data_owners())
     }
 
     fn identity(&self, host: &str) -> Option<IdentitySettings> {

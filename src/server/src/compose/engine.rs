@@ -63,8 +63,13 @@ impl EngineBuilder {
             let mut modules = vesta_modules::all(&config, self.started_at);
             // Before the capabilities, which hash the features of all other modules.
             let (host, at) = (Host { domain: host.domain.clone() }, modules.len().saturating_sub(1));
-            let own: [Arc<dyn Module>; 4] =
-                [admins.clone(), self.service_administration.clone(), self.bridge_reports.clone(), plugins.clone()];
+            let own: [Arc<dyn Module>; 5] = [
+                vesta_modules::disabled(&config),
+                admins.clone(),
+                self.service_administration.clone(),
+                self.bridge_reports.clone(),
+                plugins.clone(),
+            ];
             modules.splice(at..at, own.into_iter().chain(crate::extension::modules(settings, &host)?));
             hosts.push((host, modules));
         }

@@ -26,7 +26,8 @@ async fn log_in(url: &str) -> (String, Api) {
     };
     let form = page(http().get(format!("{url}/run/token.create"))).await;
     let csrf = &form.split_once("name=\"_csrf\" value=\"").expect("a form").1[..64];
-    let created = page(post("/run/token.create", &[("_csrf", csrf), ("name", "mine"), ("role", "viewer")])).await;
+    let created =
+        page(post("/run/token.create", &[("_csrf", csrf), ("name", "mine"), ("role", "administrator")])).await;
     let token = created[created.find("vesta_").expect("a token")..][..70].to_owned();
     (cookie, Api { url: url.into(), token, http: http() })
 }
@@ -97,6 +98,9 @@ fn nobody_changes_an_account_to_which_a_setting_gives_more_rights() {
             assert_eq!(manager.request("POST /users", vacant).await.0, 403, "{key}");
             let invited = json!({ "invited": format!("vacant@{DOMAIN}") });
             assert_eq!(manager.request("POST /invitations", invited).await.0, 403, "{key}");
+            let switch = key.replace("administrators", "enabled");
+            ctl(access, &format!("setting set {switch} false --domain {DOMAIN}")).await;
+            assert_eq!(passwd(&manager).await, 403, "{switch}");
             assert_eq!(passwd(&tenant).await, 200, "{key}");
             ctl(access, &format!("setting reset {key} --domain {DOMAIN}")).await;
         }
@@ -127,6 +131,7 @@ fn an_address_gets_no_second_owner() {
                 "{name}: {problem}"
             );
         }
+        assert_eq!(claim("rooms.eu.").await.0, 400);
         assert_eq!(claim("rooms.us").await.0, 200);
         let refused = server.access.ctl(&["domain", "add", &format!("us.{DOMAIN}")], "").await;
         assert!(refused.errors.contains("cannot be a service of"), "{refused:?}");
@@ -142,5 +147,73 @@ fn an_address_gets_no_second_owner() {
             let checked = vesta(&["config", "check", file.to_str().unwrap()], "").await;
             assert_eq!(checked.code == Some(0), is_good, "{services}: {checked:?}");
         }
+    });
+}
+
+#[test]
+fn stored_data_gets_no_other_host() {
+    run(async {
+        let server = Single::start_with(&options("")).await;
+        let (access, eu) = (&server.access, format!("eu.{DOMAIN}"));
+        let tenant = Api::new(&server.process, access, &format!("administrator --domain {DOMAIN}")).await;
+        let claim = async |name: &str| {
+            tenant.request("PUT /settings/modules.muc.additional_services", json!({ "value": name })).await.0
+        };
+        let refusal = async |command: String| access.ctl(&Vec::from_iter(command.split(' ')), "").await.errors;
+        access.add_user(ANN).await;
+        ctl(access, &format!("domain add {eu}")).await;
+        ctl(access, &format!("room create den@rooms.{eu} --owner {ANN}")).await;
+        ctl(access, &format!("pubsub create pubsub.{eu} news")).await;
+        ctl(access, &format!("setting set modules.muc.enabled false --domain {eu}")).await;
+        assert!(refusal(format!("domain remove {eu}")).await.contains("den@rooms."));
+        assert!(refusal(format!("domain add rooms.{eu}")).await.contains("has stored data of"));
+        ctl(access, &format!("setting reset modules.muc.enabled --domain {eu}")).await;
+        ctl(access, &format!("room destroy den@rooms.{eu}")).await;
+
+        // A claim that waits, disabled, for the other host to go.
+        ctl(access, &format!("setting set modules.muc.enabled false --domain {DOMAIN}")).await;
+        assert_eq!(claim("pubsub.eu").await, 200);
+        assert!(refusal(format!("domain remove {eu}")).await.contains("has stored data of"));
+        assert_eq!(claim("chat").await, 200);
+        ctl(access, &format!("domain remove {eu}")).await;
+        assert_eq!(claim("pubsub.eu").await, 409);
+        assert_eq!(claim("rooms.eu").await, 200);
+    });
+}
+
+#[test]
+fn an_invitation_ends_with_the_access_of_the_administrator_who_has_issued_it() {
+    run(async {
+        let server = Single::start_with(&options("")).await;
+        let (access, url) = (&server.access, console_url(&server.process));
+        ctl(access, "setting set modules.invitations.accounts administrators").await;
+        access.add_user(ANN).await;
+        for commands in [&["user lock ANN", "user unlock ANN"][..], &["role revoke ANN"], &["user remove ANN"]] {
+            ctl(access, &format!("role grant {ANN} administrator")).await;
+            let api = log_in(&url).await.1;
+            assert_eq!(api.request("POST /invitations", json!({ "invited": OTHER })).await.0, 200);
+            assert!(ctl(access, &format!("invite list {OTHER}")).await.contains(ANN));
+            for command in commands {
+                ctl(access, &command.replace("ANN", ANN)).await;
+            }
+            assert_eq!(ctl(access, &format!("invite list {OTHER}")).await, "", "{commands:?}");
+        }
+    });
+}
+
+#[test]
+fn a_refused_change_of_provider_changes_nothing() {
+    run(async {
+        let server = Single::start_with(&options("")).await;
+        let access = &server.access;
+        access.add_user(ANN).await;
+        ctl(access, &format!("role grant {ANN} administrator")).await;
+        let (api, route) = (log_in(&console_url(&server.process)).await.1, format!("PUT /users/{ANN}/provider"));
+        let (status, problem) = api.request(&route, json!({ "provider": "internal", "password": PASSWORD })).await;
+        assert!(status == 400 && problem.to_string().contains("your own account"), "{problem}");
+        assert!(
+            access.ctl(&["user", "set-provider", ANN, "ldap"], "").await.errors.contains("not among the providers")
+        );
+        assert_eq!(api.request("GET /roles", Value::Null).await.0, 200);
     });
 }

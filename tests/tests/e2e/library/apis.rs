@@ -218,12 +218,12 @@ async fn settings(server: &Server, romeo: &User) -> Outcome {
 async fn accounts(server: &Server, romeo: &User) -> Outcome {
     const ADD_USER: &str = "http://jabber.org/protocol/admin#add-user";
     assert!(is_refused(account::register(&server.config("romeo")).await, Condition::Conflict));
-    // A new role ends an account's sessions, so at Vesta another account gets it.
+    // A new role resets the account's stream, and the client logs in again.
     let mut prince = None;
     if let Some(vesta) = &server.vesta {
         vesta.access.add_user(server.jid("prince@").as_str()).await;
-        vesta.access.administer(&["role", "grant", server.jid("prince@").as_str(), "administrator"], "").await;
         prince = Some(User::online(server.config("prince")).await);
+        vesta.access.administer(&["role", "grant", server.jid("prince@").as_str(), "administrator"], "").await;
     }
     let administrator = prince.as_ref().unwrap_or(romeo);
     until("the commands", async || administrator.commands(server.jid("")).await.ok().filter(|it| !it.is_empty())).await;

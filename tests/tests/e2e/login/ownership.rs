@@ -75,7 +75,9 @@ fn a_stored_password_ends_when_the_directory_takes_its_account_over() {
             (outcome(&user(access, "ann", PASSWORD)).await == "not-authorized").then_some(())
         })
         .await;
-        access.administer(&["user", "passwd", &address("ann")], "a new one\n").await;
+        let refused = access.ctl(&["user", "passwd", &address("ann")], "a new one\n").await;
+        assert!(refused.errors.contains("the provider ldap manages"), "{refused:?}");
+        access.administer(&["user", "set-provider", &address("ann"), "internal", "--password"], "a new one\n").await;
         assert_eq!(provider_of(access, "ann").await, "internal");
         assert_ne!(outcome(&user(access, "ann", "a new one")).await, "not-authorized");
     });

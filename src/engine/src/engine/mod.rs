@@ -1,7 +1,10 @@
 //! The events of an account.
 
+mod administration;
+mod settings;
+
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use vesta_xmpp::hash::HashMap;
@@ -10,9 +13,9 @@ use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, ns};
 
-use crate::hooks::{
-    AccountError, Activity, Context, Direction, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded,
-};
+pub use self::administration::{AdminCommand, AdminError};
+pub use self::settings::{PeerSettings, SCRAM_ITERATIONS_MIN, Settings};
+use crate::hooks::{Activity, Context, Direction, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded};
 use crate::host::{Collision, assign_domains};
 use crate::log::LogId;
 use crate::login::{Access, Generation, Policy, SessionLogin, Verification, Verified};
@@ -21,65 +24,9 @@ use crate::module::Module;
 use crate::service::Served;
 use crate::store::{Store, StoreError};
 use crate::{
-    Account, DomainKind, Host, Logged, Ports, RouteTable, Session, SessionKey, Timestamp, accounts, login, presence,
-    roster, routing, timers,
+    Account, DomainKind, Host, Logged, Ports, RouteTable, Session, SessionKey, Timestamp, login, presence, roster,
+    routing, timers,
 };
-
-/// What an operator may set.
-#[derive(Clone, Debug)]
-pub struct Settings {
-    /// How many contacts a roster may hold; as many more may wait for an answer to their request. An entry costs some
-    /// hundred bytes of the router's memory while its account is cached. Beyond: `policy-violation` for the client, silence for
-    /// requests. Default 3,000.
-    pub roster_items_max: usize,
-    /// The SCRAM iterations of passwords set from now on. Each login costs the client that much, and the server with PLAIN
-    /// (about 5 ms for 10,000). At least [`SCRAM_ITERATIONS_MIN`], which is the default.
-    pub scram_iterations: u32,
-    /// Other servers and components.
-    pub peers: PeerSettings,
-    /// The rules for logins, by virtual host. A host without an entry has the default ones.
-    pub logins: BTreeMap<String, Policy>,
-    /// Rules and plug-ins that select stanzas.
-    pub inspector: Option<Arc<dyn crate::extension::Inspector>>,
-    /// Webhooks and plug-ins that want events.
-    pub observer: Option<Arc<dyn crate::extension::Observer>>,
-}
-
-impl Settings {
-    pub(crate) fn login_policy(&self, domain: &str) -> &Policy {
-        static DEFAULT: LazyLock<Policy> = LazyLock::new(Policy::default);
-        self.logins.get(domain).unwrap_or(&DEFAULT)
-    }
-}
-
-/// Where stanzas may go outside the cluster.
-#[derive(Clone, Debug, Default)]
-pub struct PeerSettings {
-    /// The remote domains. `None` disables federation.
-    pub federation: Option<crate::DomainFilter>,
-    /// Each external component's domain, with its secret.
-    pub components: BTreeMap<String, Secret>,
-    /// How long a message waits for an unreachable peer.
-    pub queue_timeout: std::time::Duration,
-    /// The most messages in one queue.
-    pub queue_messages: u64,
-}
-
-/// Fewer iterations than this are never used (T17, XEP-0438).
-pub const SCRAM_ITERATIONS_MIN: u32 = 10_000;
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self {
-            roster_items_max: 3_000,
-            scram_iterations: SCRAM_ITERATIONS_MIN,
-            peers: PeerSettings::default(),
-            logins: BTreeMap::new(),
-            inspector: None,
-            observer: None,
-        }
-    }
-}
 
 /// Everything the server decides. One for a process, shared by all shards.
 pub struct Engine {
@@ -96,80 +43,6 @@ pub struct Engine {
     has_filters: bool,
     /// Between SASL's two questions.
     pub(crate) logins: Logins,
-}
-
-/// What an administrator asks of an account. Runs among the account's other events.
-#[derive(Clone, Debug)]
-pub enum AdminCommand {
-    /// Makes the account.
-    Create {
-        /// Its password, as typed.
-        password: Secret,
-    },
-    /// Replaces the password and ends all sessions (T20).
-    SetPassword {
-        /// The new password, as typed.
-        password: Secret,
-    },
-    /// Removes the account, its data and its sessions.
-    Remove,
-    /// Completes the account's removal, if one is pending ([`Store::begin_removal`]).
-    FinishRemoval,
-    /// Ends one session, or all.
-    CloseSessions {
-        /// The resourcepart; `None` for all.
-        resource: Option<String>,
-    },
-    /// Asks something that a service keeps, a room for instance, in the service's own name ([`Service::administer`]).
-    Ask {
-        /// Whether something is to change.
-        is_set: bool,
-        /// What would stand in an IQ.
-        payload: Element,
-    },
-}
-
-/// Why an [`AdminCommand`] was not carried out.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum AdminError {
-    /// The account exists.
-    #[error("the account exists already")]
-    Exists,
-    /// No such account or session.
-    #[error("there is no such {0}")]
-    NotFound(&'static str),
-    /// The host is not served here.
-    #[error("the domain {0} is not served here")]
-    UnknownHost(String),
-    /// The password can't be used.
-    #[error("the password can't be used: {0}")]
-    Password(String),
-    /// What was asked has refused.
-    #[error("{}", refusal(.0))]
-    Refused(StanzaError),
-    /// Durable data can't be reached.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The cluster can't agree just now.
-    #[error(transparent)]
-    Undecided(#[from] crate::ports::Undecided),
-}
-
-fn refusal(error: &StanzaError) -> String {
-    let condition = error.condition.name();
-    error.text.as_ref().map_or_else(|| condition.to_owned(), |text| format!("{condition}: {text}"))
-}
-
-impl From<AccountError> for AdminError {
-    fn from(error: AccountError) -> Self {
-        match error {
-            AccountError::Exists => AdminError::Exists,
-            AccountError::NotFound => AdminError::NotFound("account"),
-            AccountError::Password(fault) => AdminError::Password(fault),
-            AccountError::Store(error) => AdminError::Store(error),
-            AccountError::Undecided(error) => AdminError::Undecided(error),
-        }
-    }
 }
 
 /// What the client of a session that has ended never took.
@@ -229,6 +102,17 @@ impl Engine {
         &self.collisions
     }
 
+    /// The virtual host that owns the data at each domain: its own, and those of its services, enabled or not.
+    pub fn data_owners(&self) -> BTreeMap<String, String> {
+        let claims = self.hosts.iter().flat_map(|(host, hooks)| {
+            let domains = hooks.services.iter().map(|(domain, _)| domain).chain(&hooks.reserved_domains);
+            domains.map(move |domain| (domain.as_str(), host.as_str(), ()))
+        });
+        let (services, _) = assign_domains(self.hosts.keys().map(String::as_str), std::iter::empty(), claims);
+        let hosts = self.hosts.keys().map(|host| (host.clone(), host.clone()));
+        services.into_iter().map(|(domain, (host, ()))| (domain, host)).chain(hosts).collect()
+    }
+
     /// The [privileges](Hooks::privilege) that the configuration gives an account, each with its host.
     pub fn privileges(&self, account: &BareJid) -> &[(String, Privilege)] {
         self.privileges.get(account).map_or(&[], Vec::as_slice)
@@ -275,7 +159,7 @@ impl Engine {
         self.hooks(domain).and_then(Hooks::registration_handler).is_some_and(|handler| handler.takes_invitations())
     }
 
-    /// The address whose shard processes a stanza: its `to`, the entity that a service [locates](Service::locate), or a peer's queue.
+    /// The address whose shard processes a stanza: its `to`, the entity that a service [locates](crate::service::Service::locate), or a peer's queue.
     /// `None` if there is no route.
     pub fn recipient(&self, stanza: &Envelope) -> Option<Jid> {
         let to = stanza.to.as_ref()?;
@@ -501,7 +385,7 @@ impl Engine {
 
     /// In-band registration before authentication (XEP-0077): the IQ's answer. The account is the one that the request
     /// names, or the host's own bare JID where it names none. If it is in a service's domain, the IQ is a connection manager's own
-    /// request ([`Service::call`]).
+    /// request ([`Service::call`](crate::service::Service::call)).
     pub async fn register(
         &self,
         account: &mut Account,
@@ -522,47 +406,6 @@ impl Engine {
             Ok(payload) => stanza.result(payload.as_ref()),
             Err(error) => stanza.error(&error).unwrap_or_else(|| stanza.result(None)),
         }
-    }
-
-    /// What an administrator asks, and the answer where there is more to say than that it is done.
-    ///
-    /// # Errors
-    /// See [`AdminError`].
-    pub async fn administer(
-        &self,
-        account: &mut Account,
-        command: AdminCommand,
-        ports: &dyn Ports,
-    ) -> Result<Option<Element>, AdminError> {
-        let domain = account.jid.domain().to_owned();
-        let served = self.services.get(&domain);
-        let Some(mut context) = self.context(account, None, ports) else { return Err(AdminError::UnknownHost(domain)) };
-        match command {
-            AdminCommand::Create { password } => accounts::create(&mut context, &password).await?,
-            AdminCommand::SetPassword { password } => accounts::set_password(&mut context, &password).await?,
-            AdminCommand::Remove => accounts::remove(&mut context).await?,
-            AdminCommand::FinishRemoval => accounts::finish_removal(&mut context).await?,
-            AdminCommand::CloseSessions { resource } => accounts::close(&context, resource.as_deref()).await?,
-            AdminCommand::Ask { is_set, payload } => {
-                let kind = if is_set { IqType::Set } else { IqType::Get };
-                let request = Envelope::iq(kind, "administration", Some(&payload)).with_to(context.account.jid.clone());
-                let request = Arc::new(request.with_from(context.account.jid.to_domain()));
-                let handler =
-                    context.hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
-                let answer = match (served, handler, &request.from) {
-                    (Some(served), ..) if !crate::admin_requests::is_forget(&payload) => {
-                        served.service.administer(&mut context, &request).await
-                    }
-                    (_, Some((_, handler)), Some(from)) => {
-                        handler.answer(&mut context, &IqRequest { stanza: &request, from, scope: Scope::Server }).await
-                    }
-                    _ => Err(StanzaError::new(Condition::ServiceUnavailable)
-                        .with_text("no enabled module answers this at a virtual host")),
-                };
-                return answer.map_err(AdminError::Refused);
-            }
-        }
-        Ok(None)
     }
 
     /// The operator's settings.

@@ -1,0 +1,130 @@
+//! Administrators' commands, which run among an account's other events.
+
+use std::sync::Arc;
+
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, IqType, Secret, StanzaError};
+
+use super::Engine;
+use crate::hooks::{AccountError, IqRequest, Scope};
+#[cfg(doc)]
+use crate::store::Store;
+use crate::store::StoreError;
+use crate::{Account, Ports, accounts};
+
+/// What an administrator asks of an account. Runs among the account's other events.
+#[derive(Clone, Debug)]
+pub enum AdminCommand {
+    /// Makes the account.
+    Create {
+        /// Its password, as typed.
+        password: Secret,
+    },
+    /// Replaces the password and ends all sessions (T20).
+    SetPassword {
+        /// The new password, as typed.
+        password: Secret,
+    },
+    /// Removes the account, its data and its sessions.
+    Remove,
+    /// Completes the account's removal, if one is pending ([`Store::begin_removal`]).
+    FinishRemoval,
+    /// Ends one session, or all.
+    CloseSessions {
+        /// The resourcepart; `None` for all.
+        resource: Option<String>,
+    },
+    /// Asks something that a service keeps, a room for instance, in the service's own name ([`Service::administer`](crate::service::Service::administer)).
+    Ask {
+        /// Whether something is to change.
+        is_set: bool,
+        /// What would stand in an IQ.
+        payload: Element,
+    },
+}
+
+/// Why an [`AdminCommand`] was not carried out.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AdminError {
+    /// The account exists.
+    #[error("the account exists already")]
+    Exists,
+    /// No such account or session.
+    #[error("there is no such {0}")]
+    NotFound(&'static str),
+    /// The host is not served here.
+    #[error("the domain {0} is not served here")]
+    UnknownHost(String),
+    /// The password can't be used.
+    #[error("the password can't be used: {0}")]
+    Password(String),
+    /// What was asked has refused.
+    #[error("{}", refusal(.0))]
+    Refused(StanzaError),
+    /// Durable data can't be reached.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The cluster can't agree just now.
+    #[error(transparent)]
+    Undecided(#[from] crate::ports::Undecided),
+}
+
+fn refusal(error: &StanzaError) -> String {
+    let condition = error.condition.name();
+    error.text.as_ref().map_or_else(|| condition.to_owned(), |text| format!("{condition}: {text}"))
+}
+
+impl From<AccountError> for AdminError {
+    fn from(error: AccountError) -> Self {
+        match error {
+            AccountError::Exists => AdminError::Exists,
+            AccountError::NotFound => AdminError::NotFound("account"),
+            AccountError::Password(fault) => AdminError::Password(fault),
+            AccountError::Store(error) => AdminError::Store(error),
+            AccountError::Undecided(error) => AdminError::Undecided(error),
+        }
+    }
+}
+
+impl Engine {
+    /// What an administrator asks, and the answer where there is more to say than that it is done.
+    ///
+    /// # Errors
+    /// See [`AdminError`].
+    pub async fn administer(
+        &self,
+        account: &mut Account,
+        command: AdminCommand,
+        ports: &dyn Ports,
+    ) -> Result<Option<Element>, AdminError> {
+        let domain = account.jid.domain().to_owned();
+        let served = self.services.get(&domain);
+        let Some(mut context) = self.context(account, None, ports) else { return Err(AdminError::UnknownHost(domain)) };
+        match command {
+            AdminCommand::Create { password } => accounts::create(&mut context, &password).await?,
+            AdminCommand::SetPassword { password } => accounts::set_password(&mut context, &password).await?,
+            AdminCommand::Remove => accounts::remove(&mut context).await?,
+            AdminCommand::FinishRemoval => accounts::finish_removal(&mut context).await?,
+            AdminCommand::CloseSessions { resource } => accounts::close(&context, resource.as_deref()).await?,
+            AdminCommand::Ask { is_set, payload } => {
+                let kind = if is_set { IqType::Set } else { IqType::Get };
+                let request = Envelope::iq(kind, "administration", Some(&payload)).with_to(context.account.jid.clone());
+                let request = Arc::new(request.with_from(context.account.jid.to_domain()));
+                let handler =
+                    context.hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
+                let answer = match (served, handler, &request.from) {
+                    (Some(served), ..) if !crate::admin_requests::is_forget(&payload) => {
+                        served.service.administer(&mut context, &request).await
+                    }
+                    (_, Some((_, handler)), Some(from)) => {
+                        handler.answer(&mut context, &IqRequest { stanza: &request, from, scope: Scope::Server }).await
+                    }
+                    _ => Err(StanzaError::new(Condition::ServiceUnavailable)
+                        .with_text("no enabled module answers this at a virtual host")),
+                };
+                return answer.map_err(AdminError::Refused);
+            }
+        }
+        Ok(None)
+    }
+}
