@@ -59,8 +59,8 @@ struct Invitation {
 
 async fn invitations(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<Invitation>> {
     let invitation = |it: &Element| {
-        let [id, user_name, expires] = ["id", "username", "expires"].map(|name| attribute(it, name));
-        let creator = it.attribute("creator").or(it.attribute("issuer")).unwrap_or_default().into();
+        let [id, user_name, creator, expires] =
+            ["id", "username", "creator", "expires"].map(|name| attribute(it, name));
         Invitation { id, user_name, creator, expires }
     };
     Ok(ask(&call, domain.as_str(), Element::new(NAMESPACE, "list")).await?.children().map(invitation).collect())

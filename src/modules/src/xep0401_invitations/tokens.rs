@@ -198,7 +198,13 @@ impl Service for Invitations {
         context.fence_off().await?;
         match request.name() {
             "create" => self.create(context, &request).await,
-            "list" => Ok(Some(request.with_children(partition(context).await?.0))),
+            "list" => {
+                let listed = |it: Element| {
+                    let issuer = it.attribute("issuer").map(str::to_owned);
+                    it.with_optional("creator", issuer)
+                };
+                Ok(Some(request.with_children(partition(context).await?.0.into_iter().map(listed))))
+            }
             "forget" => {
                 let is_own =
                     |it: &Element| it.attribute("creator").or(it.attribute("issuer")) == request.attribute("creator");

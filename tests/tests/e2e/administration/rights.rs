@@ -168,7 +168,7 @@ fn stored_data_gets_no_other_host() {
         assert!(refusal(format!("domain remove {eu}")).await.contains("den@rooms."));
         assert!(refusal(format!("domain add rooms.{eu}")).await.contains("has stored data of"));
         ctl(access, &format!("setting reset modules.muc.enabled --domain {eu}")).await;
-        ctl(access, &format!("room destroy den@rooms.{eu}")).await;
+        ctl(access, &format!("room close den@rooms.{eu}")).await;
 
         // A claim that waits, disabled, for the other host to go.
         ctl(access, &format!("setting set modules.muc.enabled false --domain {DOMAIN}")).await;

@@ -222,7 +222,9 @@ async fn accounts(server: &Server, romeo: &User) -> Outcome {
     let mut prince = None;
     if let Some(vesta) = &server.vesta {
         vesta.access.add_user(server.jid("prince@").as_str()).await;
-        prince = Some(User::online(server.config("prince")).await);
+        prince = Some(
+            User::online(vesta_client::Config { reconnect: Some(Default::default()), ..server.config("prince") }).await,
+        );
         vesta.access.administer(&["role", "grant", server.jid("prince@").as_str(), "administrator"], "").await;
     }
     let administrator = prince.as_ref().unwrap_or(romeo);
