@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import re
@@ -35,9 +36,15 @@ def new_database():
     return f"{server.rsplit('/', 1)[0]}/{name}"
 
 
+# Below the ephemeral range, so that no other socket takes a port between its allocation and its use.
+PORTS = itertools.cycle(range(22_000 + os.getpid() % 10 * 1_000, 32_000))
+
+
 def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
+    for port in itertools.islice(PORTS, 1_000):
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            return port
+    raise RuntimeError("no port is free")
 
 
 class Vesta:
