@@ -39,7 +39,7 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
         let mut served = BTreeSet::new();
         for Grant { holder, value } in &grants {
             match value {
-                Some((key, value)) if is_ban(context.engine.governing(holder.domain()), key, value) => {}
+                Some((key, value)) if is_ban(context.engine.owning(holder.domain()), key, value) => {}
                 _ if context.routes.is_local(holder.domain()) => drop(served.insert(holder)),
                 _ => revoke_unserved(context, holder, value.as_ref().map(|(key, _)| key)).await?,
             }

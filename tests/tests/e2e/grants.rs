@@ -64,7 +64,7 @@ fn whitelists_roster_groups_and_subscriptions_end_and_bans_stay() {
 }
 
 #[test]
-fn grants_also_end_while_their_module_is_disabled() {
+fn grants_also_end_and_bans_stay_while_their_module_is_disabled() {
     run(async {
         let server = Single::start().await;
         let (access, room) = (&server.access, "den@rooms.vesta.example");
@@ -79,6 +79,10 @@ fn grants_also_end_while_their_module_is_disabled() {
         .await;
         ben.send(&format!("<presence to='{room}/ben' type='unavailable'/>")).await;
         ben.wait_for("the departure", |it| it.attribute("type") == Some("unavailable")).await;
+        let hall = "hall@rooms.vesta.example";
+        access.add_user(&address("ann")).await;
+        ctl(access, &format!("room create {hall} --owner {}", address("ann"))).await;
+        ctl(access, &format!("room affiliation {hall} {} outcast", address("ben"))).await;
 
         ctl(access, "setting set modules.muc.enabled false").await;
         ctl(access, &format!("user remove {}", address("ben"))).await;
@@ -87,5 +91,6 @@ fn grants_also_end_while_their_module_is_disabled() {
         let answer =
             heir.ask(&format!("type='get' to='{room}'"), "<query xmlns='http://jabber.org/protocol/muc#owner'/>").await;
         assert!(text(&answer).contains("<forbidden"), "{}", text(&answer));
+        assert!(ctl(access, &format!("room affiliations {hall}")).await.contains("ben@vesta.example\toutcast"));
     });
 }

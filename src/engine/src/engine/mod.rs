@@ -129,6 +129,11 @@ impl Engine {
         self.hosts.get(domain).or_else(of_service)
     }
 
+    /// As [`Engine::governing`], but also for the domain of a disabled service.
+    pub(crate) fn owning(&self, domain: &str) -> Option<&Hooks> {
+        self.governing(domain).or_else(|| self.hosts.get(self.data_owners().get(domain)?))
+    }
+
     /// The virtual hosts and their services.
     pub fn routes(&self) -> &RouteTable {
         &self.routes
