@@ -45,6 +45,7 @@ mod erasure;
 mod fault;
 mod fence;
 mod grants;
+mod hosts;
 pub mod import;
 mod log;
 pub mod metrics;

@@ -28,20 +28,6 @@ fn read_held(row: &Row) -> Result<(BareJid, StoredRole, String), Fault> {
 }
 
 impl SqlStore {
-    /// Deletes a host that was added at run time, with its settings and the roles and tokens that are limited to it.
-    pub async fn remove_host(&self, host: &str) -> Result<(), StoreError> {
-        for sql in [
-            "DELETE FROM admin_roles WHERE domain = $1",
-            "DELETE FROM sso_roles WHERE domain = $1",
-            "DELETE FROM directory_state WHERE domain = $1",
-            "DELETE FROM admin_tokens WHERE domain = $1",
-            "DELETE FROM runtime_settings WHERE scope = $1 AND key <> 'ban'",
-        ] {
-            self.reader.rows(sql, &[Value::Text(host)]).await?;
-        }
-        Ok(())
-    }
-
     async fn role_by(&self, sql: &'static str, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
         Ok(self.reader.ready()?.rows(sql, &[Value::Jid(account)]).await?.first().map(StoredRole::read).transpose()?)
     }
