@@ -69,6 +69,7 @@ struct Holder {
     domain: Option<String>,
     source: Source,
     /// The provider whose groups give the role. Missing if it was granted.
+    #[schemars(extend("x-column" = false))]
     provider: Option<String>,
 }
 

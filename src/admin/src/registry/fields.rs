@@ -84,6 +84,12 @@ impl Field {
         self.format == "byte"
     }
 
+    /// Whether `vesta ctl` prints it in a list's rows. Scripts count those columns, so a field that is added to a released list has
+    /// `"x-column": false` in its schema.
+    pub fn is_column(&self) -> bool {
+        self.schema["x-column"] != false
+    }
+
     /// The `format` of its items if it is a list, or else its own.
     pub(crate) fn item_format(&self) -> &str {
         self.schema["items"]["format"].as_str().unwrap_or(&self.format)

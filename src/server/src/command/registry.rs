@@ -192,12 +192,13 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
 }
 
 fn print(command: &Command, result: &Value) {
-    let row = |item: &Value| Vec::from_iter(command.outputs.iter().map(|field| text_of(&item[&field.name])));
-    let names = command.outputs.iter().map(|field| field.name.as_str());
+    let fields = command.outputs.iter().filter(|field| !command.is_list || field.is_column());
+    let names = fields.map(|field| field.name.as_str());
+    let row = |item: &Value| Vec::from_iter(names.clone().map(|name| text_of(&item[name])));
     match result["items"].as_array() {
         Some(items) => {
             if std::io::stdout().is_terminal() {
-                output::row(names);
+                output::row(names.clone());
             }
             items.iter().for_each(|item| output::row(row(item).iter().map(String::as_str)));
         }
