@@ -74,11 +74,21 @@ def test_an_administrator_sets_up_single_sign_on_and_groups_become_roles(server,
     ann.get_by_label("Name").fill("script")
     ann.get_by_role("button", name="Create token").click()
     expect(ann.get_by_role("alert")).to_contain_text("does not apply to tokens")
-    assert "ann@localhost\tadministrator\t\tdatabase\toidc" in server.ctl("role", "list")
+    assert "ann@localhost\tadministrator\t\tdatabase" in server.ctl("role", "list").splitlines()
+    assert '"oidc"' in server.ctl("--json", "role", "list")
     assert "comes back" in server.ctl("role", "revoke", "ann@localhost")
     assert "ann@" not in server.ctl("role", "list")
     ann.goto(f"{server.console}/users")
     expect(ann.get_by_label("Password", exact=True)).to_be_visible()
+
+    # Her role also ends when the provider leaves the list.
+    ann = new_page()
+    sign_on(ann, f"{server.console}/users", "ann")
+    expect(ann.get_by_role("heading", name="Users", level=1)).to_be_visible()
+    server.ctl("setting", "set", "authentication.providers", "internal", "--domain", "localhost")
+    ann.goto(f"{server.console}/users")
+    expect(ann.get_by_label("Password", exact=True)).to_be_visible()
+    server.ctl("setting", "set", "authentication.providers", "oidc,internal", "--domain", "localhost")
 
     ben = new_page()
     sign_on(ben, server.console, "ben")

@@ -51,12 +51,16 @@ impl Admin {
         Ok(granted.map(|held| held.grant))
     }
 
+    /// Whether a provider is in the list of the account's host.
+    pub(super) fn has_provider(&self, account: &BareJid, provider: &str) -> bool {
+        self.router.engine().login_policy(account.domain()).is_some_and(|policy| policy.has(provider))
+    }
+
     /// The stored roles of one account or of all, in one domain or in all. Those of a provider that the host no longer has do not count.
     pub(crate) async fn roles(&self, account: Option<&BareJid>, domain: &str) -> Result<Vec<HeldRole>> {
         let (stored, mut roles) = (self.store.roles(account, domain).await?, Vec::new());
-        let engine = self.router.engine();
         for (account, role, provider) in stored {
-            if provider.is_empty() || engine.login_policy(account.domain()).is_some_and(|it| it.has(&provider)) {
+            if provider.is_empty() || self.has_provider(&account, &provider) {
                 roles.push(HeldRole { account, grant: Grant::from_stored(&role)?, provider });
             }
         }

@@ -3,9 +3,11 @@
 //! Each is derived from a parent, and has no more rights or lifetime than that. The parent of what a login creates is the account, in
 //! its current credential generation. The parent of what a token creates is that token.
 
+use vesta_identity::oidc;
 use vesta_storage::tokens::StoredToken;
 use vesta_xmpp::sasl::Hash;
 
+use super::rights::HeldRole;
 use super::{Caller, Grant};
 use crate::Admin;
 use crate::error::{ErrorKind, Result, invalid};
@@ -137,15 +139,16 @@ impl Admin {
             self.touch(&session).await?;
         }
         let grant = match session.name.starts_with(EXTERNAL_ROLE) {
-            true => Some(Grant::from_stored(&session.role)?),
+            true if self.has_provider(account, oidc::NAME) => Some(Grant::from_stored(&session.role)?),
+            true => None,
             false => self.grant_of(account).await?,
         };
         Ok(Caller::of_account(account, grant.ok_or_else(expired)?, Some(generation), "console"))
     }
 
     async fn has_administrator(&self) -> Result<bool> {
-        let sql = "SELECT account FROM admin_roles WHERE role = 'administrator' AND domain = '' LIMIT 1";
-        Ok(!self.config.admins.is_empty() || !self.store.query(sql, &[]).await?.is_empty())
+        let is_administrator = |held: &HeldRole| held.grant == Grant::ALL && held.provider != oidc::NAME;
+        Ok(!self.config.admins.is_empty() || self.roles(None, "").await?.iter().any(is_administrator))
     }
 
     /// A new link that creates the first administrator, valid for a day. `None` if there is an administrator.

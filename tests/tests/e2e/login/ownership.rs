@@ -153,3 +153,26 @@ fn single_sign_on_shares_no_account_with_a_stranger_and_gets_no_stored_role() {
         }
     });
 }
+
+#[test]
+fn roles_from_a_directory_end_when_it_leaves_the_list() {
+    run(async {
+        let directory = tempfile::tempdir().unwrap();
+        let ca = Ca::new(directory.path(), "ca");
+        let slapd = Slapd::start(&ca, &[person("ann"), group("admins", ["uid=ann"])].concat()).await;
+        let settings = format!(
+            "[authentication.ldap]\nurls = ['ldap://{}']\nca_file = {:?}\nbase_dn = '{BASE}'\nbind_dn = 'cn=vesta,{BASE}'\n\
+             bind_password = '{SERVICE_PASSWORD}'\nroles.administrator = ['admins']",
+            slapd.ldap, ca.file
+        );
+        let server = Single::start_with(&Options::with_overrides(&settings)).await;
+        let access = &server.access;
+        set_providers(access, "ldap,internal").await;
+        until("ann's role", async || ctl(access, "role list").await.contains("ann@").then_some(())).await;
+        assert!(!access.ctl(&["console", "setup"], "").await.errors.is_empty());
+
+        set_providers(access, "internal").await;
+        assert_eq!(ctl(access, "role list").await, "");
+        assert!(ctl(access, "console setup").await.contains("/setup?token="));
+    });
+}
