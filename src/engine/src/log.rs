@@ -92,11 +92,18 @@ impl Mark {
         if !message.flags.has(Flags::ORIGIN_ID) {
             return None;
         }
-        let element = message.to_element().ok()?;
+        let mut element = message.to_element().ok()?;
         OriginId::parse(element.child(ns::STANZA_ID, "origin-id")?).ok()?;
         let is_added = |child: &Element| child.is(ns::STANZA_ID, "stanza-id") || child.is(ns::DELAY, "delay");
         let mut content = Vec::with_capacity(message.content.len());
-        element.children().filter(|child| !is_added(child)).for_each(|child| child.write(&mut content, ns::CLIENT));
+        element.retain_children(|child| !is_added(child));
+        // Written one by one, each child would repeat the prefixes that the stanza declares.
+        match message.attributes.is_empty() {
+            true => element.children().for_each(|child| child.write(&mut content, ns::CLIENT)),
+            false => Element::new(ns::CLIENT, "message")
+                .with_children(element.children().cloned())
+                .write(&mut content, ns::CLIENT),
+        }
         let kind = message.kind.attribute().unwrap_or_default();
         Some(Self(digest128(&[b"origin", sender.as_bytes(), recipient.as_bytes(), kind.as_bytes(), &content])))
     }

@@ -2,7 +2,6 @@
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
-use vesta_xmpp::envelope::Name;
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
@@ -65,13 +64,13 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
 
 /// Removes a child from a stanza, and returns it.
 pub(crate) fn without_child(stanza: &mut Envelope, namespace: &str, name: &str) -> Option<Element> {
-    let mut element = stanza.to_element().ok()?;
-    let child = element.take_child(namespace, name)?;
-    let mut content = Vec::new();
-    element.children().for_each(|other| other.write(&mut content, ns::CLIENT));
-    stanza.content = content.into();
-    stanza.payload =
-        element.children().find(|it| it.namespace() != ns::CLIENT).map(|it| Name::new(it.namespace(), it.name()));
+    let (child, flags, mut is_first) = (stanza.to_element().ok()?.take_child(namespace, name)?, stanza.flags, true);
+    stanza
+        .remove_children(|its_namespace, its_name| {
+            (its_namespace, its_name) == (namespace, name) && std::mem::take(&mut is_first)
+        })
+        .ok()?;
+    stanza.flags = flags;
     Some(child)
 }
 

@@ -197,7 +197,7 @@ impl IqHandler for Push {
             all.0.retain(|it| {
                 it.target.service != asked.target.service || (asked.target.node.is_some() && it.target != asked.target)
             });
-        } else if request.stanza.content.len() > REGISTRATION_BYTES_MAX {
+        } else if request.stanza.size() > REGISTRATION_BYTES_MAX {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("A push registration can have 4 KiB."));
         } else if all.0.last().is_some_and(|it| it.to_element() == asked.to_element()) {
             return Ok(None);

@@ -404,7 +404,7 @@ impl Envelope {
         }
         let mut content = Vec::new();
         let mut answer = Self::new(self.kind.to_error());
-        if self.content.len() <= ECHO_BYTES_MAX {
+        if self.content.len() + self.attributes.len() <= ECHO_BYTES_MAX {
             content.extend_from_slice(&self.content);
             answer.attributes = self.attributes.clone();
             answer.payload = self.payload.clone();
@@ -521,12 +521,28 @@ impl Envelope {
         if self.kind == StanzaType::Message(MessageType::Groupchat) { 0 } else { self.logged }
     }
 
+    /// The written bytes of its content, attributes, id and language: everything that its sender has chosen, except the addresses.
+    pub fn size(&self) -> usize {
+        self.content.len()
+            + self.attributes.len()
+            + written_size(self.id.as_deref())
+            + written_size(self.lang.as_deref())
+    }
+
     /// What the stanza weighs in queues, in bytes.
     pub fn weight(&self) -> usize {
-        let text = |text: &Option<Box<str>>| text.as_ref().map_or(0, |text| text.len());
         let address = |jid: &Option<Jid>| jid.as_ref().map_or(0, |jid| jid.as_str().len());
         let payload = self.payload.as_ref().map_or(0, |name| name.namespace.len() + name.name.len());
-        let named = text(&self.id) + text(&self.lang) + address(&self.from) + address(&self.to) + payload;
-        self.content.len() + self.attributes.len() + named + 256
+        self.size() + address(&self.from) + address(&self.to) + payload + 256
+    }
+}
+
+/// An attribute value's size with its references, which take up to 6 bytes each. Short values are not searched for them.
+fn written_size(value: Option<&str>) -> usize {
+    const SEARCHED_FROM_BYTES: usize = 128;
+    let is_escaped = |byte: &u8| *byte < b' ' || b"&<>'\"".contains(byte);
+    match value.unwrap_or_default() {
+        short if short.len() < SEARCHED_FROM_BYTES => short.len(),
+        long => long.len() + 5 * long.bytes().filter(is_escaped).count(),
     }
 }

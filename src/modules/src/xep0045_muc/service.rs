@@ -285,8 +285,10 @@ fn present(
     let (presence, now) = (shown(&element), context.now());
     match (kind, nick) {
         (PresenceType::Available, Some(nick)) => match element.child(ns::MUC, "x") {
-            Some(join) => room.enter(&Entering { session: from, nick, join: Join::parse(join)?, presence, now }),
-            None => room.change_presence(from, nick, &presence, now),
+            Some(join) => {
+                room.enter(&Entering { session: from, nick, join: Join::parse(join)?, presence: presence?, now })
+            }
+            None => room.change_presence(from, nick, &presence?, now),
         },
         // §7.2.1: without a nick nobody enters.
         (PresenceType::Available, None) => Err(Condition::JidMalformed.into()),
@@ -295,7 +297,8 @@ fn present(
         {
             room.leave_again(from, nick)
         }
-        (PresenceType::Unavailable, _) => Ok(room.leave(from, presence, &[])),
+        // Nobody can be kept from leaving.
+        (PresenceType::Unavailable, _) => Ok(room.leave(from, presence.unwrap_or_default(), &[])),
         (PresenceType::Probe, Some(nick)) => room.answer_probe(from, nick),
         (PresenceType::Error, _) => Ok(unreachable(room, from, stanza)),
         // Nobody is subscribed to a room; who asks for presence gets it by entering.

@@ -1,15 +1,20 @@
 //! A small tree of XML, for payloads that somebody has to read or build.
 //!
-//! Stanzas that are only passed on never become one. The parser is quick-xml's `NsReader`: lax in places, hence never the
+//! Stanzas that are only passed on never become one. The parser is quick-xml's: lax in places, hence never the
 //! first guard, but only for bytes that [`crate::scan`] has accepted or that this server wrote itself.
+//!
+//! A tree and its written form are proportional to the XML that it was read from: all names in the scope of one declaration share
+//! its namespace, and the writer declares a much-used namespace once.
 
+mod namespace;
 mod parse;
 #[cfg(test)]
 mod tests;
+mod write;
 
 use bytes::Bytes;
 
-use crate::escape_into;
+use self::namespace::Namespace;
 
 /// Why bytes are no tree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -28,7 +33,7 @@ pub const DEPTH_MAX: usize = 80;
 /// An element with its namespace resolved. Prefixes are gone: what it was called on the wire does not matter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Element {
-    namespace: Box<str>,
+    namespace: Namespace,
     name: Box<str>,
     attributes: Vec<Attribute>,
     children: Vec<Node>,
@@ -37,7 +42,7 @@ pub struct Element {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Attribute {
     /// Empty for attributes without prefix.
-    namespace: Box<str>,
+    namespace: Namespace,
     name: Box<str>,
     value: Box<str>,
 }
@@ -171,6 +176,14 @@ impl Element {
         }
     }
 
+    /// Removes the child elements for which `keeps` is false.
+    pub fn retain_children(&mut self, mut keeps: impl FnMut(&Element) -> bool) {
+        self.children.retain(|node| match node {
+            Node::Element(child) => keeps(child),
+            Node::Text(_) => true,
+        });
+    }
+
     /// The element's own character data, joined.
     pub fn text(&self) -> String {
         self.children
@@ -190,38 +203,11 @@ impl Element {
         parse::parse(bytes)
     }
 
-    /// Writes the element into a place whose default namespace is `outer`. Namespaces are declared where they change;
-    /// attributes in namespaces get generated prefixes.
+    /// Writes the element into a place whose default namespace is `outer`. Namespaces are declared where they change, and
+    /// attributes in namespaces get generated prefixes. So do elements, if repeated declarations would multiply the size of a tree
+    /// that was parsed.
     pub fn write(&self, out: &mut Vec<u8>, outer: &str) {
-        out.push(b'<');
-        out.extend_from_slice(self.name.as_bytes());
-        if *self.namespace != *outer {
-            write_attribute(out, "xmlns", &self.namespace);
-        }
-        for (at, attribute) in self.attributes.iter().enumerate() {
-            match &*attribute.namespace {
-                "" => write_attribute(out, &attribute.name, &attribute.value),
-                crate::ns::XML => write_attribute(out, &format!("xml:{}", attribute.name), &attribute.value),
-                namespace => {
-                    write_attribute(out, &format!("xmlns:a{at}"), namespace);
-                    write_attribute(out, &format!("a{at}:{}", attribute.name), &attribute.value);
-                }
-            }
-        }
-        if self.children.is_empty() {
-            out.extend_from_slice(b"/>");
-            return;
-        }
-        out.push(b'>');
-        for child in &self.children {
-            match child {
-                Node::Element(child) => child.write(out, &self.namespace),
-                Node::Text(text) => escape_into(out, text),
-            }
-        }
-        out.extend_from_slice(b"</");
-        out.extend_from_slice(self.name.as_bytes());
-        out.push(b'>');
+        write::write(self, out, outer);
     }
 
     /// [`Element::write`] into bytes of its own.
@@ -230,12 +216,4 @@ impl Element {
         self.write(&mut out, outer);
         out.into()
     }
-}
-
-fn write_attribute(out: &mut Vec<u8>, name: &str, value: &str) {
-    out.push(b' ');
-    out.extend_from_slice(name.as_bytes());
-    out.extend_from_slice(b"='");
-    escape_into(out, value);
-    out.push(b'\'');
 }

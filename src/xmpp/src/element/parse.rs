@@ -1,30 +1,37 @@
-//! The reading half of [`Element`], on quick-xml's `NsReader`.
+//! The reading half of [`Element`], on quick-xml's `Reader`. Prefixes are resolved here, because its `NsReader` hands out a
+//! namespace's text for each name, and copying or comparing that costs its length each time.
 
-use quick_xml::NsReader;
-use quick_xml::XmlVersion;
+use std::collections::BTreeMap;
+
 use quick_xml::escape::resolve_predefined_entity;
-use quick_xml::events::attributes::Attribute as Written;
 use quick_xml::events::{BytesRef, BytesStart, Event};
-use quick_xml::name::{QName, ResolveResult};
+use quick_xml::name::{PrefixDeclaration, QName};
+use quick_xml::{Reader, XmlVersion};
+use smallvec::SmallVec;
 
-use super::{Attribute, DEPTH_MAX, Element, ElementError, Node};
+use super::{Attribute, DEPTH_MAX, Element, ElementError, Namespace, Node};
+use crate::ns;
+
+/// Equal namespaces above this length share their text, so that comparing them is cheap.
+const SHARED_FROM_BYTES: usize = 128;
 
 /// Reads the one element that `bytes` are. Iterative: the depth of the input costs no stack.
 pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
     let text = std::str::from_utf8(bytes).map_err(malformed)?;
-    let mut reader = NsReader::from_str(text);
+    let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
     let mut open: Vec<Element> = Vec::new();
-    let mut root = None;
+    let (mut root, mut scope) = (None, Scope::default());
     loop {
         let event = reader.read_event().map_err(malformed)?;
         let behind_root = root.is_some();
         match event {
             Event::Start(_) if behind_root => return Err(ElementError::Malformed("a second root".into())),
             Event::Start(_) if open.len() == DEPTH_MAX => return Err(ElementError::TooDeep),
-            Event::Start(start) => open.push(begin(&reader, &start)?),
+            Event::Start(start) => open.push(scope.enter(&start, open.len())?),
             Event::End(_) => {
                 let element = open.pop().ok_or_else(|| ElementError::Malformed("an end without start".into()))?;
+                scope.leave(open.len());
                 match open.last_mut() {
                     Some(parent) => parent.children.push(Node::Element(element)),
                     None => root = Some(element),
@@ -41,35 +48,78 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
     }
 }
 
-fn begin(reader: &NsReader<&[u8]>, start: &BytesStart<'_>) -> Result<Element, ElementError> {
-    let (namespace, name) = reader.resolver().resolve_element(start.name());
-    let mut element = Element::new(&unescape(namespace)?, name.into_inner());
-    for attribute in start.attributes() {
-        let attribute = attribute.map_err(malformed)?;
-        if attribute.key.as_namespace_binding().is_some() {
-            continue;
-        }
-        let (namespace, name) = reader.resolver().resolve_attribute(attribute.key);
-        let value = attribute.normalized_value(XmlVersion::Implicit1_0).map_err(malformed)?;
-        element.attributes.push(Attribute {
-            namespace: unescape(namespace)?.into(),
-            name: name.into_inner().into(),
-            value: value.into(),
-        });
-    }
-    Ok(element)
+struct Binding {
+    /// Empty for the default namespace.
+    prefix: Box<str>,
+    namespace: Namespace,
+    /// Of the declaring element.
+    depth: usize,
 }
 
-/// quick-xml hands a namespace out as it was written.
-fn unescape(namespace: ResolveResult<'_>) -> Result<String, ElementError> {
-    match namespace {
-        ResolveResult::Unbound => Ok(String::new()),
-        ResolveResult::Bound(namespace) => {
-            let declaration = Written { key: QName("xmlns"), value: namespace.into_inner().into() };
-            declaration.normalized_value(XmlVersion::Implicit1_0).map(Into::into).map_err(malformed)
+/// The declarations in scope, innermost last.
+#[derive(Default)]
+struct Scope {
+    bindings: SmallVec<[Binding; 4]>,
+    long: BTreeMap<String, Namespace>,
+}
+
+impl Scope {
+    fn enter(&mut self, start: &BytesStart<'_>, depth: usize) -> Result<Element, ElementError> {
+        let mut written = SmallVec::<[_; 8]>::new();
+        for attribute in start.attributes() {
+            let attribute = attribute.map_err(malformed)?;
+            let value = attribute.normalized_value(XmlVersion::Implicit1_0).map_err(malformed)?;
+            match attribute.key.as_namespace_binding() {
+                Some(PrefixDeclaration::Default) => self.declare("", &value, depth)?,
+                Some(PrefixDeclaration::Named(prefix)) => self.declare(prefix, &value, depth)?,
+                None => written.push((attribute.key, value)),
+            }
         }
-        ResolveResult::Unknown(_) => Err(ElementError::Malformed("a prefix is not declared".into())),
+        let mut attributes = Vec::with_capacity(written.len());
+        for (key, value) in written {
+            let (prefix, name) = split(key);
+            let namespace = if prefix.is_empty() { Namespace::default() } else { self.find(prefix, depth)? };
+            attributes.push(Attribute { namespace, name: name.into(), value: value.into() });
+        }
+        let (prefix, name) = split(start.name());
+        Ok(Element { namespace: self.find(prefix, depth)?, name: name.into(), attributes, children: Vec::new() })
     }
+
+    fn leave(&mut self, depth: usize) {
+        while self.bindings.last().is_some_and(|binding| binding.depth >= depth) {
+            self.bindings.pop();
+        }
+    }
+
+    /// Namespaces in XML 1.0 §3.
+    fn declare(&mut self, prefix: &str, text: &str, depth: usize) -> Result<(), ElementError> {
+        if prefix == "xmlns" || (!prefix.is_empty() && (text == ns::XMLNS || (prefix == "xml") != (text == ns::XML))) {
+            return Err(malformed("a reserved prefix or namespace is declared"));
+        }
+        let namespace = match text.len() < SHARED_FROM_BYTES {
+            true => text.into(),
+            false => self.long.entry(text.into()).or_insert_with(|| text.into()).clone(),
+        };
+        self.bindings.push(Binding { prefix: prefix.into(), namespace, depth });
+        Ok(())
+    }
+
+    fn find(&self, prefix: &str, depth: usize) -> Result<Namespace, ElementError> {
+        match (prefix, self.bindings.iter().rfind(|binding| *binding.prefix == *prefix)) {
+            ("", Some(own)) if own.depth == depth => Ok(own.namespace.clone()),
+            (_, Some(binding)) if prefix.is_empty() || !binding.namespace.is_empty() => {
+                Ok(binding.namespace.inherited())
+            }
+            ("", None) => Ok(Namespace::default().inherited()),
+            ("xml", _) => Ok(ns::XML.into()),
+            _ => Err(malformed("a prefix is not declared")),
+        }
+    }
+}
+
+/// The prefix, which may be empty, and the local name.
+fn split(name: QName<'_>) -> (&str, &str) {
+    name.into_inner().split_once(':').unwrap_or(("", name.into_inner()))
 }
 
 fn resolve(reference: &BytesRef<'_>) -> Result<String, ElementError> {

@@ -54,3 +54,30 @@ fn one_element_alone_is_read_and_nothing_else() {
     assert!(Element::parse(b"<a>\xff</a>").is_err());
     assert_eq!(Element::parse(b" <a/>\n"), Ok(Element::new("", "a")));
 }
+
+/// Each input declares a long namespace once and uses it many times.
+#[test]
+fn a_tree_and_its_written_form_are_proportional_to_the_input() {
+    let (long, other) = ("n".repeat(2_000), "o".repeat(2_000));
+    for (default, repeated) in [
+        ("d", "<a:x/>"),
+        ("d", "<x a:b=''/>"),
+        ("d", "<a:x b:y=''><b:x/></a:x>"),
+        (other.as_str(), "<a:x><y/></a:x>"),
+        ("", "<a:x><y><b:z/></y></a:x>"),
+        ("d", "<x xmlns='e'><a:x/><y/></x>"),
+    ] {
+        let input =
+            format!("<r xmlns='{default}' xmlns:a='{long}'><s xmlns:b='{other}'>{}</s></r>", repeated.repeat(1_000));
+        let element = Element::parse(input.as_bytes()).unwrap();
+        let written = element.to_bytes("");
+        assert!(written.len() < 2 * input.len(), "{repeated}: {} bytes", written.len());
+        assert_eq!(Element::parse(&written).unwrap(), element, "{repeated}");
+    }
+}
+
+#[test]
+fn ordinary_prefixes_become_default_namespaces() {
+    let element = Element::parse(b"<a:r xmlns:a='urn:a' xmlns:b='urn:b'><b:x/><b:x/><xml:y/></a:r>").unwrap();
+    assert_eq!(element.to_bytes(""), "<r xmlns='urn:a'><x xmlns='urn:b'/><x xmlns='urn:b'/><xml:y/></r>");
+}

@@ -3,12 +3,9 @@
 //! A client's own archive id, occupant id or copy of a message would be believed by those that receive it. The scan sets
 //! [`Flags::ASSERTED`] where there is something to look at; all copies go, whatever prefix they are written with.
 
-use super::characters::as_text;
+use super::ScanError;
 use super::reference::unescape;
-use super::stream::Stream;
 use super::tag::Tag;
-use super::walk::{Step, Walk};
-use super::{Limits, ScanError};
 use crate::envelope::Flags;
 use crate::{Envelope, Jid, ns};
 
@@ -58,54 +55,6 @@ impl Envelope {
             Ok(Ok(address)) => is_ours(&address),
             _ => true,
         };
-        let mut alone = Vec::with_capacity(self.weight());
-        self.write_alone(&mut alone);
-        let (content, taken) = without_asserted(&alone, is_ours, kept)?;
-        if taken > 0 {
-            let mut stripped = Self { content: content.into(), ..self.clone() };
-            alone.clear();
-            stripped.write_alone(&mut alone);
-            let seen = Self::read_alone(&alone)?;
-            (stripped.flags, stripped.payload) = (seen.flags, seen.payload);
-            *self = stripped;
-        }
-        Ok(taken)
-    }
-}
-
-/// The content of the stanza that `alone` is, without the children that assert something, and how many those are.
-fn without_asserted(
-    alone: &[u8],
-    is_ours: impl Fn(&[u8]) -> bool,
-    kept: &[&str],
-) -> Result<(Vec<u8>, usize), ScanError> {
-    const LIMITS: Limits = Limits::PASSED_ON;
-    let stream = Stream::default();
-    let mut walk = Walk::default();
-    let mut content = Vec::with_capacity(alone.len());
-    let mut taken = 0;
-    let mut kept_from = 0;
-    let mut asserting_at = None;
-    loop {
-        match walk.step(alone, &stream, &LIMITS)? {
-            Step::Starved => return Err(ScanError::NotWellFormed("the stanza has no end")),
-            Step::Root => kept_from = walk.at(),
-            Step::Child => {
-                let namespace = as_text(walk.namespace(alone, &stream))?;
-                asserting_at = (!kept.contains(&namespace) && asserts(namespace, walk.tag(), alone, &is_ours))
-                    .then(|| walk.token_at());
-            }
-            Step::ChildEnd => {
-                if let Some(start) = asserting_at.take() {
-                    content.extend_from_slice(&alone[kept_from..start]);
-                    kept_from = walk.at();
-                    taken += 1;
-                }
-            }
-            Step::End => {
-                content.extend_from_slice(&alone[kept_from..walk.token_at()]);
-                return Ok((content, taken));
-            }
-        }
+        self.remove_tags(|namespace, tag, bytes| !kept.contains(&namespace) && asserts(namespace, tag, bytes, is_ours))
     }
 }

@@ -13,6 +13,7 @@
 //! | `characters`, `reference` | which characters and references may stand where |
 //! | `stream` | the XML declaration and the stream's header |
 //! | `stanza` | from a walked element to an envelope, or to the stanza error that answers it |
+//! | `children` | removing children from a stanza |
 //! | `asserted` | what only a server may say, taken out |
 //!
 //! Three decisions. A byte sequence is accepted or refused, and with the same error, however it is cut into pieces: each
@@ -23,6 +24,7 @@
 
 mod asserted;
 mod characters;
+mod children;
 mod reference;
 mod scanner;
 mod scope;
@@ -50,7 +52,7 @@ pub struct Limits {
     pub depth: usize,
     /// Attributes of one element, namespace declarations included.
     pub attributes: usize,
-    /// Namespace declarations in scope at one place, those of the stream's header included. At most 64.
+    /// Namespace declarations in scope at one place, those of the stream's header included.
     pub declarations: usize,
     /// The longest element or attribute name, in bytes.
     pub name_bytes: usize,
@@ -68,7 +70,7 @@ impl Limits {
         stanza_bytes: u32::MAX as usize,
         depth: DEPTH_MAX,
         attributes: 256,
-        declarations: 64,
+        declarations: 256,
         ..Self::BEFORE_AUTHENTICATION
     };
 }

@@ -87,15 +87,13 @@ impl Scope {
     }
 
     fn declare(&mut self, tag: &Tag, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<(), ScanError> {
-        // `stream_used` has room for 64.
-        let limit = limits.declarations.min(64);
         for attribute in &tag.attributes {
             let prefix = match attribute.role {
                 Role::Attribute => continue,
                 Role::DeclaresDefault => Span::default(),
                 Role::DeclaresPrefix => attribute.name.local_span(),
             };
-            if self.bindings.len() + stream.prefixes().len() >= limit {
+            if self.bindings.len() + stream.prefixes().len() >= limits.declarations {
                 return Err(ScanError::Limit("namespace declarations"));
             }
             let namespace = if attribute.plain {

@@ -14,6 +14,8 @@ use crate::envelope::{Flags, IqType, Name, PresenceType, StanzaType};
 use crate::stanza_error::{Condition, StanzaError};
 use crate::{Envelope, Jid, escape_into, ns};
 
+const KNOWN_NAMESPACE_BYTES_MAX: usize = 128;
+
 /// The three stanzas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -73,6 +75,11 @@ impl Summary {
         // A message's body, say.
         if own && self.kind != Kind::Iq {
             self.flags.set(own_flags(name));
+            return Ok(());
+        }
+        // Many children can share a long namespace, so it is not read again. No known one is this long.
+        if namespace.len() > KNOWN_NAMESPACE_BYTES_MAX && self.payload.is_some() {
+            self.flags.set(Flags::OTHER);
             return Ok(());
         }
         let namespace = as_text(namespace)?;

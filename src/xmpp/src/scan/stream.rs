@@ -115,6 +115,13 @@ impl Stream {
             }
         }
         stream.other_prefixes = others.into();
+        let declared: usize =
+            stream.other_prefixes.iter().map(|(prefix, namespace)| prefix.len() + namespace.len()).sum();
+        // A stanza notes the prefixes that it uses in 64 bits.
+        if stream.prefixes().len() > 64 || declared + header.lang.as_ref().map_or(0, String::len) > INHERITED_BYTES_MAX
+        {
+            return Err(ScanError::Limit("bytes of the header's prefixes and language"));
+        }
         stream.lang = header.lang.as_deref().map(Into::into);
         let name = as_text(tag.name.whole.of(bytes))?;
         stream.unusual_name = (name != "stream:stream").then(|| name.into());
@@ -175,5 +182,7 @@ fn pseudo_attribute<'a>(bytes: &'a [u8], name: &[u8]) -> Option<(&'a [u8], &'a [
     Some((&behind[..end], &behind[end + 1..]))
 }
 
+/// Each stanza gets a copy of the header's language, and of the prefixes that it uses.
+const INHERITED_BYTES_MAX: usize = 512;
 const DECLARATION_START: &[u8] = b"<?xml";
 const DECLARATION_BYTES_MAX: usize = 256;

@@ -108,11 +108,12 @@ fn is_stamped(message: &Envelope, room: &BareJid) -> bool {
 /// for the owner, since clients look for its word.
 pub(super) fn brought_along(message: Envelope, room: &BareJid) -> Envelope {
     let in_name_of_room = || {
-        let mut element = message.to_element().ok()?;
-        let delay = Delay::parse(&element.take_child(ns::DELAY, "delay")?).ok()?;
-        while element.take_child(ns::DELAY, "delay").is_some() {}
-        element.push(Delay { from: Some(room.clone().into()), ..delay }.to_element());
-        Envelope::read_alone(&element.to_bytes("")).ok()
+        let (delay, mut message) =
+            (Delay::parse(message.to_element().ok()?.child(ns::DELAY, "delay")?).ok()?, message.clone());
+        message.remove_children(|namespace, name| (namespace, name) == (ns::DELAY, "delay")).ok()?;
+        message.append(&Delay { from: Some(room.clone().into()), ..delay }.to_element());
+        message.flags.set(Flags::DELAY);
+        Some(message)
     };
     in_name_of_room().unwrap_or(message)
 }

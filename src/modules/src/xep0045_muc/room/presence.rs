@@ -21,6 +21,9 @@ pub(in super::super) const OCCUPANTS_MAX: usize = 20_000;
 /// How many sessions may share a nick.
 const SESSIONS_MAX: usize = 16;
 
+/// The largest presence of an occupant.
+const PRESENCE_BYTES_MAX: usize = 16 * 1024;
+
 /// Somebody wants to be in the room.
 #[derive(Clone, Debug)]
 pub(in super::super) struct Entering<'a> {
@@ -36,14 +39,21 @@ pub(in super::super) struct Entering<'a> {
     pub(in super::super) now: Timestamp,
 }
 
-/// The children of a presence that others in the room are to see.
-pub(in super::super) fn shown(presence: &Element) -> Bytes {
+/// The children of a presence that others in the room are to see. Each declares its own namespaces.
+///
+/// # Errors
+/// `policy-violation` if they are too large in that form.
+pub(in super::super) fn shown(presence: &Element) -> Result<Bytes, StanzaError> {
     let between_us = [ns::MUC, ns::MUC_USER, ns::OCCUPANT_ID, ns::HATS];
     let mut shown = Vec::new();
     for child in presence.children().filter(|child| !between_us.contains(&child.namespace())) {
         child.write(&mut shown, ns::CLIENT);
+        if shown.len() > PRESENCE_BYTES_MAX {
+            let text = "A presence may have 16 KiB, with the namespace of each child.";
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+        }
     }
-    shown.into()
+    Ok(shown.into())
 }
 
 /// What a client is told that takes itself for an occupant, and is none (§7.2.18).

@@ -112,7 +112,7 @@ impl Room {
         if !may_all && !may(speaker.role, Act::ChangeSubject) {
             return Err(Condition::Forbidden.into());
         }
-        if stanza.content.len() > SUBJECT_BYTES_MAX {
+        if stanza.size() > SUBJECT_BYTES_MAX {
             let text = format!("a subject may have {SUBJECT_BYTES_MAX} bytes");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
@@ -199,12 +199,9 @@ fn passed_on(speaker: &Occupant, stanza: &Envelope) -> Result<Envelope, StanzaEr
 }
 
 /// A message without what a room says of people. `None`: it is none.
-pub(super) fn without_user(message: Envelope) -> Option<Envelope> {
-    if !message.flags.has(Flags::MUC_USER) {
-        return Some(message);
+pub(super) fn without_user(mut message: Envelope) -> Option<Envelope> {
+    if message.flags.has(Flags::MUC_USER) {
+        message.remove_children(|namespace, name| (namespace, name) == (ns::MUC_USER, "x")).ok()?;
     }
-    let mut element = message.to_element().ok()?;
-    while element.take_child(ns::MUC_USER, "x").is_some() {}
-    let left = Envelope::read_alone(&element.to_bytes("")).ok()?;
-    Some(Envelope { logged: message.logged, postmark: message.postmark, ..left })
+    Some(message)
 }

@@ -1,0 +1,167 @@
+//! The writing half of [`Element`].
+//!
+//! Elements are written without prefixes, which all clients can read. An input can declare a long namespace once and use it many times,
+//! and that form would repeat the declaration each time. Such a tree is written again, with one prefix per declaration of the input.
+
+use std::collections::BTreeMap;
+
+use super::{Element, Namespace, Node};
+use crate::framing::write_attribute;
+use crate::{escape_into, ns};
+
+/// Repeated declarations may take this many bytes, plus as many as the rest of the output.
+const REPEATED_BYTES_MAX: usize = 1024;
+
+pub(super) fn write(element: &Element, out: &mut Vec<u8>, outer: &str) {
+    let start = out.len();
+    if (Writer { out, start, repeated: 0, prefixes: None, position: 0 }).element(element, outer).is_none() {
+        out.truncate(start);
+        let prefixes = Prefixes::of(element, outer);
+        (Writer { out, start, repeated: 0, prefixes: Some(&prefixes), position: 0 }).element(element, outer);
+    }
+}
+
+/// How an element's name gets its namespace.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Naming {
+    /// It is the default namespace.
+    Default,
+    /// It has the reserved prefix `xml`, and must not be declared.
+    Xml,
+    /// The element declares it as the default.
+    Declared,
+    Prefixed,
+}
+
+/// The root never has a prefix, because a stanza cannot. Neither can a name without a namespace.
+fn naming(element: &Element, default: &str, may_have_prefix: bool) -> Naming {
+    match &element.namespace {
+        namespace if namespace.is(default) => Naming::Default,
+        namespace if namespace.is(ns::XML) => Naming::Xml,
+        namespace if may_have_prefix && namespace.is_inherited() && !namespace.is_empty() => Naming::Prefixed,
+        _ => Naming::Declared,
+    }
+}
+
+/// The prefixes of one tree. Elements are numbered in document order.
+#[derive(Default)]
+struct Prefixes<'a> {
+    /// Each prefix's number, by the [identity](Namespace::identity) of its namespace.
+    numbers: BTreeMap<usize, usize>,
+    /// Each prefix's namespace, and the innermost element around all its uses.
+    scopes: Vec<(&'a str, usize)>,
+    /// The prefixes that each element declares.
+    declared: BTreeMap<usize, Vec<usize>>,
+}
+
+impl<'a> Prefixes<'a> {
+    fn of(root: &'a Element, outer: &str) -> Self {
+        let mut prefixes = Self::default();
+        prefixes.visit(root, outer, &mut Vec::new(), &mut 0);
+        for (number, (_, element)) in prefixes.scopes.iter().enumerate() {
+            prefixes.declared.entry(*element).or_default().push(number);
+        }
+        prefixes
+    }
+
+    fn visit(&mut self, element: &'a Element, default: &str, ancestors: &mut Vec<usize>, position: &mut usize) {
+        let naming = naming(element, default, *position > 0);
+        ancestors.push(*position);
+        *position += 1;
+        let of_attributes =
+            element.attributes.iter().map(|it| &it.namespace).filter(|it| !it.is_empty() && !it.is(ns::XML));
+        for namespace in of_attributes.chain((naming == Naming::Prefixed).then_some(&element.namespace)) {
+            let number = *self.numbers.entry(namespace.identity()).or_insert(self.scopes.len());
+            if number == self.scopes.len() {
+                self.scopes.push((namespace, usize::MAX));
+            }
+            // An ancestor that begins before the earlier uses contains them too.
+            let scope = &mut self.scopes[number].1;
+            *scope = ancestors.iter().rev().copied().find(|ancestor| ancestor <= scope).unwrap_or(0);
+        }
+        let default = if naming == Naming::Declared { &element.namespace } else { default };
+        element.children().for_each(|child| self.visit(child, default, ancestors, position));
+        ancestors.pop();
+    }
+
+    fn name(&self, namespace: &Namespace, local: &str) -> String {
+        format!("n{}:{local}", self.numbers[&namespace.identity()])
+    }
+}
+
+struct Writer<'a> {
+    out: &'a mut Vec<u8>,
+    start: usize,
+    /// The bytes of declarations that the input did not have.
+    repeated: usize,
+    prefixes: Option<&'a Prefixes<'a>>,
+    /// The number of the next element.
+    position: usize,
+}
+
+impl Writer<'_> {
+    /// `None`: it needs prefixes.
+    fn element(&mut self, element: &Element, default: &str) -> Option<()> {
+        let naming = naming(element, default, self.prefixes.is_some() && self.position > 0);
+        let prefixed = match (naming, self.prefixes) {
+            (Naming::Xml, _) => Some(format!("xml:{}", element.name)),
+            (Naming::Prefixed, Some(prefixes)) => Some(prefixes.name(&element.namespace, &element.name)),
+            _ => None,
+        };
+        let name = prefixed.as_deref().unwrap_or(&element.name).as_bytes();
+        self.out.push(b'<');
+        self.out.extend_from_slice(name);
+        if naming == Naming::Declared {
+            self.declare("xmlns", &element.namespace)?;
+        }
+        self.attributes(element)?;
+        self.position += 1;
+        if element.children.is_empty() {
+            self.out.extend_from_slice(b"/>");
+            return Some(());
+        }
+        self.out.push(b'>');
+        let default = if naming == Naming::Declared { &element.namespace } else { default };
+        for child in &element.children {
+            match child {
+                Node::Element(child) => self.element(child, default)?,
+                Node::Text(text) => escape_into(self.out, text),
+            }
+        }
+        self.out.extend_from_slice(b"</");
+        self.out.extend_from_slice(name);
+        self.out.push(b'>');
+        Some(())
+    }
+
+    fn attributes(&mut self, element: &Element) -> Option<()> {
+        if let Some(prefixes) = self.prefixes {
+            for number in prefixes.declared.get(&self.position).into_iter().flatten() {
+                write_attribute(&format!("xmlns:n{number}"), prefixes.scopes[*number].0, self.out);
+            }
+        }
+        for (at, attribute) in element.attributes.iter().enumerate() {
+            let prefixed = match (&*attribute.namespace, self.prefixes) {
+                ("", _) => None,
+                (ns::XML, _) => Some(format!("xml:{}", attribute.name)),
+                (_, Some(prefixes)) => Some(prefixes.name(&attribute.namespace, &attribute.name)),
+                (_, None) => {
+                    self.declare(&format!("xmlns:a{at}"), &attribute.namespace)?;
+                    Some(format!("a{at}:{}", attribute.name))
+                }
+            };
+            write_attribute(prefixed.as_deref().unwrap_or(&attribute.name), &attribute.value, self.out);
+        }
+        Some(())
+    }
+
+    fn declare(&mut self, name: &str, namespace: &Namespace) -> Option<()> {
+        let before = self.out.len();
+        write_attribute(name, namespace, self.out);
+        // The root's own namespace is declared once in either form.
+        if namespace.is_inherited() && self.prefixes.is_none() && (self.position > 0 || name != "xmlns") {
+            self.repeated += self.out.len() - before;
+        }
+        (2 * self.repeated <= REPEATED_BYTES_MAX + self.out.len() - self.start).then_some(())
+    }
+}

@@ -1,0 +1,73 @@
+//! Removes children from a stanza. The others stay as their sender wrote them, so the stanza cannot grow.
+
+use super::characters::as_text;
+use super::stream::Stream;
+use super::tag::Tag;
+use super::walk::{Step, Walk};
+use super::{Limits, ScanError};
+use crate::Envelope;
+
+/// Many children can share one namespace, so a longer one is not read for each.
+const NAMESPACE_BYTES_MAX: usize = 256;
+
+impl Envelope {
+    /// Removes the children for whose namespace and name `is_removed` is true, and returns how many there were. If there were any,
+    /// the flags and the payload are those of a new scan. Children whose namespace is longer than 256 bytes always stay.
+    ///
+    /// # Errors
+    /// Only for content that no scan has accepted. The envelope is unchanged.
+    pub fn remove_children(&mut self, mut is_removed: impl FnMut(&str, &str) -> bool) -> Result<usize, ScanError> {
+        self.remove_tags(|namespace, tag, bytes| {
+            as_text(tag.name.local(bytes)).is_ok_and(|name| is_removed(namespace, name))
+        })
+    }
+
+    /// `is_removed` gets a child's namespace, its start tag, and the bytes that the tag refers to.
+    pub(super) fn remove_tags(
+        &mut self,
+        is_removed: impl FnMut(&str, &Tag, &[u8]) -> bool,
+    ) -> Result<usize, ScanError> {
+        let mut alone = Vec::with_capacity(self.weight());
+        self.write_alone(&mut alone);
+        let (content, removed) = content_without(&alone, is_removed)?;
+        if removed > 0 {
+            let mut stripped = Self { content: content.into(), ..self.clone() };
+            alone.clear();
+            stripped.write_alone(&mut alone);
+            let seen = Self::read_alone(&alone)?;
+            (stripped.flags, stripped.payload) = (seen.flags, seen.payload);
+            *self = stripped;
+        }
+        Ok(removed)
+    }
+}
+
+/// The remaining content of the stanza `alone`, and the number of removed children.
+fn content_without(
+    alone: &[u8],
+    mut is_removed: impl FnMut(&str, &Tag, &[u8]) -> bool,
+) -> Result<(Vec<u8>, usize), ScanError> {
+    let (stream, mut walk, mut content) = (Stream::default(), Walk::default(), Vec::with_capacity(alone.len()));
+    let (mut removed, mut kept_from, mut removed_at) = (0, 0, None);
+    loop {
+        match walk.step(alone, &stream, &Limits::PASSED_ON)? {
+            Step::Starved => return Err(ScanError::NotWellFormed("the stanza has no end")),
+            Step::Root => kept_from = walk.at(),
+            Step::Child => {
+                let namespace = walk.namespace(alone, &stream);
+                let goes = namespace.len() <= NAMESPACE_BYTES_MAX && is_removed(as_text(namespace)?, walk.tag(), alone);
+                removed_at = goes.then(|| walk.token_at());
+            }
+            Step::ChildEnd => {
+                if let Some(start) = removed_at.take() {
+                    content.extend_from_slice(&alone[kept_from..start]);
+                    (kept_from, removed) = (walk.at(), removed + 1);
+                }
+            }
+            Step::End => {
+                content.extend_from_slice(&alone[kept_from..walk.token_at()]);
+                return Ok((content, removed));
+            }
+        }
+    }
+}
