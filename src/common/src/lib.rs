@@ -7,6 +7,7 @@
 //! | [`address`] | address ranges, and which addresses are public |
 //! | [`client_address`], [`proxy_protocol`] | what every listener counts as one address, also behind a proxy |
 //! | [`rate`], [`per_address`] | token buckets, and the limits on one address's connections |
+//! | [`pool`] | limited resources, of which each party gets a share |
 //! | [`text`] | text from other systems |
 //! | [`tls`] | trust for outbound TLS |
 //! | [`http`] | the HTTP client for outbound requests |
@@ -15,6 +16,7 @@ pub mod address;
 pub mod client_address;
 pub mod http;
 pub mod per_address;
+pub mod pool;
 pub mod proxy_protocol;
 pub mod quantity;
 pub mod rate;

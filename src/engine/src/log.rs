@@ -15,6 +15,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, ns};
 
 use crate::Timestamp;
 use crate::archive_ids::ArchiveIds;
+use crate::engine::Limits;
 
 /// Bits of an id below its milliseconds.
 const COUNTER_BITS: u32 = 20;
@@ -185,6 +186,24 @@ impl LoggedMessage {
         let mut stanza = Envelope::read_alone(&self.stanza).ok()?;
         bear_id(&mut stanza, owner, ids, self.id, self.archived);
         Some(stanza)
+    }
+
+    /// [`LoggedMessage::read`] for a client. A message that is too large to deliver becomes a notice, because it would end every
+    /// session that gets it. Earlier releases have stored such messages.
+    pub fn read_within(&self, owner: &BareJid, ids: ArchiveIds, limits: Limits) -> Option<Envelope> {
+        const ID_BYTES_MAX: usize = 256;
+        let stanza = self.read(owner, ids)?;
+        // The stored form has the addresses too, and what the server has added since it checked the size.
+        if self.stanza.len() <= limits.message_bytes() + (32 << 10) {
+            return Some(stanza);
+        }
+        let Envelope { kind, from, to, id, .. } = stanza;
+        let id = id.filter(|id| id.len() <= ID_BYTES_MAX);
+        let mut notice = Envelope { from, to, id, flags: Flags::BODY, ..Envelope::new(kind) };
+        let text = format!("[This message has {} bytes, which is too large to deliver.]", self.stanza.len());
+        notice.append(&Element::new(ns::CLIENT, "body").with_text(text));
+        bear_id(&mut notice, owner, ids, self.id, self.archived);
+        Some(notice)
     }
 }
 

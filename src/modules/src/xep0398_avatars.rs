@@ -150,7 +150,7 @@ impl Extension for Avatars {
             let photo = photo(context, &mut nodes, reader).await?;
             // A photo that is only a URL is no avatar, and stays.
             if let Some(card) = card.as_mut().filter(|card| photo.is_some() || !publications(card).is_empty()) {
-                while card.take_child(ns::VCARD, "PHOTO").is_some() {}
+                card.retain_children(|child| !child.is(ns::VCARD, "PHOTO"));
             }
             if let Some(photo) = photo {
                 card.get_or_insert_with(|| Element::new(ns::VCARD, "vCard")).push(photo);

@@ -7,11 +7,12 @@ use vesta_engine::extension::{Decision, EventData, EventKind, Inspector, Observe
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundSubscription, Order};
 use vesta_engine::login::{Authenticator, Outcome};
 use vesta_engine::module::{Module, Spec};
-use vesta_xmpp::{BareJid, Envelope, IqType, PresenceType, Secret, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, Secret, StanzaType};
 
 use crate::Hub;
 use crate::config::{Action, Config};
 use crate::grpc::{Client, PROVIDER};
+use crate::rewrite::too_large;
 use crate::rules::CompiledRule;
 
 /// See the module's documentation.
@@ -21,15 +22,16 @@ pub struct Extensions {
     plugins: Vec<Client>,
     events: Vec<EventKind>,
     hosts: Vec<String>,
+    stanza_bytes: usize,
     hub: Arc<Hub>,
 }
 
 impl Extensions {
-    /// `hosts` are the virtual hosts.
+    /// `hosts` are the virtual hosts. No rule or plug-in may grow a stanza past `stanza_bytes`.
     ///
     /// # Errors
     /// An entry, or a file that it names, is unusable.
-    pub fn new(config: &Config, hosts: Vec<String>, hub: Arc<Hub>) -> Result<Arc<Self>, String> {
+    pub fn new(config: &Config, hosts: Vec<String>, stanza_bytes: usize, hub: Arc<Hub>) -> Result<Arc<Self>, String> {
         let enabled = || config.grpc.iter().filter(|it| it.enabled);
         let is_wanted = |kind: &EventKind| {
             config.webhooks.iter().any(|it| it.wants(*kind))
@@ -42,6 +44,7 @@ impl Extensions {
                 .collect::<Result<_, _>>()?,
             events: EventKind::ALL.into_iter().filter(is_wanted).collect(),
             hosts,
+            stanza_bytes,
             hub,
         }))
     }
@@ -71,7 +74,13 @@ impl Extensions {
         self.hosts.iter().any(|host| host == domain)
     }
 
-    fn apply_rules(&self, mut stanza: Arc<Envelope>) -> Decision {
+    /// Who pays for a stanza's calls: a local account, or another domain as a whole.
+    fn party(&self, stanza: &Envelope) -> String {
+        let party = |from: &Jid| if self.is_host(from.domain()) { from.bare_str() } else { from.domain() }.to_owned();
+        stanza.from.as_ref().map(party).unwrap_or_default()
+    }
+
+    fn apply_rules(&self, mut stanza: Arc<Envelope>, limit: usize) -> Decision {
         for rule in &self.rules {
             if !rule.matches(&stanza, &self.hub) {
                 continue;
@@ -84,7 +93,7 @@ impl Extensions {
                         (address(&stanza.from), address(&stanza.to), body_of(&stanza).unwrap_or_default());
                     vec![("rule", rule.rule.name.clone()), ("sender", sender), ("recipient", recipient), ("body", body)]
                 }),
-                Action::Reject | Action::Drop | Action::Mask => match rule.apply(stanza) {
+                Action::Reject | Action::Drop | Action::Mask => match rule.apply(stanza, limit) {
                     Decision::Pass(masked) => stanza = masked,
                     stop => return stop,
                 },
@@ -94,18 +103,23 @@ impl Extensions {
     }
 
     async fn decide(self: Arc<Self>, stanza: Arc<Envelope>) -> Decision {
-        let mut decision = self.apply_rules(stanza);
+        // Another server may send larger stanzas than a client.
+        let limit = self.stanza_bytes.max(stanza.size());
+        let mut decision = self.apply_rules(stanza, limit);
         for plugin in &self.plugins {
             decision = match decision {
                 Decision::Pass(stanza) if plugin.selector.matches(&stanza, &self.hub) => {
-                    Box::pin(plugin.filter(stanza)).await
+                    match Box::pin(plugin.filter(stanza.clone(), self.party(&stanza))).await {
+                        Decision::Pass(changed) if changed.size() > limit => too_large(&stanza, limit),
+                        decision => decision,
+                    }
                 }
                 other => other,
             };
         }
         match &decision {
             Decision::Pass(stanza) if let Some(plugin) = self.responder(stanza) => {
-                Box::pin(plugin.answer(stanza)).await
+                Box::pin(plugin.answer(stanza, self.party(stanza))).await
             }
             _ => decision,
         }

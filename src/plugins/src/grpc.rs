@@ -4,12 +4,13 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
 use tonic::{Code, Request, Response, Status};
+use vesta_common::pool::{Budget, Pool};
 use vesta_engine::extension::{Decision, address, body_of};
 use vesta_engine::login::{Identity, Outcome};
 use vesta_xmpp::stanza_error::Condition;
@@ -29,7 +30,7 @@ mod proto {
 /// The provider's name in `authentication.providers`.
 pub(crate) const PROVIDER: &str = "plugin";
 /// The most calls in progress per plug-in and router (P7). Further ones fail at once.
-const CALLS_MAX: usize = 4_096;
+const CALLS: Budget = Budget { capacity: 4_096, share: 1_024 };
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const REATTACH_AFTER: Duration = Duration::from_secs(1);
 /// gRPC servers close a connection that is pinged more often.
@@ -43,7 +44,8 @@ pub struct Client {
     endpoint: Endpoint,
     channel: OnceLock<Channel>,
     token: Option<MetadataValue<Ascii>>,
-    calls: Semaphore,
+    /// By sender. Logins are the party with the empty name.
+    calls: Pool<String>,
     hub: Arc<Hub>,
 }
 
@@ -88,6 +90,14 @@ fn parse_stanza(xml: &str) -> Result<Envelope, String> {
 fn unavailable(stanza: &Envelope) -> Decision {
     let error = StanzaError::new(Condition::InternalServerError).with_type(vesta_xmpp::stanza_error::ErrorType::Wait);
     reject(stanza, &error.with_text("A plug-in of this server is unavailable. Try again later."))
+}
+
+fn over_share(stanza: &Envelope) -> Decision {
+    metrics::dropped("stanza", 1);
+    reject(
+        stanza,
+        &StanzaError::new(Condition::ResourceConstraint).with_text("Too many stanzas are waiting for a plug-in."),
+    )
 }
 
 fn decide(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<Decision, String> {
@@ -141,7 +151,7 @@ impl Client {
             endpoint,
             channel: OnceLock::new(),
             token,
-            calls: Semaphore::new(CALLS_MAX),
+            calls: Pool::new(CALLS),
             hub,
         })
     }
@@ -159,7 +169,7 @@ impl Client {
         request
     }
 
-    /// Runs a call within the limits. A response that `read` refuses counts as a failure, which is `None`.
+    /// Runs a call within its timeout. A response that `read` refuses counts as a failure, which is `None`.
     async fn call<R, T>(
         &self,
         method: &str,
@@ -167,19 +177,18 @@ impl Client {
         read: impl FnOnce(R) -> Result<T, String>,
     ) -> Option<T> {
         let (started, timeout) = (Instant::now(), self.config.timeout.0);
-        let outcome = match self.calls.try_acquire() {
-            Err(_) => Err(format!("{CALLS_MAX} calls are in progress")),
-            Ok(_permit) => match tokio::time::timeout(timeout, call).await {
-                Ok(response) => response.map_err(|status| describe(&status)).and_then(|it| read(it.into_inner())),
-                Err(_) => Err(format!("no answer within {timeout:?}")),
-            },
+        let outcome = match tokio::time::timeout(timeout, call).await {
+            Ok(response) => response.map_err(|status| describe(&status)).and_then(|it| read(it.into_inner())),
+            Err(_) => Err(format!("no answer within {timeout:?}")),
         };
         metrics::called(&self.config.name, method, outcome.is_ok(), started.elapsed());
         self.hub.note(&self.config.name, true, outcome.as_ref().err());
         outcome.ok()
     }
 
-    pub(crate) async fn filter(&self, stanza: Arc<Envelope>) -> Decision {
+    /// A sender over its share is refused whatever `on_failure` says, or a flood would get past the filter.
+    pub(crate) async fn filter(&self, stanza: Arc<Envelope>, party: String) -> Decision {
+        let Some(_permit) = self.calls.try_take(Some(party), 1) else { return over_share(&stanza) };
         let (mut stub, request) = (self.stub(), self.request(to_proto(&stanza)));
         let decision = self.call("filter", stub.filter(request), |decision| decide(&stanza, decision)).await;
         decision.unwrap_or_else(|| match self.config.on_failure {
@@ -188,8 +197,9 @@ impl Client {
         })
     }
 
-    pub(crate) async fn answer(&self, iq: &Envelope) -> Decision {
+    pub(crate) async fn answer(&self, iq: &Envelope, party: String) -> Decision {
         use proto::iq_answer::Outcome;
+        let Some(_permit) = self.calls.try_take(Some(party), 1) else { return over_share(iq) };
         let result = |payload: Option<&Element>| Decision::Stop(Some(iq.result(payload).into()));
         let read = |answer: proto::IqAnswer| match answer.outcome {
             None => Ok(result(None)),
@@ -206,6 +216,7 @@ impl Client {
 
     pub(crate) async fn authenticate(&self, account: &BareJid, password: &Secret) -> Outcome {
         use proto::authentication::Outcome as Answer;
+        let Some(_permit) = self.calls.try_take(Some(String::new()), 1) else { return Outcome::Unavailable };
         let credentials = proto::Credentials {
             account: account.to_string(),
             password: String::from_utf8_lossy(password.expose()).into(),

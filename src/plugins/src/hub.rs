@@ -25,6 +25,28 @@ pub struct Event {
     pub data: EventData,
 }
 
+/// Keeps the second half of a queue of events for those who have not filled the first.
+#[derive(Debug, Default)]
+pub struct Reserve(HashMap<String, u32>);
+
+impl Reserve {
+    /// The events of one account while a queue is more than half full.
+    const SHARE: u32 = 100;
+
+    /// Whether an event may join a queue that holds `length` of `capacity`.
+    pub fn admits(&mut self, event: &Event, length: usize, capacity: usize) -> bool {
+        if length < capacity / 2 || self.0.len() >= capacity {
+            self.0.clear();
+            return true;
+        }
+        let field = |name| event.data.iter().find(|(its, _)| *its == name).map(|(_, value)| value.as_str());
+        let cause = ["reporter", "sender", "owner", "account"].into_iter().find_map(field).unwrap_or_default();
+        let count = self.0.entry(cause.split('/').next().unwrap_or_default().to_owned()).or_default();
+        *count = count.saturating_add(1);
+        *count <= Self::SHARE
+    }
+}
+
 /// What one router has seen of a plug-in.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct PluginStatus {
@@ -66,12 +88,16 @@ impl Default for Hub {
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     events: Mutex<VecDeque<Event>>,
+    reserve: Mutex<Reserve>,
     filled: Notify,
 }
 
 impl Queue {
     fn push(&self, event: Event) {
         let mut events = self.events.lock();
+        if !self.reserve.lock().admits(&event, events.len(), QUEUED_MAX) {
+            return metrics::dropped("event", 1);
+        }
         if events.len() >= QUEUED_MAX {
             events.pop_front();
             metrics::dropped("event", 1);

@@ -4,12 +4,19 @@ use std::sync::Arc;
 
 use vesta_engine::extension::Decision;
 use vesta_xmpp::element::Node;
+use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
 
 const XHTML: &str = "http://jabber.org/protocol/xhtml-im";
 
 pub(crate) fn reject(stanza: &Envelope, error: &StanzaError) -> Decision {
     Decision::Stop(stanza.error(error).map(Arc::new))
+}
+
+/// The answer to a stanza that rules or plug-ins have made larger than `limit`.
+pub(crate) fn too_large(stanza: &Envelope, limit: usize) -> Decision {
+    let text = format!("This server's rules would make the stanza larger than {limit} bytes.");
+    reject(stanza, &StanzaError::new(Condition::PolicyViolation).with_text(text))
 }
 
 /// Whether a stanza's child holds text that a person has written.
@@ -29,16 +36,17 @@ pub(crate) fn all_text(element: &Element) -> String {
 
 /// The stanza with the children of `replacement`.
 pub(crate) fn with_content(stanza: &Envelope, replacement: &Element) -> Result<Envelope, String> {
-    let root = Element::new(ns::CLIENT, stanza.kind.element())
-        .with_optional("type", stanza.kind.attribute())
-        .with("id", "new");
+    // The new children may need other prefixes, so the start tag's attributes are written again too.
+    let start =
+        Envelope { id: Some("new".into()), attributes: stanza.attributes.clone(), ..Envelope::new(stanza.kind) };
+    let root = start.to_element().map_err(|error| error.to_string())?;
     let scanned = Envelope::read_alone(&root.with_children(replacement.children().cloned()).to_bytes(""));
-    let Envelope { content, payload, mut flags, .. } =
+    let Envelope { attributes, content, payload, mut flags, .. } =
         scanned.map_err(|error| format!("the new stanza is invalid: {error}"))?;
     if stanza.flags.has(Flags::REPEATED) {
         flags.set(Flags::REPEATED);
     }
-    Ok(Envelope { content, payload, flags, ..stanza.clone() })
+    Ok(Envelope { attributes, content, payload, flags, ..stanza.clone() })
 }
 
 /// Changes the text of each body, subject and status, or removes it for `None`. XHTML would repeat the old text, and is removed.

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use regex::{NoExpand, Regex, RegexBuilder};
+use regex::{Regex, RegexBuilder};
 use vesta_engine::extension::{Decision, address, body_of};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaError, StanzaType, ns};
 
 use crate::config::{Action, Rule};
-use crate::rewrite::{all_text, is_prose, reject, with_texts};
+use crate::rewrite::{all_text, is_prose, reject, too_large, with_texts};
 use crate::selector::Selector;
 use crate::{Hub, metrics};
 
@@ -16,6 +16,18 @@ use crate::{Hub, metrics};
 const PATTERN_BYTES_MAX: usize = 4 << 20;
 /// How much of a message a notification quotes.
 const QUOTED_CHARS_MAX: usize = 500;
+
+/// Replaces each match, and subtracts the result's length from `bytes_left`. It stops, and both become `None`, when that is used up.
+fn mask(pattern: &Regex, text: &str, replacement: &str, bytes_left: &mut Option<usize>) -> Option<String> {
+    let mut masked = String::new();
+    for (at, between) in pattern.split(text).enumerate() {
+        let replacement = if at == 0 { "" } else { replacement };
+        *bytes_left = (*bytes_left)?.checked_sub(replacement.len() + between.len());
+        (*bytes_left)?;
+        masked.extend([replacement, between]);
+    }
+    Some(masked)
+}
 
 #[derive(Debug)]
 pub(crate) struct CompiledRule {
@@ -78,8 +90,8 @@ impl CompiledRule {
         }
     }
 
-    /// Rejects, drops or masks a stanza that matches. Other actions leave it as it is.
-    pub(crate) fn apply(&self, stanza: Arc<Envelope>) -> Decision {
+    /// Rejects, drops or masks a stanza that matches. Other actions leave it as it is. `limit` is the largest size of the result.
+    pub(crate) fn apply(&self, stanza: Arc<Envelope>, limit: usize) -> Decision {
         let (text, refusal) = (self.rule.text.as_deref(), StanzaError::new(Condition::PolicyViolation));
         match (self.rule.action, &self.pattern) {
             (Action::Reject, _) => {
@@ -87,10 +99,14 @@ impl CompiledRule {
             }
             (Action::Drop, _) => Decision::Stop(None),
             (Action::Mask, Some(pattern)) => {
-                let mask =
-                    |it: &Element| Some(pattern.replace_all(&all_text(it), NoExpand(text.unwrap_or("***"))).into());
-                with_texts(&stanza, mask)
-                    .map_or_else(|reason| reject(&stanza, &refusal.with_text(reason)), |it| Decision::Pass(it.into()))
+                let mut bytes_left = Some(limit);
+                let masked =
+                    with_texts(&stanza, |it| mask(pattern, &all_text(it), text.unwrap_or("***"), &mut bytes_left));
+                match masked {
+                    Ok(masked) if bytes_left.is_some() && masked.size() <= limit => Decision::Pass(masked.into()),
+                    Ok(_) => too_large(&stanza, limit),
+                    Err(reason) => reject(&stanza, &refusal.with_text(reason)),
+                }
             }
             _ => Decision::Pass(stanza),
         }
@@ -113,7 +129,7 @@ mod tests {
                    <html xmlns='http://jabber.org/protocol/xhtml-im'>plague</html><x xmlns='urn:x'/></message>";
         let (rule, stanza) = (CompiledRule::new(&rule).unwrap(), Envelope::read_alone(xml.as_bytes()).unwrap());
         assert!(rule.matches(&stanza, &Hub::default()));
-        let Decision::Pass(masked) = rule.apply(stanza.into()) else { panic!("stopped") };
+        let Decision::Pass(masked) = rule.apply(stanza.into(), 1_000) else { panic!("stopped") };
         let content = String::from_utf8_lossy(&masked.content).replace('"', "'");
         assert_eq!(content, "<body>$0&lt;</body><body xml:lang='de'>$0&lt;!</body><x xmlns='urn:x'/>");
         assert_eq!(masked.id.as_deref(), Some("1"));

@@ -1,11 +1,12 @@
 //! The webhooks' queue in the database. Any router may deliver any row, after claiming it.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use vesta_plugins::config::Webhook;
-use vesta_plugins::hub::{Event, Events};
+use vesta_plugins::hub::{Event, Events, Reserve};
 use vesta_plugins::webhook::{self, Sender};
 use vesta_plugins::{Config, metrics};
 use vesta_storage::sql::Record;
@@ -30,6 +31,7 @@ pub(crate) fn new_id(time: u64) -> String {
 
 /// Stores events as they come. During an outage of the database they wait in memory.
 pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
+    let mut reserves: HashMap<String, Reserve> = HashMap::new();
     while let Some(first) = events.next().await {
         let mut batch = vec![first];
         while batch.len() < BATCH && events.has_more() {
@@ -39,7 +41,8 @@ pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
             let wanted: Vec<_> =
                 batch.iter().filter(|it| webhook.wants(it.kind)).map(|it| (new_id(it.time), it)).collect();
             while !wanted.is_empty()
-                && let Err(error) = store(&admin, &webhook, &wanted).await
+                && let Err(error) =
+                    store(&admin, &webhook, &wanted, reserves.entry(webhook.name.clone()).or_default()).await
             {
                 tracing::debug!(%error, "cannot queue a webhook's events; retrying");
                 tokio::time::sleep(POLL_INTERVAL).await;
@@ -59,10 +62,14 @@ pub(crate) async fn count(admin: &Admin, webhook: &str, status: &str) -> Result<
         .number("count")?)
 }
 
-async fn store(admin: &Admin, webhook: &Webhook, events: &[(String, &Event)]) -> Result<()> {
-    let room = PENDING_MAX.saturating_sub(count(admin, &webhook.name, "pending").await?) as usize;
-    let (kept, dropped) = events.split_at(room.min(events.len()));
-    for (id, event) in kept {
+async fn store(admin: &Admin, webhook: &Webhook, events: &[(String, &Event)], reserve: &mut Reserve) -> Result<()> {
+    let mut pending = count(admin, &webhook.name, "pending").await?;
+    for (id, event) in events {
+        if pending >= PENDING_MAX || !reserve.admits(event, pending as usize, PENDING_MAX as usize) {
+            metrics::delivery(&webhook.name, "dropped");
+            continue;
+        }
+        pending += 1;
         let sql = "INSERT INTO webhook_deliveries (webhook, id, event, body, status, attempts, created_at, due_at, response) \
                    VALUES ($1, $2, $3, $4, 'pending', 0, $5, $5, '') ON CONFLICT DO NOTHING";
         let body = webhook::body(webhook, event);
@@ -75,7 +82,6 @@ async fn store(admin: &Admin, webhook: &Webhook, events: &[(String, &Event)]) ->
         ];
         admin.store.query(sql, &values).await?;
     }
-    dropped.iter().for_each(|_| metrics::delivery(&webhook.name, "dropped"));
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, ns};
 
 pub use self::administration::{AdminCommand, AdminError};
-pub use self::settings::{PeerSettings, SCRAM_ITERATIONS_MIN, Settings};
+pub use self::settings::{Limits, PeerSettings, SCRAM_ITERATIONS_MIN, Settings};
 use crate::hooks::{Activity, Context, Direction, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded};
 use crate::host::{Collision, assign_domains};
 use crate::log::LogId;
@@ -31,6 +31,7 @@ use crate::{
 /// Everything the server decides. One for a process, shared by all shards.
 pub struct Engine {
     settings: Settings,
+    limits: Limits,
     hosts: HashMap<String, Hooks>,
     /// What serves the domains beside them.
     services: BTreeMap<String, Served>,
@@ -81,6 +82,7 @@ impl Engine {
         services.keys().for_each(|domain| routes.add(domain, DomainKind::Service));
         Self {
             settings,
+            limits: Limits::default(),
             hosts,
             services,
             routes: Arc::new(routes),
@@ -90,6 +92,17 @@ impl Engine {
             decoy_secret: OnceLock::new(),
             logins: Logins::default(),
         }
+    }
+
+    /// The engine with other limits than the default ones.
+    #[must_use]
+    pub fn with_limits(self, limits: Limits) -> Self {
+        Self { limits, ..self }
+    }
+
+    /// Its limits in bytes.
+    pub fn limits(&self) -> Limits {
+        self.limits
     }
 
     /// The hooks of a virtual host, for what its modules have said of themselves.

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use vesta_xmpp::Secret;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, Secret, StanzaError};
 
 use crate::login::Policy;
 
@@ -60,5 +61,40 @@ impl Default for Settings {
             inspector: None,
             observer: None,
         }
+    }
+}
+
+/// Limits in bytes.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Limits {
+    /// The largest stanza that a client or a peer may send.
+    pub stanza_bytes: usize,
+    /// The messages in one peer's queue.
+    pub queue_bytes: u64,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { stanza_bytes: 512 << 10, queue_bytes: 128 << 20 }
+    }
+}
+
+impl Limits {
+    /// The largest message that is stored or delivered, after modules have changed it. It is never less than what fits under the 1 MiB
+    /// that `vesta-client` reads, so that lowering a limit hides no message of an ordinary size.
+    pub fn message_bytes(&self) -> usize {
+        const SERVER_ADDITIONS: usize = 64 << 10;
+        (self.stanza_bytes + SERVER_ADDITIONS).max((1 << 20) - SERVER_ADDITIONS)
+    }
+
+    /// # Errors
+    /// `policy-violation` if the message is larger than [`Limits::message_bytes`].
+    pub fn check_message(&self, message: &Envelope) -> Result<(), StanzaError> {
+        let limit = self.message_bytes();
+        let text = || format!("The stanza would be delivered with more than {limit} bytes.");
+        (message.size() <= limit)
+            .then_some(())
+            .ok_or_else(|| StanzaError::new(Condition::PolicyViolation).with_text(text()))
     }
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Jid, Secret, StanzaError, StreamError};
+use vesta_xmpp::{BareJid, Envelope, Jid, Secret, StanzaError, StreamError};
 
 use super::{Activity, Hooks};
 use crate::archive_ids::ArchiveIds;
 use crate::engine::Settings;
-use crate::log::{LogId, Mark};
+use crate::log::{LogId, LogQuery, Mark, View};
 use crate::logins::Logins;
 use crate::ports::{Sessions, Undecided};
 use crate::recent::Name;
@@ -97,6 +97,11 @@ impl<'a> Context<'a> {
         self.settings.login_policy(&self.host.domain)
     }
 
+    /// The engine's limits in bytes.
+    pub fn limits(&self) -> crate::engine::Limits {
+        self.engine.limits()
+    }
+
     /// Whether the configuration gives the account a [privilege](Hooks::privilege) at any host.
     pub(crate) fn is_privileged(&self) -> bool {
         self.engine.is_privileged(&self.account.jid)
@@ -173,6 +178,14 @@ impl<'a> Context<'a> {
     /// How many offline messages the account has.
     pub async fn offline_messages(&mut self) -> Result<u64, StoreError> {
         self.account.waiting_messages(self.ports).await
+    }
+
+    /// How many of them are from this sender. It costs a query, and one that is just being stored may count twice.
+    pub async fn offline_messages_from(&self, sender: &BareJid) -> Result<u64, StoreError> {
+        let (pending, peer) = (self.account.log.offline_writes_from(sender) as u64, Some(sender.clone().into()));
+        let query =
+            LogQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit: 0, backwards: false };
+        Ok(pending + self.store().log_count(&self.account.jid, &query).await?)
     }
 
     /// How many sessions the account has. Cheaper than [`Context::sessions`].

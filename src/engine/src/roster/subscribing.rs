@@ -24,6 +24,8 @@ use crate::store::StoreError;
 
 /// Content of a request above this size is not kept with it.
 const REQUEST_BYTES_MAX: usize = 4096;
+/// The bytes of all requests that a resource gets when it becomes available.
+const REQUESTS_BYTES_MAX: usize = 2 << 20;
 
 impl Request {
     fn of(kind: StanzaType) -> Option<Self> {
@@ -205,10 +207,27 @@ pub(super) fn cancel_again(context: &Context<'_>, contact: &Jid) {
     repeat_visibility(context, &contact, State::None);
 }
 
-/// The requests that wait for the user's answer: shown to each resource that becomes available.
+/// The requests that wait for the user's answer: shown to each resource that becomes available. They must fit into its outbox, so
+/// the later ones come without their content, and the last ones only when others have been answered.
 pub(crate) fn requests(roster: &Roster) -> Vec<Envelope> {
-    let waiting = roster.items().filter_map(|item| item.pending_in.as_ref());
-    waiting.filter_map(|stanza| Envelope::read_alone(stanza).ok()).collect()
+    let (waiting, mut requests, mut bytes) =
+        (roster.items().filter_map(|item| item.pending_in.as_ref()), Vec::new(), 0);
+    for request in waiting.filter_map(|stanza| Envelope::read_alone(stanza).ok()) {
+        let mut request =
+            if bytes + request.size() > REQUESTS_BYTES_MAX / 4 { without_content(&request) } else { request };
+        bytes += request.weight();
+        if bytes > REQUESTS_BYTES_MAX {
+            break;
+        }
+        request.flags.set(Flags::BULK);
+        requests.push(request);
+    }
+    requests
+}
+
+fn without_content(request: &Envelope) -> Envelope {
+    let id = request.id.clone().filter(|id| id.len() <= 256);
+    Envelope { from: request.from.clone(), to: request.to.clone(), id, ..Envelope::new(request.kind) }
 }
 
 /// A contact that has just been subscribed is shown the presence (§3.1.5); one that is so no longer sees it end (§3.2.2).
@@ -254,11 +273,9 @@ fn between(stanza: &Envelope, from: BareJid, to: BareJid) -> Envelope {
 
 fn to_bytes(stanza: &Envelope) -> Bytes {
     let mut out = Vec::new();
-    if stanza.content.len() + stanza.attributes.len() <= REQUEST_BYTES_MAX {
-        stanza.write_alone(&mut out);
-    } else {
-        Envelope { content: Bytes::new(), attributes: Bytes::new(), payload: None, ..stanza.clone() }
-            .write_alone(&mut out);
+    match stanza.size() <= REQUEST_BYTES_MAX {
+        true => stanza.write_alone(&mut out),
+        false => without_content(stanza).write_alone(&mut out),
     }
     out.into()
 }

@@ -21,6 +21,7 @@ pub(crate) async fn post(
     kept: &Envelope,
     to: Vec<Jid>,
 ) -> Result<Option<Arc<Envelope>>, StanzaError> {
+    context.limits().check_message(kept)?;
     context.account.load_log(context.ports).await?;
     let marks = marks_of_asked(context, asked);
     if let Some(first) = messages(context).find(marks) {

@@ -33,6 +33,9 @@ pub(super) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope
             Flow::Reject(error) => return bounce(context, &event.stanza, &error),
         }
     }
+    if let Err(error) = context.limits().check_message(&stanza) {
+        return bounce(context, &stanza, &error);
+    }
     match destination(context, stanza.to.as_ref()) {
         // A message to the account itself is stored once, as an inbound message.
         Destination::OwnAccount => Box::pin(inbound(context, stanza)).await,
@@ -110,6 +113,7 @@ async fn store_or_deliver(
     archived: bool,
     reach: Reach,
 ) -> Result<(), StanzaError> {
+    context.limits().check_message(&stanza)?;
     let mut marks = Marks { ingress: None, origin: origin(context, &stanza) };
     if archived || reach != Reach::Takers || offline::has_waited(context).await? {
         context.account.load_log(context.ports).await?;

@@ -84,7 +84,9 @@ pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
 
 /// A stanza for the account, or for a virtual host itself.
 pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    if context.account.jid.local().is_none() {
+    if let Err(error) = context.limits().check_message(&stanza) {
+        bounce(context, &stanza, &error);
+    } else if context.account.jid.local().is_none() {
         to_server(context, &stanza).await;
     } else if filter::passes(context, Direction::Inbound, &stanza).await {
         to_account(context, stanza).await;

@@ -325,7 +325,8 @@ fn mark_if_seen(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Sess
 
 /// Delivers an offline message to its recipients, or only to `alone`. Returns the sessions that get it.
 fn deliver_stored(context: &Context<'_>, message: &LoggedMessage, alone: Option<&Session>) -> Vec<SessionKey> {
-    let Some(mut stanza) = message.read(&context.account.jid, context.ports.archive_ids()) else {
+    let Some(mut stanza) = message.read_within(&context.account.jid, context.ports.archive_ids(), context.limits())
+    else {
         tracing::error!(account = %context.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
         return Vec::new();
     };
@@ -378,7 +379,9 @@ pub(crate) async fn send_again(
     let owner = context.account.jid.clone();
     for ids in entries.chunks(PAGE as usize) {
         let page = entries_of(context, ids.to_vec()).await?;
-        for mut stanza in page.iter().filter_map(|message| message.read(&owner, context.ports.archive_ids())) {
+        for mut stanza in
+            page.iter().filter_map(|message| message.read_within(&owner, context.ports.archive_ids(), context.limits()))
+        {
             stanza.flags.set(Flags::AGAIN);
             context.deliver(session, stanza);
         }

@@ -221,7 +221,13 @@ impl Rooms {
     async fn surroundings(&self, context: &Context<'_>) -> Result<Surroundings, StanzaError> {
         let (generation, administrators) = (context.generation(), self.administrators.clone());
         let archive_ids = context.load_archive_ids().await?;
-        Ok(Surroundings { generation, administrators, limits: self.config.limits, archive_ids })
+        Ok(Surroundings {
+            generation,
+            administrators,
+            limits: self.config.limits,
+            engine_limits: context.limits(),
+            archive_ids,
+        })
     }
 
     /// The context's room as it is; `None`: there is none.

@@ -32,7 +32,7 @@ pub struct Config {
 pub struct Limits {
     /// Most existing rooms that one account has created.
     pub rooms_per_account: u32,
-    /// Group and private messages per account, room and minute.
+    /// Group and private messages per account, room and minute. A message counts once more for each 4 KiB.
     pub messages_per_minute: u32,
     /// Joins, nickname changes and presence changes per account, room and minute.
     pub presences_per_minute: u32,

@@ -47,6 +47,9 @@ impl Notification {
     }
 }
 
+/// A resource that becomes available gets no more last items from one account once it has this many bytes of them.
+const GREETINGS_BYTES_MAX: usize = 256 << 10;
+
 fn message_type(node: &Node) -> MessageType {
     if node.options.get("notification_type") == "normal" { MessageType::Normal } else { MessageType::Headline }
 }
@@ -131,7 +134,8 @@ impl Transaction<'_> {
     pub(crate) async fn greet(&mut self, context: &mut Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
         let greets =
             self.options(name).is_some_and(|options| options.get("send_last_published_item") == "on_sub_and_presence");
-        if greets && self.access(context, name, to).await? == Access::Granted {
+        let bytes: usize = self.notifications.iter().map(|it| it.message.size()).sum();
+        if greets && bytes < GREETINGS_BYTES_MAX && self.access(context, name, to).await? == Access::Granted {
             self.send_last_item(context, name, to).await?;
         }
         Ok(())

@@ -139,7 +139,7 @@ impl Pages {
         let (messages, complete) = page(context, question).await?;
         let end = |message: Option<&LoggedMessage>| message.map(|message| ids.format(owner, message.id));
         let page = rsm::Page { first: end(messages.first()), last: end(messages.last()), ..rsm::Page::default() };
-        let shown = |message| Some(result(message, query, owner, ids, shown(read(message, owner, ids)?)?));
+        let shown = |message| Some(result(message, query, owner, ids, shown(read(context, message, ids)?)?));
         let mut results: Vec<_> = messages.iter().filter_map(shown).collect();
         if query.flip_page {
             results.reverse();
@@ -300,8 +300,9 @@ async fn page(context: &Context<'_>, question: LogQuery) -> Result<(Vec<LoggedMe
     Ok((messages, complete))
 }
 
-fn read(message: &LoggedMessage, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {
-    let stanza = message.read(owner, ids);
+fn read(context: &Context<'_>, message: &LoggedMessage, ids: ArchiveIds) -> Option<Envelope> {
+    let owner = &context.account.jid;
+    let stanza = message.read_within(owner, ids, context.limits());
     if stanza.is_none() {
         tracing::error!(account = %owner, id = %message.id, "skipping a corrupt archived message; check the database");
     }

@@ -84,7 +84,10 @@ impl EngineBuilder {
             observer: plugins.observer(),
             peers: super::peers::engine_settings(settings, self.roles)?,
         };
-        Ok(Arc::new(Engine::new(engine, hosts)))
+        let mut limits = vesta_engine::engine::Limits::default();
+        limits.stanza_bytes = settings.limits.stanza.0.max(settings.federation.stanza.0) as usize;
+        limits.queue_bytes = settings.federation.queue_size.0;
+        Ok(Arc::new(Engine::new(engine, hosts).with_limits(limits)))
     }
 }
 
@@ -138,5 +141,6 @@ pub fn plugins(settings: &Settings, roles: Roles, hub: Arc<Hub>) -> Result<Arc<E
         webhook::Sender::new(entry, &config)
             .map_err(|reason| invalid(format!("the webhook {}: {reason}", entry.name)))?;
     }
-    Extensions::new(&config, settings.hosts.iter().map(|it| it.domain.clone()).collect(), hub).map_err(invalid)
+    let hosts = settings.hosts.iter().map(|it| it.domain.clone()).collect();
+    Extensions::new(&config, hosts, settings.limits.stanza.0 as usize, hub).map_err(invalid)
 }

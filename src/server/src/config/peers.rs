@@ -49,8 +49,11 @@ pub struct Federation {
     pub bytes_per_second: Size,
     /// How long a message waits for an unreachable server before its sender gets `remote-server-timeout`.
     pub queue_timeout: Period,
-    /// Most messages that wait for one server or component. Further ones are refused with `resource-constraint`.
+    /// Most messages that wait for one server or component. One sender can have half of them. Further ones are refused with
+    /// `resource-constraint`.
     pub queue_messages: u64,
+    /// Most bytes of those messages, likewise.
+    pub queue_size: Size,
     /// Time without a stanza after which a stream is closed.
     pub idle_timeout: Period,
 }
@@ -75,6 +78,7 @@ impl Default for Federation {
             bytes_per_second: Size(4 * 1024 * 1024),
             queue_timeout: Period::seconds(24 * 3600),
             queue_messages: 100_000,
+            queue_size: Size(128 << 20),
             idle_timeout: Period::seconds(3600),
         }
     }
@@ -179,6 +183,7 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
             "set a number above 0",
         ),
         ("federation.bytes_per_second", federation.bytes_per_second.0 == 0, "set a size above 0"),
+        ("federation.queue_size", federation.queue_size.0 < 10_000, "set at least 10000 B"),
         ("federation.queue_messages", federation.queue_messages == 0, "set a number above 0"),
         (
             "components.listen",

@@ -106,6 +106,8 @@ pub(super) struct Surroundings {
     pub(super) administrators: Arc<[BareJid]>,
     /// How much may be done.
     pub(super) limits: Limits,
+    /// How large a stored message may be.
+    pub(super) engine_limits: vesta_engine::engine::Limits,
     /// Converts between archive entries and the ids that clients see.
     pub(super) archive_ids: ArchiveIds,
 }

@@ -56,8 +56,12 @@ struct Vessel(u64);
 
 impl Vessel {
     fn take(&mut self, per_minute: u32, now: Timestamp) -> Result<(), StanzaError> {
+        self.take_many(1, per_minute, now)
+    }
+
+    fn take_many(&mut self, count: u64, per_minute: u32, now: Timestamp) -> Result<(), StanzaError> {
         let now_us = now.0.saturating_mul(1_000);
-        let empty_at = self.0.max(now_us) + MINUTE_US.checked_div(per_minute.into()).unwrap_or(0);
+        let empty_at = self.0.max(now_us) + count * MINUTE_US.checked_div(per_minute.into()).unwrap_or(0);
         if empty_at > now_us + MINUTE_US {
             return Err(too_fast(format!("{per_minute} a minute are allowed here. Try again later.")));
         }
@@ -115,6 +119,17 @@ impl Paces {
     pub(super) fn message(&mut self, account: &BareJid, now: Timestamp) -> Result<(), StanzaError> {
         self.whisper(account, now)?;
         self.messages.take(self.limits.room_messages_per_minute, self.clock.at(now))
+    }
+
+    /// Counts a message once more for each 4 KiB, so that one account cannot fill the other occupants' outboxes.
+    ///
+    /// # Errors
+    /// As [`Paces::presence`].
+    pub(super) fn size(&mut self, account: &BareJid, bytes: usize, now: Timestamp) -> Result<(), StanzaError> {
+        let (now, per_minute) = (self.clock.at(now), self.limits.messages_per_minute);
+        // At most half a minute's quota, which leaves room for the message itself.
+        let count = (bytes as u64 / 4096).min(u64::from(per_minute) / 2);
+        self.of(account).messages.take_many(count, per_minute, now)
     }
 
     /// XEP-0500 §5: somebody says something for people, in a room where so many seconds have to lie between two messages of one account.

@@ -105,6 +105,7 @@ impl Room {
         let kept = Element::parse(value(ROOM)?).ok()?;
         let config = Form::parse(kept.child(ns::DATA_FORMS, "x")?).ok()?;
         let config = RoomConfig::default().changed_by(&config).ok()?;
+        let engine_limits = surroundings.engine_limits;
         let mut room = Self::empty(jid.clone(), config, kept.attribute("secret")?.to_owned(), surroundings);
         room.is_locked = kept.attribute("locked").is_some();
         room.maker = kept.attribute("maker").and_then(|maker| BareJid::from_prepared(maker).ok());
@@ -127,7 +128,7 @@ impl Room {
             }
         }
         for message in newest {
-            if let Some(stanza) = message.read(jid, room.archive_ids).and_then(without_user) {
+            if let Some(stanza) = message.read_within(jid, room.archive_ids, engine_limits).and_then(without_user) {
                 room.remember_message(Arc::new(stanza), Timestamp(message.id.at().0));
             }
         }

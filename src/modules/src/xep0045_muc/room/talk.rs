@@ -98,6 +98,7 @@ impl Room {
 
     /// T38, and XEP-0500 §5: administrators may be fast.
     fn check_pace(&mut self, speaker: &Occupant, stanza: &Envelope, now: Timestamp) -> Result<(), StanzaError> {
+        self.paces.size(&speaker.jid, stanza.size(), now)?;
         self.paces.message(&speaker.jid, now)?;
         let is_slow = self.config.slow_mode_s > 0 && stanza.flags.has(Flags::BODY);
         if is_slow && self.affiliation(&speaker.jid.clone().into()) < Affiliation::Admin {
@@ -132,6 +133,7 @@ impl Room {
         unique: impl FnOnce() -> String,
     ) -> Result<Effects, StanzaError> {
         let account = self.speaker(stanza)?.jid.clone();
+        self.paces.size(&account, stanza.size(), now)?;
         self.paces.whisper(&account, now)?;
         let speaker = self.speaker(stanza)?;
         if stanza.kind == StanzaType::Message(MessageType::Groupchat) {

@@ -45,6 +45,11 @@ pub(super) struct Telling {
     pub(super) destroy: Option<Destroy>,
 }
 
+/// A newcomer gets this many bytes of unusually large presence. Further such occupants are introduced without their status, because the
+/// list must fit into the newcomer's outbox.
+const LARGE_PRESENCES_BYTES_MAX: usize = 512 << 10;
+const USUAL_PRESENCE_BYTES: usize = 1024;
+
 impl Telling {
     /// The occupant is there, as before.
     pub(super) fn present(occupant: &Occupant) -> Self {
@@ -100,8 +105,14 @@ impl Room {
         let others = || self.occupants().filter(|it| it.address != newcomer.address && self.is_told(it));
         let moderators = others().filter(|it| it.role >= Role::Moderator);
         let mut all = moderators.chain(others().filter(|it| it.role < Role::Moderator));
+        let mut bytes = 0;
         for other in all.by_ref().take(self.told_max) {
-            effects.send_to(session, self.presence_of(other, &Telling::present(other), with_address, false));
+            let mut telling = Telling::present(other);
+            if telling.content.len() > USUAL_PRESENCE_BYTES {
+                bytes += telling.content.len();
+                telling.content.truncate(if bytes > LARGE_PRESENCES_BYTES_MAX { 0 } else { usize::MAX });
+            }
+            effects.send_to(session, self.presence_of(other, &telling, with_address, false));
         }
         let left_out: Vec<_> = all.map(|it| it.nick().to_owned()).collect();
         self.left_out.extend(left_out);

@@ -143,8 +143,14 @@ impl Outbox {
     fn is_full_for(&self, stanza: &Envelope) -> bool {
         let Load { bulk, bulk_bytes, .. } = self.load;
         let (stanzas, bytes) = (self.stanzas.len(), self.load.bytes + stanza.weight());
-        let is_full_without_bulk = stanzas - bulk >= STANZAS_MAX || bytes - bulk_bytes > BYTES_MAX;
+        // One stanza fits whatever its size, or the largest that an operator can allow would end every session.
+        let is_full_without_bulk =
+            stanzas - bulk >= STANZAS_MAX || (bytes - bulk_bytes > BYTES_MAX && !self.has_few_bytes());
         is_full_without_bulk || stanzas >= WITH_BULK_MAX || bytes > 2 * BYTES_MAX
+    }
+
+    fn has_few_bytes(&self) -> bool {
+        self.load.bytes < BYTES_MAX / 2
     }
 
     /// Whether the client keeps up, so that more offline messages may be sent.

@@ -1,0 +1,143 @@
+//! A limited resource of which each party gets a share: an address before login, an account after it, or another server (P7).
+
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::pin::pin;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+/// The size of a pool, and of one party's share.
+///
+/// The share shrinks in proportion to what the others hold, as with the dynamic thresholds of a switch's buffers. So each further
+/// party that takes all it can leaves something for the next one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Budget {
+    /// For all parties together.
+    pub capacity: u64,
+    /// For one party, while it is alone.
+    pub share: u64,
+}
+
+impl Budget {
+    /// Whether a party that holds `own` of `total` may take `amount` more. Its first request only has to fit into the pool.
+    pub fn admits(self, total: u64, own: u64, amount: u64) -> bool {
+        let left_by_others = self.capacity.saturating_sub(total.saturating_sub(own));
+        let allowance = u128::from(self.share) * u128::from(left_by_others) / u128::from(self.capacity.max(1));
+        total.saturating_add(amount) <= self.capacity && (own == 0 || u128::from(own + amount) <= allowance)
+    }
+}
+
+/// Clones are the same pool.
+#[derive(Clone, Debug)]
+pub struct Pool<P>(Arc<Inner<P>>);
+
+#[derive(Debug)]
+struct Inner<P> {
+    budget: Budget,
+    held: Mutex<Held<P>>,
+    released: Notify,
+}
+
+#[derive(Debug)]
+struct Held<P> {
+    total: u64,
+    by_party: HashMap<P, u64>,
+}
+
+/// A part of a pool, which is given back when it is dropped.
+#[derive(Debug)]
+pub struct Permit<P: Eq + Hash> {
+    pool: Arc<Inner<P>>,
+    party: Option<P>,
+    amount: u64,
+}
+
+impl<P: Clone + Eq + Hash> Pool<P> {
+    /// An unused pool.
+    pub fn new(budget: Budget) -> Self {
+        let held = Mutex::new(Held { total: 0, by_party: HashMap::new() });
+        Self(Arc::new(Inner { budget, held, released: Notify::new() }))
+    }
+
+    /// Takes `amount` for a party, if its share allows. Without a party, only the capacity counts.
+    pub fn try_take(&self, party: Option<P>, amount: u64) -> Option<Permit<P>> {
+        let mut permit = Permit { pool: self.0.clone(), party, amount: 0 };
+        permit.try_grow(amount).then_some(permit)
+    }
+
+    /// Waits until [`Pool::try_take`] succeeds. The caller must bound the time, and the number of those who wait.
+    pub async fn take(&self, party: Option<P>, amount: u64) -> Permit<P> {
+        loop {
+            let mut released = pin!(self.0.released.notified());
+            released.as_mut().enable();
+            if let Some(permit) = self.try_take(party.clone(), amount) {
+                return permit;
+            }
+            released.await;
+        }
+    }
+}
+
+impl<P: Clone + Eq + Hash> Permit<P> {
+    /// Takes `amount` more, if the party's share allows.
+    pub fn try_grow(&mut self, amount: u64) -> bool {
+        let mut held = self.pool.held.lock();
+        let own = self.party.as_ref().and_then(|party| held.by_party.get(party)).copied().unwrap_or(0);
+        if !self.pool.budget.admits(held.total, own, amount) {
+            return false;
+        }
+        (held.total, self.amount) = (held.total + amount, self.amount + amount);
+        if let Some(party) = self.party.clone().filter(|_| amount > 0) {
+            held.by_party.insert(party, own + amount);
+        }
+        true
+    }
+}
+
+impl<P: Eq + Hash> Drop for Permit<P> {
+    fn drop(&mut self) {
+        if self.amount == 0 {
+            return;
+        }
+        let mut held = self.pool.held.lock();
+        held.total -= self.amount;
+        if let Some((party, own)) = self.party.as_ref().and_then(|party| held.by_party.remove_entry(party))
+            && own > self.amount
+        {
+            held.by_party.insert(party, own - self.amount);
+        }
+        drop(held);
+        self.pool.released.notify_waiters();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::{Context, Waker};
+
+    use super::*;
+
+    #[test]
+    fn each_greedy_party_leaves_something_for_the_next() {
+        let pool = Pool::new(Budget { capacity: 64, share: 32 });
+        let take_all = |party| Vec::from_iter(std::iter::from_fn(|| pool.try_take(Some(party), 1)));
+        let permits = ['a', 'b', 'c', 'd'].map(take_all);
+        assert_eq!(permits.each_ref().map(Vec::len), [32, 16, 8, 4]);
+        assert!(pool.try_take(None, 4).is_some() && pool.try_take(Some('e'), 5).is_none());
+        drop(permits);
+        assert!(pool.0.held.lock().by_party.is_empty());
+        assert_eq!(take_all('a').len(), 32);
+    }
+
+    #[test]
+    fn a_party_over_its_share_waits_for_its_own_permit() {
+        let pool = Pool::new(Budget { capacity: 8, share: 2 });
+        let (first, mut waiting) = (pool.try_take(Some('a'), 3), pin!(pool.take(Some('a'), 1)));
+        let mut is_ready = || waiting.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
+        assert!(first.is_some() && !is_ready());
+        drop(first);
+        assert!(is_ready());
+    }
+}
