@@ -334,7 +334,7 @@ pub trait Store: Send + Sync + 'static {
         limit: u32,
     ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError>;
 
-    /// The total size of the items in all collections of an account.
+    /// The total size of the items in all collections of an account. Each counts with its key and its collection's name.
     async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError>;
 
     /// Writes all changes or none. Durable when it returns.

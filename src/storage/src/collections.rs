@@ -71,8 +71,8 @@ pub(crate) async fn items(
 }
 
 pub(crate) async fn bytes(reader: &Reader, account: &BareJid) -> Result<u64, StoreError> {
-    let sql =
-        "SELECT CAST(COALESCE(SUM(length(value)), 0) AS BIGINT) AS bytes FROM collection_items WHERE account = $1";
+    let sql = "SELECT CAST(COALESCE(SUM(octet_length(collection) + octet_length(key) + length(value)), 0) AS BIGINT) AS bytes \
+               FROM collection_items WHERE account = $1";
     let row = reader.row(sql, &[Value::Text(account.as_str())]).await?;
     Ok(row.map_or(Ok(0), |row| row.number("bytes"))?)
 }

@@ -18,6 +18,8 @@ use crate::hooks::{Context, Forbidden, Hooks, IqAnswer, IqHandler, IqRequest, Sc
 const NAME_BYTES_MAX: usize = 1023;
 /// Groups of one item.
 const GROUPS_MAX: usize = 100;
+/// The average size of an item's address, name and groups in a full roster.
+const ITEM_BYTES: usize = 512;
 
 /// Registers the roster's handlers, and the stream features of versioning (§2.6.1) and pre-approval (§3.4.1).
 pub(crate) fn register(hooks: &mut Hooks) {
@@ -80,8 +82,26 @@ async fn set(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAn
     let is_own = |name: &String| item.groups.contains(name) || !shared.names_of(&wanted.jid).any(|it| it == name);
     item.groups = wanted.groups.into_iter().filter(is_own).collect();
     item.listed = true;
+    check_size(context, &item).await?;
     save(context, item).await?.or_again(context, &wanted.jid, stanza).send(context);
     Ok(None)
+}
+
+/// Refuses an item that grows the roster past [`ITEM_BYTES`] for each contact that it may have.
+async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
+    let size =
+        |it: &RosterItem| it.contact.as_str().len() + it.name.iter().chain(&it.groups).map(String::len).sum::<usize>();
+    let limit = context.settings.roster_items_max.max(3_000).saturating_mul(ITEM_BYTES);
+    let roster = context.account.roster(context.ports).await?;
+    let before = roster.get(&item.contact).filter(|it| it.listed).map_or(0, size);
+    if size(item) > before
+        && roster.items().filter(|it| it.listed).map(size).sum::<usize>() - before + size(item) > limit
+    {
+        return Err(
+            StanzaError::new(Condition::PolicyViolation).with_text(format!("the roster is full: {limit} bytes"))
+        );
+    }
+    Ok(())
 }
 
 /// §2.3.3: what is refused.

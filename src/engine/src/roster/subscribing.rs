@@ -119,9 +119,11 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
 
 /// The contact asks to see the user (§3.1.3). An account that does not exist is as silent as one whose user has not answered.
 async fn asked(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -> Result<(), StoreError> {
-    let limit = context.settings.roster_items_max;
+    let (limit, is_foreign) = (context.settings.roster_items_max, contact.domain() != context.account.jid.domain());
     let roster = context.account.roster(context.ports).await?;
-    let full = roster.count(false) >= limit;
+    // Another domain can make up any number of senders, so it gets a quarter.
+    let of_its_domain = || roster.items().filter(|it| !it.listed && it.contact.domain() == contact.domain());
+    let full = roster.count(false) >= limit || (is_foreign && of_its_domain().count() >= limit.div_ceil(4).max(100));
     let mut item = roster.item(&contact);
     let before = State::of(&item);
     let (pass, pending) = before.inbound(Request::Subscribe);

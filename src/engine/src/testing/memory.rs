@@ -540,8 +540,8 @@ impl Store for MemoryStore {
             .accounts
             .get(account)
             .iter()
-            .flat_map(|row| row.items.values())
-            .map(|(_, value)| value.len() as u64)
+            .flat_map(|row| &row.items)
+            .map(|((collection, _), (key, value))| (collection.len() + key.len() + value.len()) as u64)
             .sum())
     }
 

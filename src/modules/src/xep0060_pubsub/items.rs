@@ -11,9 +11,10 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, ns};
 
 use super::access::{self, Writing};
-use super::errors::{bad_request, error, quota, unsupported};
+use super::errors::{bad_request, error, unsupported};
 use super::node::{Node, collection};
 use super::options::Preset;
+use super::quota::item_bytes;
 use super::transaction::{NAME_BYTES_MAX, Request, Transaction, form, wrap};
 use crate::entity::{boolean, hashed, stored};
 use crate::paging;
@@ -185,14 +186,14 @@ impl Transaction<'_> {
     async fn store(&mut self, context: &Context<'_>, name: &str, item: &Item) -> Result<(), Refusal> {
         let limits = self.profile.limits;
         let value = item.to_bytes();
-        if self.state.bytes.is_none() {
-            self.state.bytes = Some(context.store().item_bytes(&context.account.jid).await?);
-        }
+        let before = self.load_bytes(context).await?;
         let index = self.load_index(context, name).await?;
         let position = index.last().map_or(0, |last| last.position + 1).max(item.published.0 * 1_000);
-        let replaced = index.iter().position(|entry| entry.key == item.id).map(|at| index.remove(at).bytes);
-        let (bytes, count) = (value.len() as u64, index.len() as u64 + 1);
-        index.push(ItemEntry { key: item.id.clone(), position, bytes });
+        let replaced =
+            index.iter().position(|entry| entry.key == item.id).map(|at| item_bytes(name, &index.remove(at)));
+        let entry = ItemEntry { key: item.id.clone(), position, bytes: value.len() as u64 };
+        let (bytes, count) = (item_bytes(name, &entry), index.len() as u64 + 1);
+        index.push(entry);
         let node = self.node(name)?;
         let (kept, live) = (node.options.count("max_items", limits.items_max), live(node, context.now()));
         // A personal node with `max` holds data such as bookmarks, of which none may be dropped silently.
@@ -201,18 +202,12 @@ impl Transaction<'_> {
         let unexpired = node.index.iter().flatten().filter(|entry| live.contains(&entry.position)).count() as u64;
         self.changes.push(Change::ItemPut { collection: collection(name), key: item.id.clone(), position, value });
         self.touched.insert(name.to_owned());
-        let before = self.state.bytes;
-        self.state.bytes = before.map(|all| (all + bytes).saturating_sub(replaced.unwrap_or(0)));
+        self.state.bytes = Some((before + bytes).saturating_sub(replaced.unwrap_or(0)));
         self.keep_newest(name, kept.min(unexpired))?;
         if is_full {
             return Err(error(Condition::Conflict, "node-full").with_text(format!("A node can hold {kept} items.")));
         }
-        match self.state.bytes {
-            Some(all) if all > limits.bytes_max && Some(all) > before => {
-                Err(quota(format!("The items can have {} bytes in total.", limits.bytes_max)))
-            }
-            _ => Ok(()),
-        }
+        self.state.bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_items(all))
     }
 
     pub(super) async fn load_index(
@@ -237,8 +232,10 @@ impl Transaction<'_> {
         let removed: Vec<_> =
             self.node_mut(name)?.index.iter_mut().flat_map(|index| index.drain(range.clone())).collect();
         if let (Some(first), Some(last)) = (removed.first(), removed.last()) {
-            self.state.bytes =
-                self.state.bytes.map(|all| all.saturating_sub(removed.iter().map(|entry| entry.bytes).sum()));
+            self.state.bytes = self
+                .state
+                .bytes
+                .map(|all| all.saturating_sub(removed.iter().map(|entry| item_bytes(name, entry)).sum()));
             self.changes
                 .push(Change::ItemsRemove { collection: collection(name), positions: first.position..=last.position });
             self.touched.insert(name.to_owned());

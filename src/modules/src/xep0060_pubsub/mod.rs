@@ -26,6 +26,7 @@ mod management;
 mod node;
 mod notifications;
 mod options;
+mod quota;
 mod service;
 mod settings;
 pub(crate) mod stored;

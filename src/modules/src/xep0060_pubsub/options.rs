@@ -60,6 +60,11 @@ pub(crate) type Preset = &'static [(&'static str, &'static str)];
 pub(crate) struct Options(BTreeMap<&'static str, Vec<String>>);
 
 impl Options {
+    /// The size of the names and values that are stored.
+    pub(super) fn bytes(&self) -> usize {
+        self.0.iter().map(|(name, values)| name.len() + values.iter().map(String::len).sum::<usize>()).sum()
+    }
+
     pub(crate) fn with(mut self, preset: Preset) -> Self {
         self.0.extend(preset.iter().map(|(name, value)| (*name, vec![(*value).to_owned()])));
         self

@@ -62,7 +62,8 @@ pub struct Limits {
     pub items_max: u64,
     /// Largest payload of an item, in bytes.
     pub item_bytes_max: u64,
-    /// Most bytes of items: per node in the service, per account in PEP.
+    /// Most bytes of items, with their ids and their nodes' names and options: per node in the service, per account in PEP. Subscriptions
+    /// and affiliations can have as many again.
     pub bytes_max: u64,
     /// Most subscribers and affiliates: per node in the service, per account in PEP.
     pub subscribers_max: u64,

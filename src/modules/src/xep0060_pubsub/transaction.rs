@@ -145,7 +145,8 @@ impl<'p> Transaction<'p> {
         let verb = verb(&pubsub).ok_or_else(|| bad_request("The request is empty."))?;
         let request = &Request { from, pubsub: &pubsub, verb, is_repeated: stanza.flags.has(Flags::REPEATED) };
         let (is_owners, is_set) = (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
-        match (is_owners, verb.name(), is_set) {
+        let before = is_set.then(|| self.overhead());
+        let answer = match (is_owners, verb.name(), is_set) {
             (false, "create", true) => self.create(context, request),
             (false, "publish", true) => self.publish(context, request).await,
             (false, "retract", true) => self.retract(context, request).await,
@@ -163,7 +164,11 @@ impl<'p> Transaction<'p> {
             (true, "affiliations", _) => self.manage_affiliations(request, is_set),
             (_, "collection", _) => Err(unsupported("collections")),
             _ => Err(bad_request("XEP-0060 has no such request.")),
+        }?;
+        if let Some(before) = before.filter(|_| self.nodes_changed || !self.members_changed.is_empty()) {
+            self.check_growth(context, before).await?;
         }
+        Ok(answer)
     }
 
     /// Writes the changes, and returns the notifications to send.

@@ -18,15 +18,17 @@ mod interleavings;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::StoreError;
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order, UndeliverableMessage};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Flags, StanzaError, ns};
+use vesta_xmpp::{BareJid, Flags, StanzaError, ns};
 
 /// What is fulfilled.
 pub const SPEC: Spec = Spec {
@@ -67,6 +69,9 @@ pub struct Config {
     /// Most offline messages per account. Further messages bounce with `service-unavailable` and are not archived for the recipient.
     /// Messages that a session leaves unacknowledged become offline messages up to this limit. The rest stay in the archive, or
     /// bounce if there is none.
+    ///
+    /// So that one sender cannot block the others, a sender with fewer than a tenth of these messages can still store that many, until
+    /// the account has twice the limit.
     pub messages_max: u64,
 }
 
@@ -94,6 +99,37 @@ impl OfflineMessages {
     pub fn new(config: &Config) -> Self {
         Self { messages_max: config.messages_max }
     }
+
+    /// Whether the account takes another offline message from this sender.
+    async fn has_room(&self, context: &mut Context<'_>, sender: Option<BareJid>) -> Result<bool, StoreError> {
+        let waiting = context.offline_messages().await?;
+        let known = context.account.take_cached::<Senders>().filter(|it| it.waiting <= waiting);
+        if waiting < self.messages_max {
+            return Ok(true);
+        }
+        // Another domain can make up any number of senders, so it must not get all of the reserve.
+        let is_local = sender.as_ref().is_some_and(|sender| sender.domain() == context.host.domain);
+        let (reserve, share) = (self.messages_max / if is_local { 1 } else { 2 }, self.messages_max / 10);
+        let mut counts = known.map(|it| it.counts).unwrap_or_default();
+        let mut has_room = false;
+        if let Some(sender) = sender.filter(|_| share > 0 && waiting - self.messages_max < reserve) {
+            let count = match counts.get(&sender) {
+                Some(count) => *count,
+                None => context.offline_messages_from(&sender).await?,
+            };
+            has_room = count < share;
+            counts.insert(sender, count + u64::from(has_room));
+        }
+        context.account.cache(Senders { waiting, counts });
+        Ok(has_room)
+    }
+}
+
+/// The offline messages of each sender who has written to a full account, so that a flood costs one query.
+struct Senders {
+    /// The account's offline messages at the last change. With fewer, some have been delivered, and the counts are stale.
+    waiting: u64,
+    counts: BTreeMap<BareJid, u64>,
 }
 
 impl Module for OfflineMessages {
@@ -119,9 +155,9 @@ impl Hook<UndeliverableMessage> for OfflineMessages {
             Fate::Dropped => Flow::Handled,
             // As if it waited (T14).
             Fate::Waits if !event.account_exists => Flow::Handled,
-            Fate::Waits => match context.offline_messages().await {
-                Ok(waiting) if waiting >= self.messages_max => Flow::Reject(Condition::ServiceUnavailable.into()),
-                Ok(_) => {
+            Fate::Waits => match self.has_room(context, event.stanza.from_bare()).await {
+                Ok(false) => Flow::Reject(Condition::ServiceUnavailable.into()),
+                Ok(true) => {
                     event.waits = true;
                     Flow::Continue
                 }

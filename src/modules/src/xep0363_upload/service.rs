@@ -26,6 +26,11 @@ const NAME_BYTES_MAX: usize = 255;
 const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
 #[async_trait]
+/// A file's name and type are stored too, so a tiny file counts as much as they have.
+fn counted_bytes(record: &Record) -> u64 {
+    record.size.max((record.name.len() + record.media_type.as_ref().map_or(0, String::len)) as u64)
+}
+
 impl Service for Upload {
     fn locate(&self, stanza: &Envelope) -> Option<String> {
         let is_request = stanza.payload.as_ref()?.is(ns::HTTP_UPLOAD, "request");
@@ -114,7 +119,7 @@ impl Upload {
         }
         let id = hashed(&context.random_id());
         let record = self.read_request(request, id, records::now(context))?;
-        self.check_quota(&records::live(context).await?, record.size)?;
+        self.check_quota(&records::live(context).await?, counted_bytes(&record))?;
         let numbers = context.account.jid.local().and_then(token::parse).zip(token::parse(&record.id));
         let file = numbers.map(|(owner, id)| FileId { owner, id }).ok_or(Condition::InternalServerError)?;
         let signer = self.signer(context).await?;
@@ -158,13 +163,13 @@ impl Upload {
 
     fn check_quota(&self, records: &[Record], size: u64) -> Result<(), Refusal> {
         let quota = self.config.account_bytes_max;
-        let mut total = records.iter().fold(size, |total, record| total.saturating_add(record.size));
+        let mut total = records.iter().fold(size, |total, record| total.saturating_add(counted_bytes(record)));
         if total <= quota && records.len() < FILES_MAX {
             return Ok(());
         }
         let text = format!("Your quota of {quota} bytes or {FILES_MAX} files is used up.");
         let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
-        let mut by_expiry: Vec<_> = records.iter().map(|record| (record.until, record.size)).collect();
+        let mut by_expiry: Vec<_> = records.iter().map(|record| (record.until, counted_bytes(record))).collect();
         by_expiry.sort_unstable();
         let fits_at = by_expiry.into_iter().find_map(|(until, size)| {
             total -= size;

@@ -1,0 +1,71 @@
+//! `bytes_max`, which covers everything that is stored for an account's nodes, or for one node of the service.
+//!
+//! Items and nodes count together. Members have as much again, so that subscribers cannot keep an owner from publishing.
+
+use vesta_engine::hooks::Context;
+use vesta_engine::store::ItemEntry;
+
+use super::errors::quota;
+use super::node::{Member, Node, collection};
+use super::transaction::Transaction;
+use crate::refusal::Refusal;
+
+/// What an item counts for, as in [`Store::item_bytes`](vesta_engine::Store::item_bytes).
+pub(super) fn item_bytes(node: &str, entry: &ItemEntry) -> u64 {
+    (collection(node).len() + entry.key.len()) as u64 + entry.bytes
+}
+
+/// The bytes that are stored besides the items.
+#[derive(Clone, Copy)]
+pub(super) struct Overhead {
+    nodes: u64,
+    members: u64,
+}
+
+impl Transaction<'_> {
+    fn node_bytes(&self) -> u64 {
+        self.state.nodes.iter().map(|(name, node)| (name.len() + node.options.bytes()) as u64).sum()
+    }
+
+    pub(super) fn overhead(&self) -> Overhead {
+        let subscriptions =
+            |member: &Member| member.subscriptions.iter().map(|it| it.jid.as_str().len()).sum::<usize>();
+        let members = |(name, node): (&String, &Node)| {
+            node.members
+                .iter()
+                .map(|(jid, member)| name.len() + jid.as_str().len() + subscriptions(member))
+                .sum::<usize>()
+        };
+        Overhead { nodes: self.node_bytes(), members: self.state.nodes.iter().map(members).sum::<usize>() as u64 }
+    }
+
+    /// The size of all items.
+    pub(super) async fn load_bytes(&mut self, context: &Context<'_>) -> Result<u64, Refusal> {
+        match self.state.bytes {
+            Some(bytes) => Ok(bytes),
+            None => Ok(*self.state.bytes.insert(context.store().item_bytes(&context.account.jid).await?)),
+        }
+    }
+
+    /// Refuses items of this total size if they do not fit beside the nodes.
+    pub(super) fn check_items(&self, bytes: u64) -> Result<(), Refusal> {
+        let limit = self.profile.limits.bytes_max;
+        match bytes + self.node_bytes() > limit {
+            true => Err(quota(format!("The items can have {limit} bytes in total, with their ids and their nodes."))),
+            false => Ok(()),
+        }
+    }
+
+    /// Refuses a request that has grown the nodes or the members past the quota. What is over it already can always shrink.
+    pub(super) async fn check_growth(&mut self, context: &Context<'_>, before: Overhead) -> Result<(), Refusal> {
+        let (after, limit) = (self.overhead(), self.profile.limits.bytes_max);
+        if after.members > before.members.max(limit) {
+            return Err(quota(format!("The subscriptions and affiliations can have {limit} bytes in total.")));
+        }
+        if after.nodes > before.nodes {
+            let bytes = self.load_bytes(context).await?;
+            self.check_items(bytes)?;
+        }
+        Ok(())
+    }
+}
