@@ -54,6 +54,11 @@ impl DomainFilter {
     }
 }
 
+/// Whether a sender belongs to a [party](RouteTable::party).
+pub fn is_of_party(sender: &vesta_xmpp::Jid, party: &str) -> bool {
+    sender.bare_str() == party || sender.domain() == party
+}
+
 /// Whether `domain` is `parent` or one of its subdomains.
 pub fn is_within(domain: &str, parent: &str) -> bool {
     domain.strip_suffix(parent).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
@@ -146,6 +151,14 @@ impl RouteTable {
     /// Whether the domain's addresses live in this cluster's shards.
     pub fn is_local(&self, domain: &str) -> bool {
         self.kind(domain).is_some_and(DomainKind::is_local)
+    }
+
+    /// Who a sender's stanzas count against: its bare JID, or all of its domain if that is another server's.
+    pub fn party<'a>(&self, sender: &'a vesta_xmpp::Jid) -> &'a str {
+        match self.kind(sender.domain()) {
+            Some(DomainKind::Remote) => sender.domain(),
+            _ => sender.bare_str(),
+        }
     }
 
     /// The domains of one kind.

@@ -8,15 +8,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use vesta_xmpp::{Envelope, Jid, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType};
 
+use crate::host::is_of_party;
 use crate::log::{LogId, LogState};
 use crate::recent::{Marks, Name};
 use crate::service::Outgoing;
 use crate::{Ports, StoreError, Timestamp};
 
-/// The limit of pending writes per account (P7). Further messages are refused with `resource-constraint`, and stanzas
-/// that only queue behind them at four times as many.
+/// The limit of one sender's pending writes to an account (P7). All senders have twice as many. Further messages are refused with
+/// `resource-constraint`, and stanzas that only queue behind them at four times as many.
 pub const WRITES_MAX: usize = 1_024;
 
 /// How many offline messages are sent before they are settled in the store. A leader change may repeat this many, so
@@ -203,13 +204,30 @@ impl AccountLog {
         !self.under_way.is_empty()
     }
 
-    pub(crate) fn has_capacity(&self) -> bool {
-        self.under_way.len() < WRITES_MAX
+    /// Whether a [party](crate::RouteTable::party) may add a write.
+    pub(crate) fn has_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
+        self.is_within_share(WRITES_MAX, party)
     }
 
-    /// Whether another stanza may queue behind the writes.
-    pub(crate) fn has_capacity_behind(&self) -> bool {
-        self.under_way.len() < 4 * WRITES_MAX
+    /// Whether it may queue another stanza behind the writes.
+    pub(crate) fn has_capacity_behind(&self, party: impl FnOnce() -> Option<String>) -> bool {
+        self.is_within_share(4 * WRITES_MAX, party)
+    }
+
+    /// Of twice `share`, a party gets half of what the others leave.
+    fn is_within_share(&self, share: usize, party: impl FnOnce() -> Option<String>) -> bool {
+        let all = self.under_way.len();
+        all < share
+            || party().is_some_and(|party| {
+                let senders = self.under_way.iter().filter_map(|it| it.from.as_ref());
+                senders.filter(|(from, _)| is_of_party(from, &party)).count() + all < 2 * share
+            })
+    }
+
+    /// How many of the pending writes store an offline message from this account.
+    pub(crate) fn offline_writes_from(&self, sender: &BareJid) -> usize {
+        let senders = self.under_way.iter().filter(|it| it.wait == Wait::Yes).filter_map(|it| it.from.as_ref());
+        senders.filter(|(from, _)| from.bare_str() == sender.as_str()).count()
     }
 
     /// Whether this sender has a pending write that must not be overtaken.

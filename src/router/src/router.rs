@@ -11,6 +11,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use vesta_common::pool::{Budget, Pool};
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::{Engine, Store};
 use vesta_telemetry::{Level, Span, Trace, Value};
@@ -40,6 +41,8 @@ pub const SHARDS_MAX: u32 = 4096;
 const ASKED_AT_ONCE: usize = 256;
 /// How many SASL questions may wait. More are answered `temporary-auth-failure`.
 const ASKED_MAX: usize = 8_192;
+/// A connection manager sets up 512 connections at a time, and unreachable servers take long.
+const DIALS: Budget = Budget { capacity: 512, share: 64 };
 /// How long a router that stops waits for the others to take what is on its way to them.
 const STOP_PATIENCE: Duration = Duration::from_secs(2);
 
@@ -98,6 +101,8 @@ pub struct Router {
     pub lanes: Arc<Lanes>,
     pub(crate) asked: Arc<Semaphore>,
     asking: Arc<Semaphore>,
+    /// Attempts to connect to other servers, by sender.
+    pub(crate) dials: Pool<String>,
 }
 
 /// Where a node belongs: the cluster and its Raft id there; `None` while its disk is empty.
@@ -155,6 +160,7 @@ impl Router {
             lanes: Arc::default(),
             asked: Arc::new(Semaphore::new(ASKED_MAX)),
             asking: Arc::new(Semaphore::new(ASKED_AT_ONCE)),
+            dials: Pool::new(DIALS),
         });
         router.spawn(forward::run(router.clone(), router.lanes.clone()));
         router.spawn(crate::sweep::run(router.clone()));

@@ -26,7 +26,7 @@ const EDGES: &[(&str, &str)] = &[
     ("vesta-plugins", "vesta-common vesta-engine vesta-xmpp"),
     (
         "vesta-router",
-        "vesta-engine vesta-telemetry vesta-wire vesta-xmpp [vesta-connection-manager vesta-modules vesta-storage vesta-tests]",
+        "vesta-common vesta-engine vesta-telemetry vesta-wire vesta-xmpp [vesta-connection-manager vesta-modules vesta-storage vesta-tests]",
     ),
     (
         "vesta-server",

@@ -100,7 +100,7 @@ pub(super) fn queue_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     if is_duplicate(context, &stanza, marks, false) {
         return;
     }
-    if stanza.kind.may_be_answered() && !context.account.log.has_capacity_behind() {
+    if stanza.kind.may_be_answered() && !context.account.log.has_capacity_behind(|| party(context, &stanza)) {
         tracing::debug!(account = %context.account.jid, "refused a stanza: too many are waiting for the account's message store");
         return bounce(context, &stanza, &overloaded());
     }
@@ -186,7 +186,7 @@ pub(super) fn append(
         Way::Out => &stanza.to,
     };
     let Some(peer) = peer.clone() else { return Err(Condition::BadRequest.into()) };
-    if !context.account.log.has_capacity() {
+    if !context.account.log.has_capacity(|| party(context, stanza)) {
         return Err(overloaded());
     }
     let id = context.account.log.next_id(context.ports.now(), context.ports.issues_opaque_ids());
@@ -222,6 +222,10 @@ pub(super) fn serialize(stanza: &Envelope) -> Bytes {
 /// The deduplication keys of the account's recent messages.
 pub(super) fn messages<'a>(context: &'a Context<'_>) -> Messages<'a> {
     context.ports.recent().messages(&context.account.jid)
+}
+
+fn party(context: &Context<'_>, stanza: &Envelope) -> Option<String> {
+    stanza.from.as_ref().map(|from| context.routes.party(from).to_owned())
 }
 
 pub(super) fn overloaded() -> StanzaError {

@@ -395,19 +395,21 @@ fn only_so_many_entries_are_under_way() {
     let world = world();
     let juliet = world.online(BALCONY);
     world.hold_store();
-    let senders: Vec<_> = (0..4).map(|number| world.online(&format!("sender{number}@example.net/x"))).collect();
+    let senders: Vec<_> = (0..4).map(|number| world.online(&format!("sender@example.net/{number}"))).collect();
     for number in 0..WRITES_MAX {
         says(&senders[number % senders.len()], JULIET, "<body>Hi</body>");
     }
+    says(&world.online(ORCHARD), JULIET, "<body>Another account has its own share</body>");
     world.nobody_receives_anything();
     says(&senders[0], JULIET, "<body>one too many</body>");
     is_told(&senders[0], JULIET, "<body>one too many</body>", "resource-constraint");
     says(&senders[0], JULIET, COMPOSING);
     world.release_store();
     for number in 0..WRITES_MAX {
-        hears_logged(&juliet, &format!("sender{}@example.net/x", number % senders.len()), "<body>Hi</body>");
+        hears_logged(&juliet, &format!("sender@example.net/{}", number % senders.len()), "<body>Hi</body>");
     }
-    hears(&juliet, "sender0@example.net/x", COMPOSING);
+    hears_logged(&juliet, ORCHARD, "<body>Another account has its own share</body>");
+    hears(&juliet, "sender@example.net/0", COMPOSING);
     world.nobody_receives_anything();
 }
 

@@ -33,7 +33,7 @@ pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
 impl ShardLeader {
     /// Adds an event to an account's queue, and runs it inline if the account is idle. `account` may be a full JID.
     pub fn submit(self: &Arc<Self>, account: &Jid, work: Work) -> Result<(), Refused> {
-        match self.queues.push(account, work) {
+        match self.queues.push_from(account, work, |sender| self.router.engine().routes().party(sender).to_owned()) {
             Pushed::Waits => {}
             Pushed::Full(work) => return Err(Refused::Full(work)),
             Pushed::Over(work) => return Err(Refused::Over(work)),

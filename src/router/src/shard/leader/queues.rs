@@ -16,13 +16,14 @@ use std::task::{Context, Poll, Waker};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use vesta_engine::Account;
+use vesta_engine::host::is_of_party;
 use vesta_telemetry::Level;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Jid};
 
 use super::Work;
 
-/// The limit per account (P7), for events that [may be refused](Work::may_be_refused).
+/// One sender's share of an account's queue (P7), for events that [may be refused](Work::may_be_refused). The queue takes twice as many.
 pub const WAITING_MAX: usize = 4_096;
 
 /// How many accounts without sessions keep their caches, so that not every offline message needs a query.
@@ -93,8 +94,14 @@ pub enum Turn {
 }
 
 impl Queues {
-    /// Adds an event to an account's queue. `jid` may be a full JID.
+    /// [`Queues::push_from`], with each account as a party.
+    #[cfg(test)]
     pub fn push(&self, jid: &Jid, work: Work) -> Pushed {
+        self.push_from(jid, work, |sender| sender.bare_str().to_owned())
+    }
+
+    /// Adds an event to an account's queue. `jid` may be a full JID. `party` says who a stanza's sender counts as.
+    pub fn push_from(&self, jid: &Jid, work: Work, party: impl FnOnce(&Jid) -> String) -> Pushed {
         let mut inner = self.inner.lock();
         let Inner { phase, slots, .. } = &mut *inner;
         if phase.forwards(&work) && slots.get(jid.bare_str()).is_none_or(|slot| !slot.running) {
@@ -108,7 +115,7 @@ impl Queues {
             // The queue is empty: a runner drains it, and `enter` restarts suspended ones.
             return Pushed::Run(slot.start(jid), work);
         }
-        if slot.waiting.len() >= WAITING_MAX && work.may_be_refused() {
+        if slot.waiting.len() >= WAITING_MAX && work.may_be_refused() && !slot.has_room_for(work.sender().map(party)) {
             return Pushed::Full(Box::new(work));
         }
         if work.goes_first() {
@@ -230,6 +237,15 @@ impl Phase {
 impl Slot {
     fn is_idle(&self) -> bool {
         !self.running && self.waiting.is_empty() && !self.account.as_ref().is_some_and(|it| it.has_pending_writes())
+    }
+
+    /// A party gets half of what the others leave. The account's own events count as one party.
+    fn has_room_for(&self, party: Option<String>) -> bool {
+        let is_own = |work: &&Work| match (work.sender(), &party) {
+            (Some(sender), Some(party)) => is_of_party(sender, party),
+            (sender, party) => sender.is_none() && party.is_none(),
+        };
+        self.waiting.iter().filter(is_own).count() + self.waiting.len() < 2 * WAITING_MAX
     }
 
     fn is_in_use(&self) -> bool {
@@ -452,6 +468,9 @@ mod tests {
             assert!(matches!(queues.push(&juliet(), message()), Pushed::Waits));
         }
         assert!(matches!(queues.push(&juliet(), message()), Pushed::Full(_)));
+        let Work::Inbound(mut other) = message() else { panic!("a message is inbound") };
+        std::sync::Arc::make_mut(&mut other.stanza).from = Jid::parse("nurse@example.org/hall").ok();
+        assert!(matches!(queues.push(&juliet(), Work::Inbound(other)), Pushed::Waits), "another sender has a share");
         assert!(matches!(queues.push(&juliet(), close(1)), Pushed::Waits));
     }
 

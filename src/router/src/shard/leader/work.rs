@@ -138,6 +138,11 @@ impl Work {
         matches!(self, Work::Close { .. } | Work::Ended { .. })
     }
 
+    /// The sender of an inbound stanza.
+    pub fn sender(&self) -> Option<&vesta_xmpp::Jid> {
+        if let Work::Inbound(arrived) = self { arrived.stanza.from.as_ref() } else { None }
+    }
+
     pub fn stanza(&self) -> Option<(Arc<Envelope>, AckGuard)> {
         match self {
             Work::Outbound { stanza, guard, .. } | Work::Inbound(Arrived { stanza, guard, .. }) => {

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use vesta_engine::StoreError;
-use vesta_engine::log::{LogEntry, LogId, LogQuery, Mark, View};
+use vesta_engine::log::{LogEntry, LogId, LogQuery, LoggedMessage, Mark, View};
 use vesta_engine::store::{Change, Credentials};
 use vesta_wire::peers::Queued;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{BareJid, Envelope};
 
+use super::usage::Usage;
 use super::window::{Item, State, Window};
 use crate::clock;
 use crate::shard::delivery::Arrived;
@@ -45,6 +46,7 @@ pub(super) struct Journal {
     completions: mpsc::UnboundedSender<Box<Written>>,
     pub(super) writing: usize,
     pub(super) messages: u64,
+    pub(super) usage: Usage,
 }
 
 /// The addresses of all stored queues.
@@ -59,6 +61,11 @@ pub(super) async fn queues(leader: &ShardLeader) -> Result<Vec<BareJid>, StoreEr
     }
 }
 
+fn parse(entry: &LoggedMessage) -> Option<(u128, Envelope)> {
+    let (id, stanza) = entry.stanza.split_at_checked(32)?;
+    Some((u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?, Envelope::read_alone(stanza).ok()?))
+}
+
 fn owner_of(queue: &str) -> BareJid {
     BareJid::parse(&format!("{:032x}@{DOMAIN}", digest128(&[queue.as_bytes()]))).expect("digits are a valid localpart")
 }
@@ -71,7 +78,19 @@ impl Journal {
     ) -> Self {
         let (owner, (is_loaded, is_created, last, unread_after, writing, messages)) =
             (owner_of(queue.as_str()), Default::default());
-        Self { leader, queue, owner, is_loaded, is_created, last, unread_after, completions, writing, messages }
+        Self {
+            leader,
+            queue,
+            owner,
+            is_loaded,
+            is_created,
+            last,
+            unread_after,
+            completions,
+            writing,
+            messages,
+            usage: Usage::default(),
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -93,10 +112,32 @@ impl Journal {
         if !self.is_loaded {
             let state = self.leader.router.store.log_state(self.leader.state.fence, &self.owner, RECENT_IDS).await?;
             state.recent.iter().filter_map(|(_, id, _)| *id).for_each(|id| self.remember(id.0, true));
+            if state.waiting > 0 {
+                self.usage = self.read_usage().await?;
+            }
             (self.is_loaded, self.last, self.messages) = (true, state.last, state.waiting);
             self.unread_after = (state.waiting > 0).then_some(LogId(0));
         }
         Ok(())
+    }
+
+    /// Reads what an earlier leader has left, up to the queue's limit.
+    async fn read_usage(&self) -> Result<Usage, StoreError> {
+        let (limit, mut usage, mut after) =
+            (self.leader.router.engine().limits().queue_bytes, Usage::default(), LogId(0));
+        while usage.total.bytes < limit {
+            let page = self.page(after).await?;
+            let Some(last) = page.last() else { break };
+            after = last.id;
+            page.iter().filter_map(parse).for_each(|(_, stanza)| usage.add(&stanza));
+        }
+        Ok(usage)
+    }
+
+    async fn page(&self, after: LogId) -> Result<Vec<LoggedMessage>, StoreError> {
+        let (view, after) = (View::Waiting, Some(after));
+        let query = LogQuery { view, peer: None, after, before: None, ids: None, limit: PAGE, backwards: false };
+        self.leader.router.store.log_page(&self.owner, &query).await
     }
 
     /// Must have succeeded before [`Journal::append`].
@@ -124,6 +165,7 @@ impl Journal {
             let (before, now) = (self.last, clock::now());
             (self.last, self.messages) = (LogId::next(before, now), self.messages + 1);
             self.remember(id, true);
+            self.usage.add(&arrived.stanza);
             let mut content = format!("{id:032x}").into_bytes();
             arrived.stanza.write_alone(&mut content);
             let (peer, ingress, stanza) = (self.queue.clone().into(), Some(Mark(id)), content.into());
@@ -137,7 +179,7 @@ impl Journal {
                 stanza,
             }));
             position = Some(self.last.0);
-            if self.unread_after.is_none() && window.has_room(true) {
+            if self.unread_after.is_none() && window.has_room() {
                 let queued = Queued { id: Some(id), position: self.last.0, stanza: arrived.stanza.clone() };
                 window.push(Item { queued, since: now, state: State::Writing });
             } else {
@@ -154,26 +196,14 @@ impl Journal {
     /// Reads the next messages into the window, as far as they fit. Returns whether there were any.
     pub(super) async fn fill(&mut self, window: &mut Window) -> Result<bool, StoreError> {
         self.load().await?;
-        let Some(after) = self.unread_after.filter(|_| window.has_room(true)) else { return Ok(false) };
-        let query = LogQuery {
-            view: View::Waiting,
-            peer: None,
-            after: Some(after),
-            before: None,
-            ids: None,
-            limit: PAGE,
-            backwards: false,
-        };
-        let page = self.leader.router.store.log_page(&self.owner, &query).await?;
+        let Some(after) = self.unread_after.filter(|_| window.has_room()) else { return Ok(false) };
+        let page = self.page(after).await?;
         for entry in &page {
-            if !window.has_room(true) {
+            if !window.has_room() {
                 return Ok(true);
             }
             self.unread_after = Some(entry.id);
-            let parsed = entry.stanza.split_at_checked(32).and_then(|(id, stanza)| {
-                Some((u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?, Envelope::read_alone(stanza).ok()?))
-            });
-            let Some((id, stanza)) = parsed else {
+            let Some((id, stanza)) = parse(entry) else {
                 tracing::error!(queue = %self.queue, "deleted an unreadable message from a peer's queue; check the database");
                 self.settle(vec![(entry.id, entry.id)], 1);
                 continue;
@@ -193,6 +223,9 @@ impl Journal {
             return;
         }
         self.messages = self.messages.saturating_sub(count as u64);
+        if self.messages == 0 {
+            self.usage = Usage::default();
+        }
         let (changes, queue) =
             (ranges.into_iter().map(|(from, up_to)| Change::LogSettle { from, up_to }).collect(), self.queue.clone());
         let done = move |outcome| match outcome {

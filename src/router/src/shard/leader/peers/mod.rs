@@ -5,12 +5,14 @@
 //! |---|---|
 //! | `window` | the stanzas in memory, and which stream has which |
 //! | `journal` | the messages in the database (P1) |
+//! | `usage` | each sender's share of a queue |
 //! | `task` | a queue's task: connecting, batches, timeouts and bounces |
 //! | `keys` | dialback keys and component handshakes |
 
 mod journal;
 mod keys;
 mod task;
+mod usage;
 mod window;
 
 use std::collections::BTreeMap;
@@ -20,6 +22,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
+use vesta_common::pool::{Budget, Permit, Pool};
 use vesta_engine::extension::Decision;
 use vesta_engine::{DomainKind, Timestamp};
 use vesta_wire::attach::{RequestId, ToManager};
@@ -35,8 +38,9 @@ use crate::links::attach::postmarked;
 use crate::links::managers::ManagerHandle;
 use crate::shard::delivery::{AckGuard, Arrived};
 
-/// Queues per shard, and events that wait for one queue's task (P7).
-const QUEUES_MAX: usize = 4_096;
+/// Queues per shard (P7). One sender can open this share of them, and so can the subdomains of one domain.
+const QUEUES: Budget = Budget { capacity: 4_096, share: 512 };
+/// Events that wait for one queue's task.
 const EVENTS_MAX: usize = 16_384;
 
 /// A queue, as administrators see it.
@@ -78,19 +82,44 @@ impl Caller {
 struct Handle {
     events: mpsc::Sender<Box<Event>>,
     status: Arc<Mutex<PeerStatus>>,
+    _permits: [Permit<String>; 2],
 }
 
-#[derive(Default)]
-pub(super) struct Peers(Mutex<BTreeMap<BareJid, Handle>>);
+pub(super) struct Peers {
+    queues: Mutex<BTreeMap<BareJid, Handle>>,
+    by_sender: Pool<String>,
+    by_domain: Pool<String>,
+}
+
+impl Default for Peers {
+    fn default() -> Self {
+        Self { queues: Mutex::default(), by_sender: Pool::new(QUEUES), by_domain: Pool::new(QUEUES) }
+    }
+}
+
+impl Peers {
+    /// The places of a new queue. Those of components, of administrators and of earlier leaders count against no party.
+    fn permits(&self, queue: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
+        let is_shared = queue.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
+        let sender = if let Event::Stanza(arrived) = event { arrived.stanza.from.as_ref() } else { None };
+        let sender = sender.filter(|_| is_shared).map(|sender| sender.bare_str().to_owned());
+        let last_labels = queue.domain().rmatch_indices('.').nth(1).map_or(0, |(dot, _)| dot + 1);
+        let parent = is_shared.then(|| queue.domain()[last_labels..].to_owned());
+        Some([self.by_sender.try_take(sender, 1)?, self.by_domain.try_take(parent, 1)?])
+    }
+}
 
 impl ShardLeader {
     /// Passes an event to a queue's task, which it starts if necessary. The event is returned if there is no capacity.
     fn notify(self: &Arc<Self>, queue: &BareJid, event: Event) -> Result<(), Box<Event>> {
-        let (mut queues, event) = (self.peers.0.lock(), Box::new(event));
-        if !queues.contains_key(queue) && queues.len() < QUEUES_MAX && !self.state.over.is_cancelled() {
+        let (mut queues, event) = (self.peers.queues.lock(), Box::new(event));
+        if !queues.contains_key(queue)
+            && !self.state.over.is_cancelled()
+            && let Some(_permits) = self.peers.permits(queue, &event)
+        {
             let ((events, receiver), status) = (mpsc::channel(EVENTS_MAX), Arc::<Mutex<PeerStatus>>::default());
             self.spawn(task::run(self.clone(), queue.clone(), receiver, status.clone()));
-            queues.insert(queue.clone(), Handle { events, status });
+            queues.insert(queue.clone(), Handle { events, status, _permits });
         }
         match queues.get(queue) {
             Some(handle) => handle.events.try_send(event).map_err(mpsc::error::TrySendError::into_inner),
@@ -213,7 +242,7 @@ impl ShardLeader {
     pub fn dial_peer(self: &Arc<Self>, queue: &BareJid) {
         // At once, so that the outcome of an earlier attempt is not taken for that of this one.
         if let Some(mut status) =
-            self.peers.0.lock().get(queue).map(|it| it.status.lock()).filter(|it| it.state != "connected")
+            self.peers.queues.lock().get(queue).map(|it| it.status.lock()).filter(|it| it.state != "connected")
         {
             status.state = "connecting";
         }
@@ -221,8 +250,13 @@ impl ShardLeader {
     }
 
     pub fn peer_statuses(&self) -> Vec<(BareJid, PeerStatus)> {
-        let statuses =
-            self.peers.0.lock().iter().map(|(queue, it)| (queue.clone(), it.status.lock().clone())).collect::<Vec<_>>();
+        let statuses = self
+            .peers
+            .queues
+            .lock()
+            .iter()
+            .map(|(queue, it)| (queue.clone(), it.status.lock().clone()))
+            .collect::<Vec<_>>();
         statuses.into_iter().filter(|(_, status)| !status.state.is_empty()).collect()
     }
 }

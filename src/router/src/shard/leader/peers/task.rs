@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
+use vesta_common::pool::Permit;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::attach::ToManager;
 use vesta_wire::peers::{PEERS_VERSION, PeerReply, Poll, Queued};
@@ -14,6 +15,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
 
 use super::journal::{Journal, Written};
+use super::usage::Amount;
 use super::window::{Item, State, Window};
 use super::{Caller, PeerStatus};
 use crate::clock;
@@ -72,7 +74,7 @@ struct Task {
     window: Window,
     journal: Journal,
     streams: Vec<Stream>,
-    dialing: Option<(Arc<ManagerHandle>, Instant)>,
+    dialing: Option<(Arc<ManagerHandle>, Instant, Permit<String>)>,
     wants_dial: bool,
     /// Attempts in a row after which nothing was acknowledged.
     failures: u32,
@@ -129,7 +131,7 @@ pub(super) async fn run(
         *status.lock() = task.status();
         let is_idle = task.streams.is_empty() && task.journal.is_empty() && task.window.oldest().is_none();
         if is_idle && clock::instant() > task.active_at + IDLE_TIMEOUT && task.journal.remove().await.is_ok() {
-            let mut queues = leader.peers.0.lock();
+            let mut queues = leader.peers.queues.lock();
             if events.is_empty() {
                 queues.remove(&task.queue);
                 return;
@@ -194,11 +196,17 @@ impl Task {
 
     async fn enqueue(&mut self, arrived: Arrived) {
         let (is_stored, mark) = (self.is_stored(&arrived.stanza), arrived.ingress.map(|it| self.leader.mark(it).0));
-        let limit = self.leader.router.engine().settings().peers.queue_messages;
         if self.is_absent_component() {
             return self.refuse(arrived, &absent());
         }
-        if if is_stored { self.journal.messages >= limit } else { !self.window.has_room(false) } {
+        if is_stored && let Err(error) = Box::pin(self.journal.prepare()).await {
+            return self.not_stored(arrived, error);
+        }
+        if !if is_stored {
+            self.has_room_to_store(&arrived.stanza)
+        } else {
+            self.window.admits_unstored(&arrived.stanza)
+        } {
             crate::metrics::queues::PEER.overflowed();
             return self.refuse(
                 arrived,
@@ -219,10 +227,13 @@ impl Task {
             return arrived.guard.done();
         }
         let id = mark.map_or_else(random, id);
-        match Box::pin(self.journal.prepare()).await {
-            Ok(()) => self.journal.append(arrived, id, &mut self.window),
-            Err(error) => self.not_stored(arrived, error),
-        }
+        self.journal.append(arrived, id, &mut self.window);
+    }
+
+    fn has_room_to_store(&self, stanza: &Envelope) -> bool {
+        let engine = self.leader.router.engine();
+        let limit = Amount { stanzas: engine.settings().peers.queue_messages, bytes: engine.limits().queue_bytes };
+        self.journal.messages < limit.stanzas && self.journal.usage.admits(stanza, limit)
     }
 
     fn refuse(&self, arrived: Arrived, error: &StanzaError) {
@@ -255,6 +266,7 @@ impl Task {
                     if let Some(position) = position {
                         self.journal.remember(id, false);
                         self.journal.messages = self.journal.messages.saturating_sub(1);
+                        self.journal.usage.remove(&arrived.stanza);
                         self.window.remove(|item| item.queued.position == position);
                     }
                     self.not_stored(arrived, error);
@@ -347,7 +359,9 @@ impl Task {
 
     fn remove(&mut self, is_removed: impl FnMut(&Item) -> bool) -> Vec<Queued> {
         let removed = self.window.remove(is_removed);
-        self.journal.settle(removed.ranges, removed.stanzas.iter().filter(|it| it.position > 0).count());
+        let stored = || removed.stanzas.iter().filter(|it| it.position > 0);
+        stored().for_each(|it| self.journal.usage.remove(&it.stanza));
+        self.journal.settle(removed.ranges, stored().count());
         removed.stanzas
     }
 
@@ -408,7 +422,7 @@ impl Task {
     }
 
     fn dial(&mut self, now: Instant) {
-        if self.dialing.take_if(|(manager, since)| manager.is_gone() || now > *since + STREAM_TIMEOUT).is_some() {
+        if self.dialing.take_if(|(manager, since, _)| manager.is_gone() || now > *since + STREAM_TIMEOUT).is_some() {
             self.back_off();
         }
         let is_needed = self.wants_dial || self.window.oldest().is_some_and(|oldest| oldest.0 >= self.refused_until);
@@ -422,9 +436,16 @@ impl Task {
         }
         let mut managers = self.leader.router.managers.links();
         managers.retain(|manager| manager.version >= PEERS_VERSION && !manager.is_gone());
-        if let Some(manager) = managers.get((random() % managers.len().max(1) as u128) as usize) {
+        // Any waiting sender's share will do. Otherwise the next tick tries again.
+        let senders = self.journal.usage.senders().chain(self.window.unstored.senders()).cloned().map(Some);
+        let mut parties = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
+        let permit = match parties.peek() {
+            Some(_) => parties.find_map(|party| self.leader.router.dials.try_take(party, 1)),
+            None => self.leader.router.dials.try_take(None, 1),
+        };
+        if let Some((manager, permit)) = managers.get((random() % managers.len().max(1) as u128) as usize).zip(permit) {
             manager.send(ToManager::Dial(self.queue.clone()));
-            self.dialing = Some((manager.clone(), now));
+            self.dialing = Some((manager.clone(), now, permit));
         }
     }
 

@@ -5,11 +5,14 @@ use std::collections::VecDeque;
 use vesta_engine::Timestamp;
 use vesta_engine::log::LogId;
 use vesta_wire::peers::Queued;
+use vesta_xmpp::Envelope;
+
+use super::usage::{Amount, Usage};
 
 /// Stored messages beyond these limits stay in the database until there is room.
 const STORED_MAX: (usize, usize) = (4_096, 2 << 20);
 /// Other stanzas beyond these limits are refused (P7).
-const ALL_MAX: (usize, usize) = (16_384, 8 << 20);
+const UNSTORED_MAX: Amount = Amount { stanzas: 32_768, bytes: 16 << 20 };
 const BATCH_MAX: (usize, usize) = (512, 512 << 10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +43,7 @@ pub(super) struct Removed {
 pub(super) struct Window {
     items: VecDeque<Item>,
     bytes: usize,
+    pub(super) unstored: Usage,
 }
 
 impl Window {
@@ -47,13 +51,21 @@ impl Window {
         self.items.front().map(|item| item.since)
     }
 
-    pub(super) fn has_room(&self, is_stored: bool) -> bool {
-        let (items, bytes) = if is_stored { STORED_MAX } else { ALL_MAX };
-        self.items.len() < items && self.bytes < bytes
+    /// Whether another stored message may be in memory. Other stanzas take none of their room.
+    pub(super) fn has_room(&self) -> bool {
+        let Amount { stanzas, bytes } = self.unstored.total;
+        self.items.len() - (stanzas as usize) < STORED_MAX.0 && self.bytes - (bytes as usize) < STORED_MAX.1
+    }
+
+    pub(super) fn admits_unstored(&self, stanza: &Envelope) -> bool {
+        self.unstored.admits(stanza, UNSTORED_MAX)
     }
 
     pub(super) fn push(&mut self, item: Item) {
         self.bytes += item.queued.stanza.weight();
+        if item.queued.position == 0 {
+            self.unstored.add(&item.queued.stanza);
+        }
         self.items.push_back(item);
     }
 
@@ -106,6 +118,9 @@ impl Window {
             }
             if goes {
                 self.bytes -= item.queued.stanza.weight();
+                if position.0 == 0 {
+                    self.unstored.remove(&item.queued.stanza);
+                }
                 removed.stanzas.push(item.queued.clone());
             }
             !goes

@@ -1,0 +1,89 @@
+//! How much of a peer's queue each sender holds, so that one cannot fill it for the others (P7).
+
+use std::collections::BTreeMap;
+
+use vesta_common::pool::Budget;
+use vesta_xmpp::{Envelope, Jid};
+
+/// A number of stanzas, and their [weight](Envelope::weight).
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Amount {
+    pub(super) stanzas: u64,
+    pub(super) bytes: u64,
+}
+
+impl Amount {
+    fn add(&mut self, stanza: &Envelope) {
+        (self.stanzas, self.bytes) = (self.stanzas + 1, self.bytes + stanza.weight() as u64);
+    }
+
+    fn remove(&mut self, stanza: &Envelope) {
+        (self.stanzas, self.bytes) =
+            (self.stanzas.saturating_sub(1), self.bytes.saturating_sub(stanza.weight() as u64));
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Usage {
+    pub(super) total: Amount,
+    /// By bare JID.
+    senders: BTreeMap<String, Amount>,
+}
+
+fn sender(stanza: &Envelope) -> &str {
+    stanza.from.as_ref().map_or("", Jid::bare_str)
+}
+
+impl Usage {
+    /// Whether a stanza fits into `limit`, of which one sender gets half.
+    pub(super) fn admits(&self, stanza: &Envelope, limit: Amount) -> bool {
+        let (own, half) = (self.senders.get(sender(stanza)).copied().unwrap_or_default(), |capacity: u64| Budget {
+            capacity,
+            share: capacity.div_ceil(2),
+        });
+        half(limit.stanzas).admits(self.total.stanzas, own.stanzas, 1)
+            && half(limit.bytes).admits(self.total.bytes, own.bytes, stanza.weight() as u64)
+    }
+
+    pub(super) fn add(&mut self, stanza: &Envelope) {
+        self.total.add(stanza);
+        match self.senders.get_mut(sender(stanza)) {
+            Some(own) => own.add(stanza),
+            None => self.senders.entry(sender(stanza).into()).or_default().add(stanza),
+        }
+    }
+
+    pub(super) fn remove(&mut self, stanza: &Envelope) {
+        let Some(own) = self.senders.get_mut(sender(stanza)) else { return };
+        own.remove(stanza);
+        self.total.remove(stanza);
+        if own.stanzas == 0 {
+            self.senders.remove(sender(stanza));
+        }
+    }
+
+    pub(super) fn senders(&self) -> impl Iterator<Item = &String> {
+        self.senders.keys()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_xmpp::{MessageType, StanzaType};
+
+    use super::*;
+
+    #[test]
+    fn a_sender_gets_half_of_the_stanzas_and_of_the_bytes_that_others_leave() {
+        let message = |from| Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(Jid::parse(from).unwrap());
+        let (messages, weight) = (["a@x/1", "b@x/1", "a@x/2"].map(message), message("a@x/1").weight() as u64);
+        for limit in [Amount { stanzas: 16, bytes: u64::MAX }, Amount { stanzas: u64::MAX, bytes: 16 * weight }] {
+            let mut usage = Usage::default();
+            let mut fill =
+                |message| std::iter::from_fn(|| usage.admits(message, limit).then(|| usage.add(message))).count();
+            assert_eq!(messages.each_ref().map(&mut fill), [8, 4, 0]);
+            (0..8).for_each(|_| usage.remove(&messages[0]));
+            assert!(usage.admits(&messages[2], limit) && usage.senders().eq(["b@x"].iter()));
+        }
+    }
+}
