@@ -1,50 +1,38 @@
-//! RFC 7395: presents a WebSocket as the byte stream that a TCP client would send and receive.
+//! WebSocket frames (RFC 6455 §5) to and from the bytes of an XML stream.
 //!
 //! tungstenite encodes and decodes the frame headers. Its connection type is not used, because it keeps its buffers, and an idle
 //! session must own none.
 
-use std::io::{self, Cursor};
-use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::io::Cursor;
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tungstenite::protocol::frame::FrameHeader;
 use tungstenite::protocol::frame::coding::{CloseCode, Control, Data, OpCode};
 use vesta_xmpp::StreamError;
 use vesta_xmpp::framing::{self, Part};
 use vesta_xmpp::stream_error::StreamCondition;
 
-use super::transport::Transport;
-
 /// RFC 6455 §5.5.
 const CONTROL_BYTES_MAX: u64 = 125;
 /// A ping gets no pong while this much waits for a client that does not read.
 const PONG_BACKLOG_MAX: usize = 64 * 1024;
 
-/// A WebSocket after its HTTP handshake.
-#[derive(Debug)]
-pub(crate) struct WebSocket {
-    inner: Transport,
-    codec: Codec,
-}
-
 /// The frames of one connection, without I/O.
 #[derive(Debug, Default)]
-struct Codec {
-    message_limit: usize,
+pub(super) struct Codec {
+    pub(super) message_limit: usize,
     /// The beginning of a frame.
     partial: Vec<u8>,
     /// The fragments of a message, while one is incomplete.
     fragments: Option<Vec<u8>>,
     /// Stream bytes that the reader has not taken.
-    decoded: Vec<u8>,
+    pub(super) decoded: Vec<u8>,
     /// Frames to send, of which `sent` bytes are written.
-    encoded: Vec<u8>,
-    sent: usize,
+    pub(super) encoded: Vec<u8>,
+    pub(super) sent: usize,
     /// Set when the input has ended, to the code of our close frame. Further input is discarded.
-    ended: Option<CloseCode>,
+    pub(super) ended: Option<CloseCode>,
     /// Reported to the reader after the bytes that came before it.
-    error: Option<StreamError>,
+    pub(super) error: Option<StreamError>,
     has_sent_close: bool,
 }
 
@@ -59,7 +47,11 @@ fn protocol_error() -> Violation {
 }
 
 impl Codec {
-    fn receive(&mut self, bytes: &mut [u8]) {
+    pub(super) fn new(message_limit: usize) -> Self {
+        Self { message_limit, ..Self::default() }
+    }
+
+    pub(super) fn receive(&mut self, bytes: &mut [u8]) {
         let mut partial = std::mem::take(&mut self.partial);
         let is_continued = !partial.is_empty();
         let input = if is_continued {
@@ -141,7 +133,7 @@ impl Codec {
     }
 
     /// Frames the complete parts at the start of `bytes`, and returns their length.
-    fn encode(&mut self, bytes: &[u8]) -> usize {
+    pub(super) fn encode(&mut self, bytes: &[u8]) -> usize {
         let (mut rest, mut document) = (bytes, Vec::new());
         self.encoded.reserve(bytes.len() + bytes.len() / 4 + 32);
         while let Some(part) = framing::next_part(&mut rest) {
@@ -163,7 +155,7 @@ impl Codec {
         }
     }
 
-    fn close(&mut self) {
+    pub(super) fn close(&mut self) {
         let code = u16::from(self.ended.unwrap_or(CloseCode::Normal));
         self.send(OpCode::Control(Control::Close), &code.to_be_bytes());
         self.has_sent_close = true;
@@ -178,90 +170,6 @@ fn unmask(payload: &mut [u8], mask: [u8; 4]) {
     rest.iter_mut().zip(mask).for_each(|(byte, mask)| *byte ^= mask);
 }
 
-impl WebSocket {
-    /// `received` is what the HTTP server has read beyond the request.
-    pub(crate) fn new(inner: Transport, received: &[u8], message_limit: usize) -> Self {
-        let mut codec = Codec { message_limit, ..Codec::default() };
-        codec.receive(&mut received.to_vec());
-        Self { inner, codec }
-    }
-
-    pub(super) fn inner(&self) -> &Transport {
-        &self.inner
-    }
-
-    pub(super) fn set_message_limit(&mut self, bytes: usize) {
-        self.codec.message_limit = bytes;
-    }
-
-    fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Codec { encoded, sent, .. } = &mut self.codec;
-        while *sent < encoded.len() {
-            match ready!(Pin::new(&mut self.inner).poll_write(cx, &encoded[*sent..]))? {
-                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                count => *sent += count,
-            }
-        }
-        (*encoded, *sent) = (Vec::new(), 0);
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl AsyncRead for WebSocket {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let this = self.get_mut();
-        loop {
-            // Pongs and the answer to a close frame. Reading does not wait for them.
-            if !this.codec.encoded.is_empty()
-                && let Poll::Ready(Err(error)) = Pin::new(&mut *this).poll_flush(cx)
-            {
-                return Poll::Ready(Err(error));
-            }
-            let codec = &mut this.codec;
-            if !codec.decoded.is_empty() {
-                let count = codec.decoded.len().min(buffer.remaining());
-                buffer.put_slice(&codec.decoded[..count]);
-                codec.decoded = codec.decoded[count..].to_vec();
-                return Poll::Ready(Ok(()));
-            }
-            if let Some(error) = codec.error.take() {
-                return Poll::Ready(Err(io::Error::other(error)));
-            }
-            match codec.ended {
-                // Unread input would make the kernel reset the connection before the client has our error.
-                Some(code) if code != CloseCode::Normal => return Pin::new(&mut this.inner).poll_read(cx, buffer),
-                Some(_) => return Poll::Ready(Ok(())),
-                None => {}
-            }
-            let mut raw = ReadBuf::new(buffer.initialize_unfilled());
-            ready!(Pin::new(&mut this.inner).poll_read(cx, &mut raw))?;
-            if raw.filled().is_empty() {
-                return Poll::Ready(Ok(()));
-            }
-            codec.receive(raw.filled_mut());
-        }
-    }
-}
-
-impl AsyncWrite for WebSocket {
-    /// `bytes` must begin with a complete part of the stream.
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        ready!(self.poll_send(cx))?;
-        Poll::Ready(Ok(self.codec.encode(bytes)))
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.poll_send(cx))?;
-        Pin::new(&mut self.inner).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.codec.close();
-        ready!(self.as_mut().poll_flush(cx))?;
-        Pin::new(&mut self.inner).poll_shutdown(cx)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -273,7 +181,7 @@ mod tests {
     }
 
     fn codec() -> Codec {
-        Codec { message_limit: 20, ..Codec::default() }
+        Codec::new(20)
     }
 
     #[test]

@@ -1,0 +1,104 @@
+//! RFC 7395: presents a WebSocket as the byte stream that a TCP client would send and receive.
+
+mod codec;
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tungstenite::protocol::frame::coding::CloseCode;
+
+use self::codec::Codec;
+use super::transport::Transport;
+
+/// A WebSocket after its HTTP handshake.
+#[derive(Debug)]
+pub(crate) struct WebSocket {
+    inner: Transport,
+    codec: Codec,
+}
+
+impl WebSocket {
+    /// `received` is what the HTTP server has read beyond the request.
+    pub(crate) fn new(inner: Transport, received: &[u8], message_limit: usize) -> Self {
+        let mut codec = Codec::new(message_limit);
+        codec.receive(&mut received.to_vec());
+        Self { inner, codec }
+    }
+
+    pub(super) fn inner(&self) -> &Transport {
+        &self.inner
+    }
+
+    pub(super) fn set_message_limit(&mut self, bytes: usize) {
+        self.codec.message_limit = bytes;
+    }
+
+    fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Codec { encoded, sent, .. } = &mut self.codec;
+        while *sent < encoded.len() {
+            match ready!(Pin::new(&mut self.inner).poll_write(cx, &encoded[*sent..]))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                count => *sent += count,
+            }
+        }
+        (*encoded, *sent) = (Vec::new(), 0);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncRead for WebSocket {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let this = self.get_mut();
+        loop {
+            // Pongs and the answer to a close frame. Reading does not wait for them.
+            if !this.codec.encoded.is_empty()
+                && let Poll::Ready(Err(error)) = Pin::new(&mut *this).poll_flush(cx)
+            {
+                return Poll::Ready(Err(error));
+            }
+            let codec = &mut this.codec;
+            if !codec.decoded.is_empty() {
+                let count = codec.decoded.len().min(buffer.remaining());
+                buffer.put_slice(&codec.decoded[..count]);
+                codec.decoded = codec.decoded[count..].to_vec();
+                return Poll::Ready(Ok(()));
+            }
+            if let Some(error) = codec.error.take() {
+                return Poll::Ready(Err(io::Error::other(error)));
+            }
+            match codec.ended {
+                // Unread input would make the kernel reset the connection before the client has our error.
+                Some(code) if code != CloseCode::Normal => return Pin::new(&mut this.inner).poll_read(cx, buffer),
+                Some(_) => return Poll::Ready(Ok(())),
+                None => {}
+            }
+            let mut raw = ReadBuf::new(buffer.initialize_unfilled());
+            ready!(Pin::new(&mut this.inner).poll_read(cx, &mut raw))?;
+            if raw.filled().is_empty() {
+                return Poll::Ready(Ok(()));
+            }
+            codec.receive(raw.filled_mut());
+        }
+    }
+}
+
+impl AsyncWrite for WebSocket {
+    /// `bytes` must begin with a complete part of the stream.
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        ready!(self.poll_send(cx))?;
+        Poll::Ready(Ok(self.codec.encode(bytes)))
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_send(cx))?;
+        Pin::new(&mut self.inner).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.codec.close();
+        ready!(self.as_mut().poll_flush(cx))?;
+        Pin::new(&mut self.inner).poll_shutdown(cx)
+    }
+}
