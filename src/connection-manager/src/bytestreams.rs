@@ -15,6 +15,7 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
+use vesta_common::client_address::network_of;
 use vesta_xmpp::Element;
 use vesta_xmpp::bytestreams::{METHOD_REPLY, REQUEST_BYTES, parse_request};
 
@@ -70,7 +71,8 @@ impl Bytestreams {
 
     /// Serves one connection. Whatever fails closes it, which is all that the protocol can say.
     pub(crate) async fn serve(&self, shared: &Arc<Shared>, mut stream: TcpStream, client: IpAddr) -> Option<()> {
-        let (_slot, number) = (shared.admission.reserve()?, crate::random::number());
+        shared.admission.check_request(client, true, Instant::now()).ok()?;
+        let (_slot, number, client) = (shared.admission.reserve()?, crate::random::number(), network_of(client));
         let count = *self.addresses.lock().entry(client).and_modify(|count| *count += 1).or_insert(1);
         let _entry = Some(Entry(self, client, number)).filter(|_| count <= PER_ADDRESS_MAX)?;
         let (address, reply) = timeout(shared.limits.handshake_timeout, handshake(&mut stream)).await.ok()??;

@@ -17,6 +17,7 @@
 //! | `sweeper`, `drain`, `stranded` | silent peers, how to leave, and what becomes of clients whose routers are out of reach |
 
 mod acme;
+mod budgets;
 mod bytestreams;
 mod clock;
 pub mod config;

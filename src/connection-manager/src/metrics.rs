@@ -135,6 +135,8 @@ pub enum LimitLabel {
     Registrations,
     /// HTTP requests of one address per second.
     RequestRate,
+    /// An address's or an account's share of the buffers for BOSH requests, uploads or downloads.
+    Share,
 }
 
 /// Label of limits.

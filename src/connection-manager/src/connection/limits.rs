@@ -1,7 +1,7 @@
 //! Admission: which connections are let in, and how their failed logins count (threats T10, T11).
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -9,9 +9,11 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use vesta_common::client_address::is_in;
 use vesta_common::per_address::{PerAddress, Refusal};
+use vesta_common::pool::Permit;
 use vesta_xmpp::BareJid;
 
 use super::registrations::Registrations;
+use crate::budgets::{Budgets, Stranger};
 use crate::config::LimitsConfig;
 use crate::metrics::{ByTransport, LimitLabel, Metrics, TransportLabel};
 use crate::reputation::{Failures, Watch, network_of};
@@ -24,6 +26,7 @@ pub(crate) struct Admission {
     table: Mutex<Table>,
     registrations: Mutex<Registrations>,
     pub(crate) watch: Watch,
+    pub(crate) budgets: Budgets,
 }
 
 #[derive(Debug)]
@@ -41,7 +44,13 @@ impl Admission {
     pub(crate) fn new(limits: LimitsConfig, metrics: Metrics, watch: Watch) -> Arc<Self> {
         let table = Table { connections: 0, addresses: PerAddress::new(limits.connection_rate) };
         let registrations = Mutex::new(Registrations::new(limits.registrations_per_hour));
-        Arc::new(Self { limits, metrics, table: Mutex::new(table), registrations, watch })
+        let budgets = Budgets::new(&limits);
+        Arc::new(Self { limits, metrics, table: Mutex::new(table), registrations, watch, budgets })
+    }
+
+    /// Who an address counts as in a pool. An exempt one has no share of its own.
+    pub(crate) fn party(&self, ip: IpAddr) -> Option<IpAddr> {
+        (!is_in(&self.limits.exempt, ip)).then(|| network_of(ip))
     }
 
     /// Keeps the limits that connection managers share until `stop`.
@@ -65,7 +74,12 @@ impl Admission {
     pub(crate) fn admit(self: &Arc<Self>, ip: IpAddr, transport: TransportLabel, now: Instant) -> Option<Admitted> {
         let (ip, network) = (ip.to_canonical(), network_of(ip));
         let is_exempt = is_in(&self.limits.exempt, ip);
-        let admitted = if is_exempt {
+        let stranger =
+            if transport == TransportLabel::Http { Stranger::Http(network) } else { Stranger::Stream(network) };
+        let permit = self.budgets.strangers.as_ref().map(|pool| pool.try_take((!is_exempt).then_some(stranger), 1));
+        let admitted = if matches!(permit, Some(None)) {
+            Err(LimitLabel::Memory)
+        } else if is_exempt {
             self.table.lock().take_slot(&self.limits)
         } else if self.watch.is_banned(network, now) {
             Err(LimitLabel::Banned)
@@ -79,7 +93,15 @@ impl Admission {
         let by = ByTransport { transport };
         self.metrics.accepted.get_or_create(&by).inc();
         self.metrics.connections.get_or_create(&by).inc();
-        Some(Admitted { admission: self.clone(), network, is_loopback: ip.is_loopback(), is_exempt, transport })
+        let before_login = Some(Box::new(BeforeLogin { _permit: permit.flatten(), account: Arc::default() }));
+        Some(Admitted {
+            admission: self.clone(),
+            before_login,
+            network,
+            is_loopback: ip.is_loopback(),
+            is_exempt,
+            transport,
+        })
     }
 
     /// Checks an HTTP request against the bans. One that costs a database read also counts against the address's connection rate.
@@ -148,6 +170,7 @@ impl Table {
 #[derive(Debug)]
 pub(crate) struct Admitted {
     admission: Arc<Admission>,
+    before_login: Option<Box<BeforeLogin>>,
     network: IpAddr,
     is_loopback: bool,
     /// Whether the address is in [`LimitsConfig::exempt`].
@@ -155,7 +178,30 @@ pub(crate) struct Admitted {
     transport: TransportLabel,
 }
 
+#[derive(Debug)]
+struct BeforeLogin {
+    _permit: Option<Permit<Stranger>>,
+    account: Arc<OnceLock<BareJid>>,
+}
+
 impl Admitted {
+    /// As [`Admission::party`].
+    pub(crate) fn party(&self) -> Option<IpAddr> {
+        (!self.is_exempt).then_some(self.network)
+    }
+
+    /// Where the connection's account appears when it has logged in.
+    pub(crate) fn future_account(&self) -> Arc<OnceLock<BareJid>> {
+        self.before_login.as_ref().map(|it| it.account.clone()).unwrap_or_default()
+    }
+
+    /// The connection no longer counts as a stranger's. `account` is a client's, or the address of a peer's queue.
+    pub(crate) fn logged_in(&mut self, account: &BareJid) {
+        if let Some(before) = self.before_login.take() {
+            before.account.get_or_init(|| account.clone());
+        }
+    }
+
     /// Counts the connection under another transport from now on.
     pub(crate) fn upgraded_to(mut self, transport: TransportLabel) -> Self {
         let metrics = &self.admission.metrics;

@@ -21,7 +21,7 @@ pub(super) struct Memory {
 impl Memory {
     /// `limit` in bytes; `None`: what the process's container may take.
     pub(super) fn new(limit: Option<u64>) -> Self {
-        Self { most: limit.or_else(container).map(|bytes| bytes / 10 * 9), answer: Mutex::default() }
+        Self { most: self::limit(limit).map(|bytes| bytes / 10 * 9), answer: Mutex::default() }
     }
 
     /// Whether nine tenths of the limit are taken.
@@ -37,6 +37,11 @@ impl Memory {
             }
         }
     }
+}
+
+/// The configured limit in bytes, or else the container's. Version 1 of control groups writes a huge number for none.
+pub(crate) fn limit(configured: Option<u64>) -> Option<u64> {
+    configured.or_else(container).filter(|bytes| *bytes < 1 << 60)
 }
 
 /// What the process's control group may take: version 2, then version 1. A machine's own processes have no such limit.

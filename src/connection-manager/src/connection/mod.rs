@@ -18,7 +18,7 @@ mod close;
 mod established;
 pub(crate) mod input;
 pub(crate) mod limits;
-mod memory;
+pub(crate) mod memory;
 mod negotiate;
 mod output;
 mod registrations;
@@ -47,8 +47,7 @@ use crate::uplink::session::ResumptionConfig;
 use limits::{Admission, Admitted};
 use negotiate::Negotiation;
 pub(crate) use transport::{Encryption, Transport};
-pub(crate) use turns::Step;
-use turns::Turns;
+use turns::{Step, Turns};
 pub(crate) use websocket::WebSocket;
 
 /// What all connections share.
@@ -132,6 +131,15 @@ impl Shared {
                 shared.connections.spawn(established.run());
             }
         });
+    }
+
+    /// Runs a TLS handshake in its turn.
+    pub(crate) async fn handshake<T>(
+        &self,
+        party: Option<std::net::IpAddr>,
+        work: impl Future<Output = T>,
+    ) -> Result<T, turns::Crowded> {
+        self.turns.work_if(Step::Handshake, || self.admission.budgets.handshakes.try_take(party, 1), work).await
     }
 
     pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {

@@ -24,6 +24,7 @@ use crate::metrics::{LimitLabel, Metrics};
 
 /// How long any work may keep its place.
 const HELD_MIN: Duration = Duration::from_secs(1);
+const HELD_OVER_SHARE: Duration = Duration::from_millis(50);
 /// How many times as long as usual. All work takes longer while much is done: then it has to keep its place, or everything would be under
 /// way at once again.
 const USUAL_TIMES: f64 = 4.0;
@@ -137,19 +138,33 @@ impl Turns {
 
     /// Does `work` when it is its turn.
     pub(crate) async fn work<T>(&self, step: Step, work: impl Future<Output = T>) -> Result<T, Crowded> {
+        self.work_if(step, || Some(()), work).await
+    }
+
+    /// As [`Turns::work`], for work that a client can stall. Without a `permit`, its address is over its share of the places, and it
+    /// keeps its place only for [`HELD_OVER_SHARE`].
+    pub(crate) async fn work_if<T, P>(
+        &self,
+        step: Step,
+        permit: impl FnOnce() -> Option<P>,
+        work: impl Future<Output = T>,
+    ) -> Result<T, Crowded> {
         let place = self.place(step).await?;
-        let (mut work, begun) = (pin!(work), Instant::now());
+        let (mut work, begun, permit) = (pin!(work), Instant::now(), permit());
+        let is_over_share = permit.is_none();
         let usual = self.state.lock().waiting[step as usize].usual;
         let most = Duration::from_secs_f64(usual * USUAL_TIMES).min(self.limits.login_wait).max(HELD_MIN);
-        let done = match timeout(most, &mut work).await {
+        let done = match timeout(if is_over_share { HELD_OVER_SHARE } else { most }, &mut work).await {
             Ok(done) => done,
             Err(_) => {
-                drop(place);
+                drop((place, permit));
                 work.await
             }
         };
-        let usual = &mut self.state.lock().waiting[step as usize].usual;
-        *usual += NEWEST * (begun.elapsed().as_secs_f64() - *usual);
+        if !is_over_share {
+            let usual = &mut self.state.lock().waiting[step as usize].usual;
+            *usual += NEWEST * (begun.elapsed().as_secs_f64() - *usual);
+        }
         Ok(done)
     }
 

@@ -97,8 +97,8 @@ impl Request {
         self.verified_id.is_none()
     }
 
-    /// `stream_id` is that of the stream that the request came on.
-    pub(super) async fn check(self, env: Env, stream_id: String) -> (Self, bool) {
+    /// `stream_id` is that of the stream that the request came on, and `party` its address.
+    pub(super) async fn check(self, env: Env, stream_id: String, party: Option<std::net::IpAddr>) -> (Self, bool) {
         let check = async {
             match &self.verified_id {
                 Some(id) => {
@@ -107,6 +107,7 @@ impl Request {
                 }
                 None if self.is_certified => Ok(true),
                 None => {
+                    let _permit = env.shared.admission.budgets.dialbacks.take(party, 1).await;
                     let mut xml = outgoing::open(&env, &self.local, &self.remote, &mut Vec::new()).await?.xml;
                     let is_valid =
                         ask(&mut xml, "verify", (&self.local, &self.remote), Some(&stream_id), &self.key).await?;

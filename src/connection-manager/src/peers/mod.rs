@@ -137,7 +137,7 @@ pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, k
             }
         };
         match env.negotiate(negotiation).await {
-            Ok(terms) => Box::pin(session::run(env, xml, terms)).await,
+            Ok(terms) => Box::pin(session::run(env, xml, terms, Some(admitted))).await,
             Err(error) => {
                 tracing::debug!(%address, %error, "refused a peer's stream");
                 xml.close(&error).await;
@@ -162,7 +162,7 @@ pub(crate) async fn serve_dials(shared: Arc<Shared>) {
             match outcome {
                 Ok((env, (xml, terms))) => {
                     drop(steps);
-                    Box::pin(session::run(env, xml, terms)).await
+                    Box::pin(session::run(env, xml, terms, None)).await
                 }
                 Err(error) => {
                     steps.push(format!("failed: {error}"));

@@ -22,6 +22,7 @@ use super::sender::Sender;
 use super::tls::Chain;
 use super::xml::{Broken, Xml};
 use super::{Env, NEGOTIATION_TIMEOUT, queue_of};
+use crate::connection::limits::Admitted;
 use crate::metrics::LimitLabel;
 
 /// XEP-0288.
@@ -41,6 +42,7 @@ const SENDERS_MAX: usize = 64;
 const DIALBACKS_MAX: usize = 8;
 /// The stream is not read while the peer leaves this much unread.
 const OUTPUT_MAX: usize = 8 << 20;
+const ANONYMOUS_OUTPUT_MAX: usize = 8 << 10;
 
 /// The outcome of a negotiation.
 pub(super) struct Terms {
@@ -95,6 +97,7 @@ impl Terms {
 
 struct Session {
     env: Env,
+    admitted: Option<Admitted>,
     xml: Xml,
     terms: Terms,
     sender: Sender,
@@ -115,7 +118,8 @@ struct Session {
     closes_at: Option<Instant>,
 }
 
-pub(super) async fn run(env: Env, xml: Xml, mut terms: Terms) {
+/// `admitted` is `None` for a connection that this side has opened.
+pub(super) async fn run(env: Env, xml: Xml, mut terms: Terms, admitted: Option<Admitted>) {
     let (stream, now) = (crate::random::number(), Instant::now());
     if terms.is_incoming {
         terms.steps = "the peer has opened a bidirectional stream, with a valid certificate".into();
@@ -125,6 +129,7 @@ pub(super) async fn run(env: Env, xml: Xml, mut terms: Terms) {
     let mut session = Session {
         rates: [Bucket::new(env.config.stanza_rate, now), Bucket::new(env.config.byte_rate, now)],
         env,
+        admitted,
         xml,
         terms,
         sender: Sender::new(poll),
@@ -147,7 +152,7 @@ pub(super) async fn run(env: Env, xml: Xml, mut terms: Terms) {
 impl Session {
     async fn serve(&mut self) -> Result<std::convert::Infallible, Broken> {
         if !self.terms.senders.is_empty() {
-            self.xml.set_stanza_limit(self.env.config.stanza_bytes);
+            self.authenticated();
         }
         self.terms.first.take().map_or(Ok(()), |element| self.element(&element))?;
         let (stop, mut tick) = (self.env.shared.peers.stop.clone(), Instant::now() + TICK);
@@ -156,7 +161,7 @@ impl Session {
             // A component's stanzas wait until it has been told of its handshake.
             while !may_read
                 && self.receiver.has_room()
-                && self.xml.output.len() < OUTPUT_MAX
+                && self.xml.output.len() < if self.is_anonymous() { ANONYMOUS_OUTPUT_MAX } else { OUTPUT_MAX }
                 && self.terms.greeting.is_none()
             {
                 match self.xml.scan()? {
@@ -191,6 +196,15 @@ impl Session {
                 }
             }
         }
+    }
+
+    fn authenticated(&mut self) {
+        self.xml.set_stanza_limit(self.env.config.stanza_bytes);
+        self.admitted.iter_mut().for_each(|admitted| admitted.logged_in(&self.terms.queue));
+    }
+
+    fn is_anonymous(&self) -> bool {
+        self.terms.is_incoming && self.terms.senders.is_empty()
     }
 
     fn start_calls(&mut self) {
@@ -278,7 +292,11 @@ impl Session {
                 if request.authenticates() && !self.terms.is_incoming {
                     return Err(StreamCondition::UnsupportedStanzaType.into());
                 }
-                self.dialbacks.push(Box::pin(request.check(self.env.clone(), id)));
+                self.dialbacks.push(Box::pin(request.check(
+                    self.env.clone(),
+                    id,
+                    self.admitted.as_ref().and_then(Admitted::party),
+                )));
             }
             _ if self.closes_at.is_some() && element.name() != "a" => {}
             _ => match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
@@ -326,7 +344,7 @@ impl Session {
             self.terms.may_send &= queue == self.terms.queue;
             (self.terms.queue, self.terms.authentication) =
                 (queue, if request.is_certified { "certificate" } else { "dialback" }.into());
-            self.xml.set_stanza_limit(self.env.config.stanza_bytes);
+            self.authenticated();
         }
         self.terms.senders.push(request.remote);
         Ok(())
@@ -346,7 +364,7 @@ impl Session {
     fn check_timeouts(&mut self) -> Result<(), Broken> {
         let now = Instant::now();
         self.env = Env::of(&self.env.shared).ok_or(StreamCondition::HostGone)?;
-        let is_anonymous = self.terms.is_incoming && self.terms.senders.is_empty();
+        let is_anonymous = self.is_anonymous();
         let idle_timeout = if is_anonymous { 2 * NEGOTIATION_TIMEOUT } else { self.env.config.idle_timeout };
         let is_denied = !is_anonymous && !self.env.config.domains.is_remote(self.terms.queue.domain());
         match self.closes_at {

@@ -137,6 +137,12 @@ impl Web {
         });
     }
 
+    /// The refusal of a request whose address or account is over its share of a pool.
+    fn over_share(&self, text: impl Into<String>) -> Failure {
+        self.shared.metrics.limit(crate::metrics::LimitLabel::Share);
+        Failure::new(StatusCode::TOO_MANY_REQUESTS, text)
+    }
+
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(task));
     }

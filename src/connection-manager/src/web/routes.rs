@@ -105,7 +105,7 @@ async fn dispatch(
         Route::Bosh => bosh::respond(web, client, request).await,
         Route::HostMeta { is_json } => host_meta::respond(web, connection, &request, is_json),
         Route::Upload => files::upload(web, request).await,
-        Route::Download => files::download(web, request.into_parts().0).await,
+        Route::Download => files::download(web, client, request.into_parts().0).await,
         Route::Challenge => challenge(web, request.uri().path()[CHALLENGES.len()..].to_owned()).await,
         Route::Chat => chat::respond(web, request).await,
     }

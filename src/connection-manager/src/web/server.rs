@@ -15,8 +15,8 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Web, routes};
+use crate::connection::Transport;
 use crate::connection::limits::Admitted;
-use crate::connection::{Step, Transport};
 use crate::metrics::{LimitLabel, ResultLabel, TransportLabel};
 use crate::tls;
 
@@ -26,6 +26,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 /// The largest request head, and the buffer size for bodies.
 const BUFFER_BYTES: usize = 64 * 1024;
+/// What a client may send ahead on one HTTP/2 connection. One stream gets half, so that a waiting upload does not block the others.
+const WINDOW_BYTES: u32 = 512 * 1024;
 /// Concurrent requests on one HTTP/2 connection.
 const STREAMS_MAX: u32 = 32;
 
@@ -79,7 +81,7 @@ impl Web {
     async fn serve(self: Arc<Self>, stream: TcpStream, connection: Arc<Connection>) {
         let (transport, is_http2) = match connection.scheme {
             Scheme::Https => {
-                let Some(stream) = Box::pin(self.handshake(stream)).await else { return };
+                let Some(stream) = Box::pin(self.handshake(stream, connection.peer)).await else { return };
                 let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
                 (Transport::Tls(stream), is_http2)
             }
@@ -94,7 +96,9 @@ impl Web {
         let io = TokioIo::new(transport);
         let outcome = if is_http2 {
             let mut builder = http2::Builder::new(Executor(self.clone()));
-            let server = builder.max_concurrent_streams(STREAMS_MAX).serve_connection(io, service);
+            builder.max_concurrent_streams(STREAMS_MAX).max_send_buf_size(BUFFER_BYTES / 2);
+            builder.initial_connection_window_size(WINDOW_BYTES).initial_stream_window_size(WINDOW_BYTES / 2);
+            let server = builder.serve_connection(io, service);
             self.drive(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
         } else {
             let server = http1::Builder::new().max_buf_size(BUFFER_BYTES).serve_connection(io, service).with_upgrades();
@@ -136,13 +140,20 @@ impl Web {
     }
 
     /// Waits in the same queue as the handshakes of other clients.
-    async fn handshake(&self, stream: TcpStream) -> Option<Box<tokio_rustls::server::TlsStream<TcpStream>>> {
+    async fn handshake(
+        &self,
+        stream: TcpStream,
+        peer: IpAddr,
+    ) -> Option<Box<tokio_rustls::server::TlsStream<TcpStream>>> {
         let shared = &self.shared;
         let limit = shared.limits.handshake_timeout;
         let outcome = match timeout(limit, tls::hello(stream)).await {
             Ok(Ok(hello)) => {
                 let accept = async { timeout(limit, tls::accept_web(&shared.certificates, hello)).await };
-                shared.turns.work(Step::Handshake, accept).await.ok()?
+                shared
+                    .handshake(shared.admission.party(peer).filter(|_| !shared.is_trusted_proxy(peer)), accept)
+                    .await
+                    .ok()?
             }
             Ok(Err(error)) => Ok(Err(error)),
             Err(elapsed) => Err(elapsed),

@@ -176,7 +176,7 @@ impl Negotiation {
 
     fn establish(self) -> Option<Established> {
         let (mut transport, bound) = (self.transport?, self.bound?);
-        // SASL2 has no restart that would raise the limits.
+        // Only now, because the limit on an account's sessions is what bounds its large buffers.
         transport.set_element_limit(self.shared.limits.stanza_bytes_after);
         let mut scanner = self.scanner;
         scanner.set_limits(self.shared.limits_after());
@@ -277,7 +277,8 @@ impl Negotiation {
                     Action::Register(stanza) => {
                         next = Some(Input::Event(Event::Registered(self.register(stanza).await?)))
                     }
-                    Action::Established(_) => {
+                    Action::Established(jid) => {
+                        self.admitted.logged_in(&jid.to_bare());
                         self.flush().await?;
                         return Ok(Progress::Established);
                     }
@@ -298,11 +299,7 @@ impl Negotiation {
 
     /// Begins a new stream on the connection, after TLS or SASL.
     fn restart(&mut self) {
-        let limits = if self.authenticated { self.shared.limits_after() } else { self.shared.limits_before() };
-        self.scanner = Scanner::new(limits);
-        if let Some(transport) = &mut self.transport {
-            transport.set_element_limit(limits.stanza_bytes);
-        }
+        self.scanner = Scanner::new(self.shared.limits_before());
         self.at_stream_start = true;
     }
 
@@ -311,7 +308,7 @@ impl Negotiation {
     async fn start_tls(&mut self) -> Result<ChannelBindings, Over> {
         let shared = self.shared.clone();
         let bindings = match self.enter(Step::Handshake).await {
-            Ok(()) => shared.turns.work(Step::Handshake, async { Box::pin(self.proceed()).await }).await,
+            Ok(()) => shared.handshake(self.admitted.party(), async { Box::pin(self.proceed()).await }).await,
             Err(crowded) => Err(crowded),
         };
         let bindings = bindings.unwrap_or_else(|Crowded| Err(self.refuse_tls(&crowded())))?;
@@ -363,8 +360,8 @@ impl Negotiation {
         self.enter(Step::Handshake).await.map_err(|Crowded| Over::Lost)?;
         let hello = Box::pin(self.hello()).await?;
         let shared = self.shared.clone();
-        let accepted = async { Box::pin(self.accept(hello)).await };
-        shared.turns.work(Step::Handshake, accepted).await.unwrap_or(Err(Over::Lost))
+        let (party, accepted) = (self.admitted.party(), async { Box::pin(self.accept(hello)).await });
+        shared.handshake(party, accepted).await.unwrap_or(Err(Over::Lost))
     }
 
     async fn hello(&mut self) -> Result<Box<StartHandshake<TcpStream>>, Over> {

@@ -32,6 +32,14 @@ impl Body {
         Some(Self { start, rid, payload: request.slice_ref(payload) })
     }
 
+    /// The session id of a request of which only the beginning has arrived.
+    pub(super) fn session_id(beginning: &[u8]) -> Option<String> {
+        let bytes = without_declaration(beginning.trim_ascii_start());
+        let tag = bytes[..tag_length(bytes).filter(|length| *length <= START_TAG_BYTES_MAX)?].strip_suffix(b">")?;
+        let empty = [tag.strip_suffix(b"/").unwrap_or(tag), b"/>"].concat();
+        Some(Element::parse(&empty).ok()?.attribute("sid")?.to_owned())
+    }
+
     pub(super) fn attribute(&self, name: &str) -> Option<&str> {
         self.start.attribute(name)
     }

@@ -4,24 +4,26 @@
 //! sticky sessions.
 
 mod body;
+mod reading;
 mod session;
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::response::{IntoResponse, Response};
 use bytes::{Buf, Bytes, BytesMut};
 use http::{StatusCode, header};
-use http_body_util::{BodyExt, LengthLimitError, Limited};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
 use vesta_wire::attach::Relay;
+use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::HashMap;
 
 use self::body::{Body, Condition};
+use self::reading::Refusal;
 use self::session::{Reply, Session, WAIT_MAX};
 use super::{Failure, Request, Web};
 use crate::connection::{Encryption, Transport};
@@ -35,22 +37,38 @@ const MANAGER_DIGITS: usize = 16;
 const PIPE_BYTES: usize = 64 * 1024;
 /// Requests that wait for a session's task.
 const QUEUE_LENGTH: usize = 4;
-/// A request may be this much larger than the largest stanza.
-const WRAPPER_BYTES: usize = 16 * 1024;
+/// A relayed request of this byte and a session id asks for the session's account. No XML begins like this, and neither do the
+/// requests of bytestreams. The response is this byte and the account, if it has one. It is empty if there is no such session.
+const ASK_LOGIN: u8 = 2;
 /// The longest time from a request to its response.
 const RESPONSE_TIMEOUT: Duration = WAIT_MAX.saturating_add(Duration::from_secs(5));
 
 /// This manager's sessions, by id. Each counts as a connection, so the connection limits bound them.
 #[derive(Debug, Default)]
-pub(super) struct Sessions(Mutex<HashMap<String, mpsc::Sender<(Body, Reply)>>>);
+pub(super) struct Sessions(Mutex<HashMap<String, Handle>>);
+
+#[derive(Clone, Debug)]
+struct Handle {
+    requests: mpsc::Sender<(Body, Reply)>,
+    account: Arc<OnceLock<BareJid>>,
+}
+
+/// Whether a session has logged in.
+enum Login {
+    Account(String),
+    Pending,
+    NoSession,
+    /// Its manager is of an earlier release, or out of reach.
+    Unknown,
+}
 
 pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) -> Result<Response, Failure> {
-    let limits = &web.shared.limits;
-    let bytes = Limited::new(request.into_body(), limits.stanza_bytes_after + WRAPPER_BYTES).collect();
-    let response = match timeout(limits.authentication_timeout, bytes).await {
-        Ok(Ok(bytes)) => timeout(RESPONSE_TIMEOUT, route(web, client, bytes.to_bytes())).await.ok().flatten(),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => Some(Condition::PolicyViolation.response()),
-        Ok(Err(_)) | Err(_) => return Err(Failure::new(StatusCode::BAD_REQUEST, "The request is incomplete.")),
+    let bytes =
+        timeout(web.shared.limits.authentication_timeout, reading::read(web, client, request.into_body())).await;
+    let response = match bytes.map_err(|_| reading::incomplete())? {
+        Ok(bytes) => timeout(RESPONSE_TIMEOUT, route(web, client, bytes)).await.ok().flatten(),
+        Err(Refusal::Terminal(condition)) => Some(condition.response()),
+        Err(Refusal::Http(failure)) => return Err(failure),
     };
     // XEP-0124 §14.3: after an HTTP error, the client sends the same request again.
     let response = response.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, "Repeat the request."))?;
@@ -66,11 +84,9 @@ pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) ->
 async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
     let Some(body) = Body::parse(&bytes) else { return Some(Condition::BadRequest.response()) };
     let Some(sid) = body.attribute("sid") else { return create(web, client, body).await };
-    let manager = sid.get(..MANAGER_DIGITS).and_then(|digits| u64::from_str_radix(digits, 16).ok());
-    let uplink = &web.shared.uplink;
-    match manager.filter(|manager| ![uplink.incarnation(), Relay::ROUTER].contains(manager)) {
+    match other_manager(web, sid) {
         None => submit(web, body).await,
-        Some(manager) => match uplink.relay(manager, bytes).await {
+        Some(manager) => match web.shared.uplink.relay(manager, bytes).await {
             Ok(response) => (!response.is_empty()).then_some(response),
             Err(RelayError::UnknownPeer) => Some(Condition::ItemNotFound.response()),
             Err(RelayError::NoRouter) => None,
@@ -78,8 +94,36 @@ async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
     }
 }
 
+/// The manager that a session id names, unless it is this one.
+fn other_manager(web: &Web, sid: &str) -> Option<u64> {
+    let manager = u64::from_str_radix(sid.get(..MANAGER_DIGITS)?, 16).ok();
+    manager.filter(|manager| ![web.shared.uplink.incarnation(), Relay::ROUTER].contains(manager))
+}
+
+async fn login_of(web: &Web, sid: &str) -> Login {
+    let answer = match other_manager(web, sid) {
+        None => Ok(answer_login(web, sid)),
+        Some(manager) => web.shared.uplink.relay(manager, [&[ASK_LOGIN], sid.as_bytes()].concat().into()).await,
+    };
+    match answer.as_deref() {
+        Ok([ASK_LOGIN]) => Login::Pending,
+        Ok([ASK_LOGIN, account @ ..]) => Login::Account(String::from_utf8_lossy(account).into()),
+        Ok([]) | Err(RelayError::UnknownPeer) => Login::NoSession,
+        Ok(_) | Err(RelayError::NoRouter) => Login::Unknown,
+    }
+}
+
+fn answer_login(web: &Web, sid: &str) -> Bytes {
+    let account =
+        |session: &Handle| [&[ASK_LOGIN], session.account.get().map_or("", |it| it.as_str()).as_bytes()].concat();
+    web.bosh.0.lock().get(sid).map(account).unwrap_or_default().into()
+}
+
 /// Answers a request that another manager has received for one of this one's sessions.
 pub(super) async fn answer_relayed(web: &Arc<Web>, request: &Bytes) -> Bytes {
+    if let [ASK_LOGIN, sid @ ..] = &request[..] {
+        return answer_login(web, &String::from_utf8_lossy(sid));
+    }
     match Body::parse(request) {
         Some(body) => timeout(RESPONSE_TIMEOUT, submit(web, body)).await.ok().flatten().unwrap_or_default(),
         None => Condition::BadRequest.response(),
@@ -91,7 +135,7 @@ async fn submit(web: &Web, body: Body) -> Option<Bytes> {
     let session = body.attribute("sid").and_then(|sid| web.bosh.0.lock().get(sid).cloned());
     let Some(session) = session else { return Some(Condition::ItemNotFound.response()) };
     let (reply, response) = oneshot::channel();
-    session.try_send((body, reply)).ok()?;
+    session.requests.try_send((body, reply)).ok()?;
     response.await.ok()
 }
 
@@ -109,9 +153,10 @@ async fn create(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<Bytes> {
     let (reply, response) = oneshot::channel();
     let session = Session::new(&sid, &body, reply, Instant::now());
     let (near, far) = tokio::io::duplex(PIPE_BYTES);
+    let account = admitted.future_account();
     shared.serve(Transport::Memory(far), admitted, Encryption::External);
     let (sender, requests) = mpsc::channel(QUEUE_LENGTH);
-    web.bosh.0.lock().insert(sid.clone(), sender);
+    web.bosh.0.lock().insert(sid.clone(), Handle { requests: sender, account });
     let task = web.clone();
     web.spawn(async move {
         run(session, requests, near).await;

@@ -1,5 +1,6 @@
 //! `GET` and `HEAD`, with ranges. No file is served in a way that lets a browser run it (T43).
 
+use std::net::IpAddr;
 use std::ops::Range;
 
 use axum::body::Body;
@@ -34,8 +35,11 @@ const INLINE: &[&str] = &[
     "video/webm",
 ];
 
-pub(in crate::web) async fn download(web: &Web, request: Parts) -> Result<Response, Failure> {
+pub(in crate::web) async fn download(web: &Web, client: IpAddr, request: Parts) -> Result<Response, Failure> {
     let files = web.files.as_ref().ok_or_else(Failure::not_found)?;
+    let admission = &web.shared.admission;
+    let permit = admission.budgets.downloads.try_take(admission.party(client), 1);
+    let permit = permit.ok_or_else(|| web.over_share("Too many downloads are in progress from this address."))?;
     let file = File::resolve(web, &request.uri, None).await?;
     let record = file.call(web, file.request("get")).await?.ok_or_else(Failure::not_found)?;
     let size: u64 = record.attribute("size").and_then(|size| size.parse().ok()).ok_or_else(Failure::not_found)?;
@@ -51,6 +55,7 @@ pub(in crate::web) async fn download(web: &Web, request: Parts) -> Result<Respon
         let object = files.store.get_opts(&file.path(), options).await.map_err(storage_failure)?;
         let counter = web.shared.metrics.file_bytes.get_or_create_owned(&[("direction", "out")]);
         Body::from_stream(object.into_stream().inspect_ok(move |bytes| {
+            let _held_until_the_end = &permit;
             counter.inc_by(bytes.len() as u64);
         }))
     };

@@ -15,7 +15,6 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{ClientOptions, ObjectStore, RetryConfig};
 use percent_encoding::percent_decode_str;
-use tokio::sync::Semaphore;
 use vesta_xmpp::{Element, StanzaError};
 
 pub(super) use self::download::download;
@@ -27,8 +26,6 @@ pub(super) const PREFIX: &str = "/upload/";
 
 const SUBDOMAIN: &str = "upload";
 const NAMESPACE: &str = "urn:vesta:upload";
-/// The buffers of all uploads together. Further uploads wait.
-const BUFFER_BYTES_MAX: usize = 256 << 20;
 /// How long a client or the storage may make no progress.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -38,8 +35,6 @@ pub(crate) struct Files {
     store: Arc<dyn ObjectStore>,
     /// An upload is written in parts of this size.
     part_bytes: usize,
-    /// One permit per byte of [`BUFFER_BYTES_MAX`].
-    buffers: Semaphore,
     sweep_interval: Duration,
 }
 
@@ -65,7 +60,7 @@ impl FilesConfig {
         // 5 MiB is S3's smallest part.
         let (store, part_bytes) =
             (self.storage.open()?, if matches!(self.storage, Storage::S3(_)) { 5 << 20 } else { 256 << 10 });
-        Ok(Files { store, part_bytes, buffers: Semaphore::new(BUFFER_BYTES_MAX), sweep_interval: self.sweep_interval })
+        Ok(Files { store, part_bytes, sweep_interval: self.sweep_interval })
     }
 }
 
@@ -116,6 +111,11 @@ impl File {
 
     async fn call(&self, web: &Web, request: Element) -> Result<Option<Element>, StanzaError> {
         web.shared.uplink.call((Some(&self.owner), SUBDOMAIN, &self.host), &request).await
+    }
+
+    /// Its owner, as a party in a pool.
+    fn party(&self) -> String {
+        format!("{}@{}", self.owner, self.host)
     }
 
     fn path(&self) -> Path {

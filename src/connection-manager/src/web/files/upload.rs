@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::{File, Files, STALL_TIMEOUT, storage_failure};
+use crate::budgets::UPLOADS_PER_ACCOUNT;
 use crate::random;
 use crate::web::{Failure, Request, Web};
 
@@ -37,6 +38,12 @@ async fn receive(web: &Web, request: Request) -> Result<(), Failure> {
         _ => failure,
     };
     let file = File::resolve(web, &head.uri, Some(head.uri.query().unwrap_or_default())).await.map_err(forbidden)?;
+    let Some(_upload) = web.shared.admission.budgets.uploads.try_take(Some(file.party()), 1) else {
+        let text = format!(
+            "An account can have {UPLOADS_PER_ACCOUNT} uploads in progress, and fewer while the server is busy."
+        );
+        return Err(web.over_share(text));
+    };
     let attempt = random::hex(&random::bytes::<8>());
     let step = |verb| file.request(verb).with("attempt", &attempt);
     let claim = step("claim").with("size", size.to_string()).with_optional("type", value(header::CONTENT_TYPE));
@@ -54,8 +61,9 @@ async fn receive(web: &Web, request: Request) -> Result<(), Failure> {
 
 async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64) -> Result<(), Failure> {
     // One part is being filled while another is written.
-    let buffer_bytes = size.min(2 * files.part_bytes as u64) as u32;
-    let Ok(Ok(_buffers)) = timeout(STALL_TIMEOUT, files.buffers.acquire_many(buffer_bytes)).await else {
+    let buffers =
+        web.shared.admission.budgets.upload_buffers.take(Some(file.party()), size.min(2 * files.part_bytes as u64));
+    let Ok(_buffers) = timeout(STALL_TIMEOUT, buffers).await else {
         return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "Too many uploads are in progress."));
     };
     let mut writer =

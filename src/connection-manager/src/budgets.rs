@@ -1,0 +1,64 @@
+//! The pools that a connection manager's clients share, and each party's share of them (P7). Their sizes follow `limits.memory`.
+
+use std::net::IpAddr;
+
+use vesta_common::pool::{Budget, Pool};
+
+use crate::config::LimitsConfig;
+use crate::connection::memory;
+
+const MIB: u64 = 1 << 20;
+/// What a connection counts for until it has logged in, besides its largest element: TLS state and buffers.
+const CONNECTION_BYTES: u64 = 40 << 10;
+/// What a download's buffers count for.
+const DOWNLOAD_BYTES: u64 = 96 << 10;
+/// Uploads of one account that are in progress or wait for a buffer.
+pub(crate) const UPLOADS_PER_ACCOUNT: u64 = 32;
+
+/// An address's HTTP connections have their own share, because a browser needs several and a flood of them must not block its logins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Stranger {
+    Stream(IpAddr),
+    Http(IpAddr),
+}
+
+#[derive(Debug)]
+pub(crate) struct Budgets {
+    /// Connections that have not logged in. `None` without a memory limit.
+    pub(crate) strangers: Option<Pool<Stranger>>,
+    /// Places in the login queue that handshakes may hold while they wait for their clients.
+    pub(crate) handshakes: Pool<IpAddr>,
+    /// Bytes of incomplete BOSH requests, by address; and those of large requests, by account.
+    pub(crate) small_requests: Pool<IpAddr>,
+    pub(crate) large_requests: Pool<String>,
+    /// Uploads, and the bytes of their buffers, by account.
+    pub(crate) uploads: Pool<String>,
+    pub(crate) upload_buffers: Pool<String>,
+    pub(crate) downloads: Pool<IpAddr>,
+    /// Connections that verify a dialback key, by the address that has asked.
+    pub(crate) dialbacks: Pool<IpAddr>,
+}
+
+impl Budgets {
+    pub(crate) fn new(limits: &LimitsConfig) -> Self {
+        let memory = memory::limit(limits.memory);
+        let part_of_memory = |divisor: u64, min, max| memory.map_or(max, |bytes| (bytes / divisor).clamp(min, max));
+        let shared_by = |parties: u64, capacity: u64| Budget { capacity, share: capacity / parties };
+        let connection_bytes = CONNECTION_BYTES + limits.stanza_bytes_before as u64;
+        let large_bytes = 32 * limits.stanza_bytes_after.max(256 << 10) as u64;
+        let downloads = part_of_memory(8, 512 * DOWNLOAD_BYTES, 8_192 * DOWNLOAD_BYTES) / DOWNLOAD_BYTES;
+        Self {
+            strangers: memory.map(|bytes| Pool::new(shared_by(4, (bytes / 2 / connection_bytes).max(1_024)))),
+            handshakes: Pool::new(shared_by(4, limits.logins_at_once.max(1) as u64)),
+            small_requests: Pool::new(shared_by(8, part_of_memory(16, 8 * MIB, 128 * MIB))),
+            large_requests: Pool::new(Budget {
+                capacity: part_of_memory(8, large_bytes, large_bytes.max(256 * MIB)),
+                share: large_bytes / 4,
+            }),
+            uploads: Pool::new(Budget { capacity: 8_192, share: UPLOADS_PER_ACCOUNT }),
+            upload_buffers: Pool::new(shared_by(8, part_of_memory(4, 32 * MIB, 256 * MIB))),
+            downloads: Pool::new(Budget { capacity: downloads, share: (downloads / 4).min(256) }),
+            dialbacks: Pool::new(shared_by(8, 256)),
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Reads a request's body within a budget (T2). It may be as large as a stanza only if its session has logged in.
+
+use std::net::IpAddr;
+
+use bytes::Bytes;
+use http::StatusCode;
+use http_body_util::BodyExt;
+use hyper::body::{Body as _, Incoming};
+
+use super::body::{Body, Condition};
+use super::{Login, login_of};
+use crate::web::{Failure, Web};
+
+/// A request may be this much larger than the largest element, before and after login.
+const WRAPPER_BYTES_BEFORE: usize = 4 * 1024;
+const WRAPPER_BYTES_AFTER: usize = 16 * 1024;
+
+pub(super) enum Refusal {
+    /// The session ends.
+    Terminal(Condition),
+    /// The client may repeat the request.
+    Http(Failure),
+}
+
+pub(super) fn incomplete() -> Failure {
+    Failure::new(StatusCode::BAD_REQUEST, "The request is incomplete.")
+}
+
+pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Result<Bytes, Refusal> {
+    let (limits, admission) = (&web.shared.limits, &web.shared.admission);
+    let (small, large) =
+        (limits.stanza_bytes_before + WRAPPER_BYTES_BEFORE, limits.stanza_bytes_after + WRAPPER_BYTES_AFTER);
+    let over_share =
+        |whose| Refusal::Http(web.over_share(format!("Too many requests of this {whose} are incomplete.")));
+    let length = body.size_hint().exact();
+    if length.is_some_and(|length| length > large as u64) {
+        return Err(Refusal::Terminal(Condition::PolicyViolation));
+    }
+    let (mut bytes, mut of_address, mut of_account) = (Vec::new(), None, None);
+    while let Some(frame) = body.frame().await {
+        let Ok(data) = frame.map_err(|_| Refusal::Http(incomplete()))?.into_data() else { continue };
+        // Copied, because a few bytes could otherwise keep a whole receive buffer alive.
+        bytes.extend_from_slice(&data);
+        drop(data);
+        if bytes.len() > large {
+            return Err(Refusal::Terminal(Condition::PolicyViolation));
+        }
+        if bytes.len() > small && of_account.is_none() {
+            // While another manager is asked.
+            let permit = admission.budgets.small_requests.try_take(admission.party(client), bytes.len() as u64);
+            let _asking = permit.ok_or_else(|| over_share("address"))?;
+            let sid = Body::session_id(&bytes).ok_or(Refusal::Terminal(Condition::PolicyViolation))?;
+            let party = match login_of(web, &sid).await {
+                Login::Account(account) => account,
+                Login::Pending => return Err(Refusal::Terminal(Condition::PolicyViolation)),
+                Login::NoSession => return Err(Refusal::Terminal(Condition::ItemNotFound)),
+                Login::Unknown => vesta_common::client_address::network_of(client).to_string(),
+            };
+            let permit = admission.budgets.large_requests.try_take(Some(party), length.unwrap_or(large as u64));
+            (of_address, of_account) = (None, Some(permit.ok_or_else(|| over_share("account"))?));
+        }
+        // A request that comes in one piece waits for nothing, and is never refused.
+        if of_address.is_none() && of_account.is_none() && !body.is_end_stream() {
+            let amount = length.map_or(small as u64, |length| length.min(small as u64));
+            let permit = admission.budgets.small_requests.try_take(admission.party(client), amount);
+            of_address = Some(permit.ok_or_else(|| over_share("address"))?);
+        }
+    }
+    Ok(bytes.into())
+}
