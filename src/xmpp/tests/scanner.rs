@@ -1,7 +1,6 @@
 //! Properties of the scanner, on text that is XML, almost XML, and no XML at all. What must hold is in `oracle`, which the
 //! fuzz target uses, too.
 
-#[path = "../fuzz/oracle.rs"]
 mod oracle;
 
 use proptest::prelude::*;

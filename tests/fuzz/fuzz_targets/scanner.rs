@@ -4,7 +4,7 @@
 
 #![no_main]
 
-#[path = "../oracle.rs"]
+#[path = "../../../src/xmpp/tests/oracle/mod.rs"]
 mod oracle;
 
 use libfuzzer_sys::fuzz_target;
