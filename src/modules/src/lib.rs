@@ -52,6 +52,8 @@
 pub mod access_lists;
 mod account;
 pub mod announcements;
+#[cfg(test)]
+mod cost;
 mod elsewhere;
 mod entity;
 pub mod erasure;

@@ -147,6 +147,11 @@ impl World {
         self.settle();
     }
 
+    /// The next stanza that went elsewhere, if there is one.
+    pub fn remote_takes(&self) -> Option<Envelope> {
+        self.ports.state().remote.pop_front().map(|stanza| Envelope::clone(&stanza))
+    }
+
     /// The next stanza that went elsewhere is this one.
     ///
     /// # Panics

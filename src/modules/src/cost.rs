@@ -1,0 +1,129 @@
+//! The cost of a stanza is proportional to its size, on every path (T2). `docs/operators/limits.md` states these multiples.
+
+use proptest::prelude::*;
+use proptest::test_runner::{Config, RngSeed};
+use vesta_engine::testing::{Actor, World};
+use vesta_xmpp::ns;
+
+use crate::transcript::{world, xml};
+
+/// For the peak of allocated memory, and for each stanza that is written or stored: a multiple of the input, and a constant.
+const PEAK: (u64, u64) = (150, 256 << 10);
+const WRITTEN: (u64, u64) = (7, 4 << 10);
+
+const ROOM: &str = "den@rooms.example.com";
+const JULIET: &str = "juliet@example.com";
+
+/// The attributes of a stanza, and children for it.
+#[derive(Clone, Debug)]
+struct Shape {
+    attributes: String,
+    children: String,
+}
+
+/// What costs most for its size: tiny elements in long namespaces, and characters that are written as references.
+fn shapes() -> impl Strategy<Value = Shape> {
+    let units = [
+        "<x/>",
+        "<x/>.",
+        "<a:x/>",
+        "<x a:b=''/>",
+        "<a:x><y/></a:x>",
+        "<a:x b:y='' a:y=''/>",
+        "<b:x><a:y>.</a:y>.</b:x>",
+        "<x>\"\"\"\"\"\"\"\"</x>",
+        "<x y='\"\"\"\"\"\"\"\"'/>",
+        "<x><![CDATA[&&&&&&&&]]></x>",
+        "<u:x/>",
+        "<x xmlns=''><y/></x>",
+        "<xml:x/>",
+    ];
+    let runs = prop::collection::vec((prop::sample::select(units.to_vec()), 1..600_usize), 1..4);
+    let namespace = || (prop::sample::select(vec!["n", "\"", "é"]), prop::sample::select(vec![1, 60, 2_000]));
+    let markers = ["", "<origin-id xmlns='urn:xmpp:sid:0' id='1'/>", "<x xmlns='vcard-temp:x:update'/>"];
+    (runs, namespace(), namespace(), any::<bool>(), prop::sample::select(markers.to_vec())).prop_map(
+        |(runs, a, b, is_wrapped, marker)| {
+            let [a, b] = [a, b].map(|(character, length)| character.repeat(length));
+            let children: String = runs.into_iter().map(|(unit, count)| unit.repeat(count)).collect();
+            let children = if is_wrapped { format!("<w xmlns='w{b}'>{children}</w>") } else { children };
+            let attributes = format!("xmlns:a='a{a}' xmlns:b='b{b}' xmlns:u='{}'", ns::MUC_USER);
+            Shape { attributes, children: children + marker }
+        },
+    )
+}
+
+fn stanzas(Shape { attributes, children }: &Shape) -> [String; 7] {
+    let message = |to: &str, kind: &str| {
+        format!("<message to='{to}' type='{kind}' {attributes}><body>.</body>{children}</message>")
+    };
+    let item =
+        format!("<pubsub xmlns='{}'><publish node='n'><item><p>{children}</p></item></publish></pubsub>", ns::PUBSUB);
+    [
+        message(JULIET, "chat"),
+        message("nurse@example.com", "chat"),
+        message("far@elsewhere.example", "chat"),
+        message(ROOM, "groupchat"),
+        message(&format!("{ROOM}/juliet"), "chat"),
+        format!("<presence to='{ROOM}/romeo' {attributes}>{children}</presence>"),
+        format!("<iq type='set' id='p' to='pubsub.example.com' {attributes}>{item}</iq>"),
+    ]
+}
+
+/// Romeo and Juliet are in a room, and she is subscribed to his node. The nurse is offline.
+fn set_up(world: &World) -> [Actor<'_>; 2] {
+    let (romeo, juliet) = (world.online("romeo@example.com/r"), world.online("juliet@example.com/j"));
+    world.account("nurse@example.com");
+    world.remote_domain("elsewhere.example");
+    let pubsub = |request: &str| {
+        format!("<iq type='set' id='s' to='pubsub.example.com'><pubsub xmlns='{}'>{request}</pubsub></iq>", ns::PUBSUB)
+    };
+    romeo.sends(&format!("<presence to='{ROOM}/romeo'><x xmlns='{}'/></presence>", ns::MUC));
+    romeo.sends(&format!(
+        "<iq type='set' id='c' to='{ROOM}'><query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query></iq>",
+        ns::MUC_OWNER
+    ));
+    juliet.sends(&format!("<presence to='{ROOM}/juliet'><x xmlns='{}'/></presence>", ns::MUC));
+    romeo.sends(&pubsub("<create node='n'/>"));
+    juliet.sends(&pubsub(&format!("<subscribe node='n' jid='{JULIET}'/>")));
+    world.forget_received();
+    [romeo, juliet]
+}
+
+/// Runs `step`, checks its cost, and returns how many stanzas were written.
+fn check(world: &World, actors: &[Actor<'_>], size: u64, what: &str, step: impl FnOnce()) -> usize {
+    let cost = allocation_counter::measure(step);
+    assert!(cost.bytes_max <= PEAK.0 * size + PEAK.1, "{what}: a peak of {} bytes for {size}", cost.bytes_max);
+    let received = actors.iter().flat_map(|actor| std::iter::from_fn(|| actor.takes()));
+    let written = Vec::from_iter(received.chain(std::iter::from_fn(|| world.remote_takes())).map(|it| xml(&it)));
+    for stanza in &written {
+        assert!(
+            stanza.len() as u64 <= WRITTEN.0 * size + WRITTEN.1,
+            "{what}: {} bytes written for {size}",
+            stanza.len()
+        );
+    }
+    written.len()
+}
+
+proptest! {
+    #![proptest_config(Config { cases: 24, rng_seed: RngSeed::Fixed(7), failure_persistence: None, max_shrink_iters: 0, ..Config::default() })]
+
+    #[test]
+    fn memory_and_output_are_proportional_to_the_stanza(shape in shapes()) {
+        let (world, stanzas) = (world(""), stanzas(&shape));
+        let (actors, size) = (set_up(&world), (shape.attributes.len() + shape.children.len()) as u64);
+        for stanza in &stanzas {
+            let written = check(&world, &actors, size, &stanza[..50], || actors[0].sends(stanza));
+            prop_assert!(written > 0 || stanza.contains("nurse@"), "{}", &stanza[..50]);
+        }
+        // What was stored comes back no larger.
+        let items = format!("<pubsub xmlns='{}'><items node='n'/></pubsub>", ns::PUBSUB);
+        let archive = format!("<query xmlns='{}'/>", ns::ARCHIVE);
+        for (to, kind, query) in [(JULIET, "set", &archive), (ROOM, "set", &archive), ("pubsub.example.com", "get", &items)] {
+            let written = check(&world, &actors, size, to, || actors[1].sends(&format!("<iq type='{kind}' id='q' to='{to}'>{query}</iq>")));
+            prop_assert!(written > 0, "{to}");
+        }
+        let nurse = world.connect("nurse@example.com/n");
+        prop_assert!(check(&world, &[nurse], size, "offline", || nurse.sends("<presence/>")) >= 2);
+    }
+}
