@@ -506,4 +506,20 @@ mod tests {
         chat(&romeo, JULIET);
         app.receives_nothing();
     }
+
+    #[test]
+    fn a_further_registration_replaces_the_oldest() {
+        let world = world("push.registrations_max = 1");
+        let [juliet, app, romeo] = scene(&world);
+        asks(
+            &juliet,
+            "set",
+            "",
+            &format!("<enable xmlns='{NAMESPACE}' jid='app@example.com/pc' node='newer'/>"),
+            "result",
+        );
+        juliet.disconnects();
+        chat(&romeo, JULIET);
+        gets(&app, &["node='newer'"]);
+    }
 }

@@ -209,3 +209,25 @@ impl Hub {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_of_events_leaves_room_for_other_accounts() {
+        let (queue, event) = (Queue::default(), |sender: String| Event {
+            kind: EventKind::OfflineMessage,
+            time: 0,
+            data: vec![("sender", sender)],
+        });
+        queue.push(event("first@example.com".into()));
+        (0..2 * QUEUED_MAX).for_each(|resource| queue.push(event(format!("flooder@example.com/{resource}"))));
+        queue.push(event("last@example.com".into()));
+        let events = queue.events.lock();
+        assert_eq!(
+            [&events[0].data[0].1, &events[events.len() - 1].data[0].1],
+            ["first@example.com", "last@example.com"]
+        );
+    }
+}

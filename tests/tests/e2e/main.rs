@@ -15,6 +15,7 @@ mod hosting;
 mod kubernetes;
 mod ledger;
 mod library;
+mod limits;
 mod login;
 mod machines;
 mod managers;

@@ -391,4 +391,14 @@ mod tests {
         }
         assert_eq!(begun.elapsed(), Duration::from_secs(1), "by a paused clock");
     }
+
+    #[tokio::test(start_paused = true)]
+    async fn stalled_handshakes_over_their_share_give_their_places_back_early() {
+        let (turns, mut tasks, start) = (turns(|_| ()), JoinSet::new(), Instant::now());
+        let staller = turns.clone();
+        tasks.spawn(async move { staller.work_if(Step::Handshake, || None::<()>, std::future::pending::<()>()).await });
+        yield_now().await;
+        assert_eq!(turns.work(Step::Handshake, async {}).await, Ok(()));
+        assert_eq!(start.elapsed(), HELD_OVER_SHARE);
+    }
 }

@@ -16,7 +16,7 @@ use super::transcript::{matches, printed, stanza};
 use super::world_ports::{Bound, Event, FENCE, State, WorldPorts};
 use crate::archive_ids::ArchiveIds;
 use crate::engine::{AdminCommand, AdminError, Settings, Undelivered};
-use crate::log::{LogId, Mark};
+use crate::log::{LogEntry, LogId, Mark};
 use crate::module::Module;
 use crate::ports::ClockPorts;
 use crate::recent::Recent;
@@ -134,6 +134,24 @@ impl World {
         let values = ready(from.ports.store.all_data(&account)).expect("the store works");
         let changes = values.into_iter().map(|(key, value)| Change::DataPut { key, value }).collect();
         ready(self.ports.store.write(FENCE, &account, changes)).expect("the store works");
+    }
+
+    /// Stores an archived offline message as it is, as an import or an earlier release may have.
+    pub fn put_offline_message(&self, account: &str, xml: &str) {
+        let (account, stanza) = (self.account(account), stanza(xml));
+        let (mut alone, peer) = (Vec::new(), stanza.from.clone().expect("a sender"));
+        stanza.write_alone(&mut alone);
+        let entry = LogEntry {
+            id: LogId(1),
+            peer,
+            ingress: None,
+            origin: None,
+            archived: true,
+            waiting: true,
+            stanza: alone.into(),
+        };
+        ready(self.ports.store.write(FENCE, &account, vec![Change::Log(entry)])).expect("the store works");
+        self.ports.accounts().remove(&account);
     }
 
     /// Makes a domain reachable that is served elsewhere.

@@ -473,3 +473,19 @@ fn unacked_messages_of_a_removed_account_are_not_stored() {
         assert!(!world.store().take_asked().contains(&"submit"));
     }
 }
+
+#[test]
+fn a_stored_message_that_is_too_large_becomes_a_notice() {
+    let world = crate::transcript::world("");
+    let large = format!(
+        "<message type='chat' id='m' from='romeo@example.net/orchard'><body>{}</body></message>",
+        "x".repeat(5 << 20)
+    );
+    world.put_offline_message("juliet@example.com", &large);
+    let juliet = world.connect("juliet@example.com/balcony");
+    for request in ["<presence/>", "<iq type='set' id='q'><query xmlns='urn:xmpp:mam:2'/></iq>"] {
+        juliet.sends(request);
+        let received = String::from_iter(std::iter::from_fn(|| juliet.takes()).map(|it| crate::transcript::xml(&it)));
+        assert!(received.contains("too large to deliver") && received.len() < 2_000, "{request}");
+    }
+}

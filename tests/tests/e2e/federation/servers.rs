@@ -162,6 +162,21 @@ fn a_stanza_beyond_the_peers_limit_bounces_and_the_next_one_arrives() {
     });
 }
 
+#[test]
+fn a_peer_ahead_of_its_rate_is_read_later_and_loses_nothing() {
+    run(async {
+        let authority = Authority::new("CA");
+        let [verona, mantua] = pair(&authority, "stanzas_per_second = 10.0").await;
+        let mut romeo = User::online(verona.access.client(ROMEO, 0)).await;
+        let juliet = User::online(mantua.access.client(JULIET, 0)).await;
+        (0..30).for_each(|number| juliet.chat(ROMEO, &number.to_string()));
+        for number in 0..30 {
+            assert_eq!(romeo.expect(&["<body"]).await.attribute("id"), Some(number.to_string().as_str()));
+        }
+        assert!(vesta_tests::http::metric(verona.http, "xmpp_server_limits_total{limit=\"Rate\"}").await > Some(0));
+    });
+}
+
 /// T54, T55. The test plays Mantua's server, without a client certificate.
 #[test]
 fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {

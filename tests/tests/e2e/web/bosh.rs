@@ -83,6 +83,33 @@ fn session_works_behind_a_round_robin_load_balancer() {
     });
 }
 
+/// The client's requests alternate between the session's manager and the other one.
+#[test]
+fn large_requests_pass_at_every_manager_after_login() {
+    run(async {
+        let mut cluster = Cluster::start_with(&options("")).await;
+        let mut managers = Vec::new();
+        for manager in &mut cluster.managers {
+            managers.push(address(&mut manager.process, "http").await);
+        }
+        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let mut client = Client::log_in(managers).await;
+        let ping = format!(
+            "<iq xmlns='jabber:client' type='get' id='p'><ping xmlns='{}'>{}</ping></iq>",
+            ns::PING,
+            " ".repeat(200_000)
+        );
+        for _ in 0..2 {
+            let response = client.send("", &ping).await;
+            assert_eq!(
+                response.child(ns::CLIENT, "iq").and_then(|it| it.attribute("type")),
+                Some("result"),
+                "{response:?}"
+            );
+        }
+    });
+}
+
 #[test]
 fn bad_requests_get_their_terminal_conditions() {
     run(async {

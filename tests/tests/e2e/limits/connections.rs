@@ -1,0 +1,124 @@
+//! The limits of streams and of the web listener. The flood comes from one loopback address, and another one must still be served.
+
+use std::net::SocketAddr;
+
+use tokio::net::{TcpSocket, TcpStream};
+use vesta_tests::deployment::{DOMAIN, Single};
+use vesta_tests::player::{Player, header};
+use vesta_tests::raw::Raw;
+use vesta_xmpp::ns;
+
+use super::user;
+
+/// A connection from 127.0.0.`host`.
+async fn connect(host: u8, to: SocketAddr) -> Raw<TcpStream> {
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.bind(([127, 0, 0, host], 0).into()).expect("a loopback address");
+    Raw(socket.connect(to).await.expect("the listener is open"))
+}
+
+async fn send(host: u8, to: SocketAddr, bytes: &str) -> Raw<TcpStream> {
+    let mut connection = connect(host, to).await;
+    connection.send(bytes).await;
+    connection
+}
+
+fn request(line: &str, length: usize, body: &str) -> String {
+    format!("{line} HTTP/1.1\r\nHost: a\r\nContent-Length: {length}\r\n\r\n{body}")
+}
+
+/// The first response to any of these requests. The connections stay open.
+async fn first_response(connections: &mut [Raw<TcpStream>]) -> String {
+    futures_util::future::select_all(connections.iter_mut().map(|it| Box::pin(it.read_to("\r\n")))).await.0
+}
+
+/// The paths to which a file is uploaded, and from which it is downloaded.
+async fn slot(player: &mut Player, size: usize) -> [String; 2] {
+    let request = format!("<request xmlns='{}' filename='f' size='{size}'/>", ns::HTTP_UPLOAD);
+    let answer = player.ask(&format!("type='get' to='upload.{DOMAIN}'"), &request).await;
+    let url = |name| answer.child(ns::HTTP_UPLOAD, "slot")?.child(ns::HTTP_UPLOAD, name)?.attribute("url");
+    ["put", "get"].map(|name| url(name).and_then(|url| Some(url[url.find("/upload/")?..].into())).expect("a slot"))
+}
+
+/// Returns the path of the stored file.
+async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
+    let [put, get] = slot(player, size).await;
+    let response = send(1, web, &request(&format!("PUT {put}"), size, &"x".repeat(size))).await.read_to("\r\n").await;
+    assert!(response.contains("201"), "{response}");
+    get
+}
+
+/// Goes just past the limit of this row. `None`: it is not one of this file.
+pub async fn probe(server: &Single, [web, proxy]: [SocketAddr; 2], row: &str, name: &str) -> Option<String> {
+    let (xmpp, mut stalled) = (server.access.starttls[0], Vec::new());
+    let create = format!("<body xmlns='{}' rid='1' to='{DOMAIN}'", ns::HTTP_BIND);
+    let post = async |body: String| {
+        send(1, web, &request("POST /http-bind", body.len(), &body)).await.read_to("</body>").await
+    };
+    Some(match row {
+        "`limits.stanza_before_login`" => {
+            send(1, xmpp, &format!("{}<starttls xmlns='{}'>{}", header(DOMAIN), ns::TLS, "x".repeat(10_000)))
+                .await
+                .read_to("</stream:stream>")
+                .await
+        }
+        "a stream header's prefixes and language" => {
+            let header =
+                header(DOMAIN).replace("<stream:stream", &format!("<stream:stream xmlns:a='{}'", "n".repeat(512)));
+            send(1, xmpp, &header).await.read_to("</stream:stream>").await
+        }
+        "connections before login" => {
+            let mut last = String::new();
+            while stalled.is_empty() || last.contains("features") {
+                stalled.push(send(2, xmpp, &header(DOMAIN)).await);
+                last = stalled.last_mut()?.read_to("features>").await;
+                assert!(stalled.len() < 500, "an eighth of 160 MiB is about 400 connections");
+            }
+            user(server, name).await;
+            if last.is_empty() && stalled.len() > 400 { "closed".into() } else { last }
+        }
+        "a BOSH request before login" => {
+            let created = post(format!("{create}/>")).await;
+            let sid = created.split_once(" sid='")?.1.split_once('\'')?.0;
+            post(format!("<body xmlns='{}' rid='2' sid='{sid}'>{}</body>", ns::HTTP_BIND, " ".repeat(14_100))).await
+        }
+        "incomplete BOSH requests" => {
+            for _ in 0..100 {
+                stalled.push(send(3, web, &request("POST /http-bind", 270_000, &"x".repeat(14_000))).await);
+            }
+            let refusal = first_response(&mut stalled).await;
+            assert!(post(format!("{create}/>")).await.contains(" sid="));
+            refusal
+        }
+        "uploads in progress" => {
+            let mut player = user(server, name).await;
+            for _ in 0..33 {
+                let [put, _] = slot(&mut player, 1_000_000).await;
+                stalled.push(send(1, web, &request(&format!("PUT {put}"), 1_000_000, "x")).await);
+            }
+            let refusal = first_response(&mut stalled).await;
+            upload(&mut user(server, "uploader").await, web, 1_000_000).await;
+            refusal
+        }
+        "downloads in progress" => {
+            let get = request(&format!("GET {}", upload(&mut user(server, name).await, web, 20_000_000).await), 0, "");
+            let mut last = String::new();
+            for _ in 0..129 {
+                assert!(stalled.is_empty() || last.contains("200"), "{last}");
+                stalled.push(send(4, web, &get).await);
+                last = stalled.last_mut()?.read_to("\r\n").await.lines().next()?.into();
+            }
+            assert!(send(1, web, &get).await.read_to("\r\n").await.contains("200"));
+            last
+        }
+        "SOCKS5 connections" => {
+            let mut replies = Vec::new();
+            for host in [5; 33].into_iter().chain([1]) {
+                stalled.push(send(host, proxy, "\x05\x01\x00").await);
+                replies.push(stalled.last_mut()?.read_to("\x05\x00").await.len());
+            }
+            if replies[31..] == [2, 0, 2] { "closed".into() } else { format!("{replies:?}") }
+        }
+        _ => return None,
+    })
+}

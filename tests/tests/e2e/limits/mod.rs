@@ -1,0 +1,159 @@
+//! Goes through the table in `docs/operators/limits.md` (P7). Just past each limit comes the documented refusal, while the server stays
+//! under a memory cap and another user's round trips go on.
+//!
+//! | file | limits |
+//! |---|---|
+//! | `stanzas` | those that a client reaches with stanzas |
+//! | `connections` | those of streams and of the web listener |
+
+mod connections;
+mod stanzas;
+
+use std::cell::Cell;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
+use vesta_tests::player::Player;
+use vesta_tests::process::vesta;
+use vesta_tests::run;
+
+const MANUAL: &str = include_str!("../../../../docs/operators/limits.md");
+const MEMORY_CAP: u64 = 160 << 20;
+
+/// The rows that affect the whole process, take a long time or refuse nothing, each with the test that covers it.
+const ELSEWHERE: [(&str, &str); 29] = [
+    ("`modules.push.registrations_max`", "a_further_registration_replaces_the_oldest"),
+    ("`federation.stanzas_per_second`", "a_peer_ahead_of_its_rate"),
+    ("`limits.connections`", "all_addresses_share_the_limit_in_all"),
+    ("`limits.memory`", "f22_memory_that_runs_short"),
+    ("`limits.concurrent_logins`", "stalled_handshakes_over_their_share"),
+    ("`limits.logins_per_second`", "logins_begin_at_the_rate_allowed"),
+    ("`limits.login_queue_timeout`", "f21_who_would_wait_in_vain"),
+    ("`limits.connections_per_address`", "an_address_with_too_many_connections"),
+    ("`limits.connections_per_second`", "new_connections_come_at_the_rate_allowed"),
+    ("`limits.handshake_timeout`", "t8_half_handshakes_do_not_keep_others"),
+    ("`limits.login_timeout`", "t10_whoever_drips_bytes"),
+    ("`limits.login_attempts`", "t11_a_stream_has_so_many_tries"),
+    ("`limits.failed_logins`", "t11_an_address_that_never_stops_guessing"),
+    ("`limits.registrations_per_hour`", "an_address_registers_its_quota"),
+    ("a stored message", "a_stored_message_that_is_too_large"),
+    ("`limits.stanzas_per_second`", "a_client_ahead_of_its_rate"),
+    ("`limits.bytes_per_second`", "a_client_ahead_of_its_rate"),
+    ("`limits.send_buffer`", "t61_a_client_that_does_not_read"),
+    ("unacknowledged stanzas", "a_full_outbox_ends_its_session_once"),
+    ("sessions", "an_account_has_a_bounded_number_of_sessions"),
+    ("stanzas that wait for one account or room", "a_full_queue_refuses_what_may_be_refused"),
+    ("stanzas that wait for a plug-in", "each_greedy_party_leaves_something"),
+    ("events for a slow plug-in or webhook", "a_flood_of_events_leaves_room"),
+    ("subscription requests", "a_roster_is_bounded_for_its_owner_and_for_strangers"),
+    ("`modules.muc.limits.room_messages_per_minute`", "all_together_have_a_limit_too"),
+    ("`modules.muc.limits.room_presences_per_minute`", "all_together_have_a_limit_too"),
+    ("`federation.stanza`", "a_stanza_beyond_the_peers_limit"),
+    ("stanzas for a peer that are not stored", "a_sender_gets_half_of_the_stanzas"),
+    ("attempts to connect to other servers", "each_greedy_party_leaves_something"),
+];
+
+/// Small enough to reach. Messages to `far.example` stay queued, because nothing listens at its address.
+fn options(proxy: SocketAddr) -> Options {
+    let (listener, nobody) = (free_address(None), free_address(None));
+    let pubsub =
+        "{ nodes_per_account = 2, items_max = 2, item_bytes_max = 100, bytes_max = 2000, subscribers_max = 2 }";
+    Options::with_overrides(&format!(
+        "limits = {{ memory = '{MEMORY_CAP} B', roster_items = 40, bytes_per_second = '100 MiB' }}
+         web = {{ http = ['127.0.0.1:0'], public_url = 'https://chat.{DOMAIN}' }}
+         proxy = {{ enabled = true, listen = ['{proxy}'], public_host = '127.0.0.1' }}
+         [federation]
+         starttls = ['{listener}']
+         routes = {{ 'far.example' = '{nobody}' }}
+         queue_messages = 8
+         queue_size = '100 KiB'
+         [modules]
+         offline.messages_max = 20
+         private = {{ bytes_max = 1000, elements_max = 2 }}
+         vcard.bytes_max = 1000
+         blocking.items_max = 2
+         archive.preferences_max = 2
+         invitations.open_max = 2
+         pep.limits = {pubsub}
+         pubsub = {{ nodes_max = 12, subscriptions_per_account = 3, limits = {pubsub} }}
+         muc.limits = {{ rooms_per_account = 2, messages_per_minute = 20, presences_per_minute = 3, requests_per_minute = 2 }}
+         upload = {{ file_bytes_max = 20000000, account_bytes_max = 50000000 }}"
+    ))
+}
+
+/// The name, the default and the last cell of each row.
+fn rows() -> Vec<[&'static str; 3]> {
+    let table = MANUAL
+        .lines()
+        .skip_while(|line| !line.starts_with("| limit |"))
+        .skip(2)
+        .take_while(|line| line.starts_with('|'));
+    let cells = table.map(|line| Vec::from_iter(line.split('|').map(str::trim)));
+    cells.map(|cells| [cells[1], cells[2], cells[4]]).collect()
+}
+
+/// A new account, online.
+async fn user(server: &Single, name: &str) -> Player {
+    server.access.add_user(&format!("{name}@{DOMAIN}")).await;
+    Player::online(name, server.access.client(&format!("{name}@{DOMAIN}/pc"), 0)).await
+}
+
+#[test]
+fn each_limit_refuses_clearly_while_others_are_served() {
+    run(async {
+        let proxy = free_address(None);
+        let mut server = Single::start_with(&options(proxy)).await;
+        let web = crate::web::address(&mut server.process, "http").await;
+        let (mut bystander, current) = (user(&server, "bystander").await, Cell::new(""));
+        let round_trips = async {
+            loop {
+                bystander.ping().await;
+                assert!(server.process.own_bytes() < MEMORY_CAP, "over the cap at {}", current.get());
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        let probes = async {
+            let mut wrong = Vec::new();
+            for (number, [name, _, outcome]) in rows().into_iter().enumerate() {
+                if ELSEWHERE.iter().any(|(its, _)| *its == name) {
+                    continue;
+                }
+                current.set(name);
+                let account = format!("user{number}");
+                let refusal = match connections::probe(&server, [web, proxy], name, &account).await {
+                    Some(refusal) => refusal,
+                    None => stanzas::probe(&server, name, &account).await,
+                };
+                if !refusal.contains(outcome.split('`').nth(1).unwrap_or("closed")) {
+                    wrong.push(format!(
+                        "{name}: {}",
+                        refusal.chars().rev().take(400).collect::<Vec<_>>().iter().rev().collect::<String>()
+                    ));
+                }
+            }
+            assert!(wrong.is_empty(), "{wrong:#?}");
+        };
+        tokio::select! {
+            () = round_trips => {}
+            () = Box::pin(probes) => {}
+        }
+    });
+}
+
+#[test]
+fn the_table_has_the_defaults_and_names_existing_tests() {
+    run(async {
+        let defaults: toml::Value = toml::from_str(&vesta(&["config", "print-default"], "").await.success()).unwrap();
+        for [name, default, _] in rows().into_iter().filter(|[name, ..]| name.starts_with('`')) {
+            let value = name.trim_matches('`').split('.').fold(&defaults, |table, key| &table[key]);
+            assert_eq!(value.to_string().trim_matches('"'), default, "{name}");
+        }
+        for (name, test) in ELSEWHERE {
+            assert!(rows().iter().any(|[its, ..]| *its == name), "{name}");
+            let mut search = std::process::Command::new("git");
+            search.args(["grep", "--quiet", &format!("fn {test}"), ":/"]).current_dir(env!("CARGO_MANIFEST_DIR"));
+            assert!(search.status().unwrap().success(), "{test}");
+        }
+    });
+}

@@ -1,0 +1,228 @@
+//! The limits that a client reaches with stanzas.
+
+use vesta_tests::deployment::{DOMAIN, Single};
+use vesta_tests::player::Player;
+use vesta_xmpp::{Element, ns};
+
+use super::user;
+use crate::login::text;
+
+/// Sends a stanza, whose id is `ID`. Returns its answer: a response, a room's echo or a stream error.
+async fn answer(player: &mut Player, stanza: &str) -> Element {
+    let id = player.fresh_id();
+    player.try_send(&stanza.replacen("ID", &id, 1)).await;
+    let is_answer =
+        |it: &Element| it.is(ns::STREAM, "error") || it.attribute("id").is_some_and(|its| its.starts_with(&id));
+    player.wait_for(&stanza.chars().take(80).collect::<String>(), is_answer).await
+}
+
+/// Only the last stanza may be refused. Returns its answer.
+async fn refusal(player: &mut Player, stanzas: impl IntoIterator<Item = String>) -> String {
+    let mut stanzas = Vec::from_iter(stanzas);
+    let last = stanzas.pop().expect("a stanza");
+    for stanza in stanzas {
+        let answer = answer(player, &stanza).await;
+        if answer.attribute("type") == Some("error") {
+            return format!("too early: {}", text(&answer).replace('-', " "));
+        }
+    }
+    text(&answer(player, &last).await)
+}
+
+/// Sends messages that get no answer, and then one more. Returns the first error, if it is for that one.
+async fn last_bounce(player: &mut Player, to: impl Fn(usize) -> String, accepted: usize, body: &str) -> String {
+    for number in 0..=accepted {
+        player
+            .send(&format!("<message type='chat' id='{number}' to='{}'><body>{body}</body></message>", to(number)))
+            .await;
+    }
+    let error = player.wait_for("an error", |it| it.attribute("type") == Some("error")).await;
+    if error.attribute("id") == Some(&accepted.to_string()) {
+        text(&error)
+    } else {
+        format!("too early: {:?}", error.attribute("id"))
+    }
+}
+
+fn set(to: &str, payload: String) -> String {
+    format!(
+        "<iq type='set' id='ID'{}>{payload}</iq>",
+        if to.is_empty() { String::new() } else { format!(" to='{to}'") }
+    )
+}
+
+fn pubsub(to: &str, request: String) -> String {
+    set(to, format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB))
+}
+
+fn many(count: usize, stanza: impl Fn(usize) -> String) -> Vec<String> {
+    (0..count).map(stanza).collect()
+}
+
+/// Goes just past the limit of this row, as a new account.
+pub async fn probe(server: &Single, row: &str, name: &str) -> String {
+    let (mut player, row) = (user(server, name).await, row.trim_matches('`'));
+    let filler = |bytes: usize| "x".repeat(bytes);
+    let message = |children: String| format!("<message id='ID' to='nobody@nowhere.{DOMAIN}'>{children}</message>");
+    let stanzas = match row {
+        "limits.stanza" => vec![message(filler(256 << 10))],
+        "a stanza's depth" => vec![message("<x>".repeat(64))],
+        "characters to escape in an id" => vec![format!("<message id='ID{}'/>", "\"".repeat(257))],
+        "a presence" => vec![format!("<presence id='ID'><status>{}</status></presence>", filler(16 << 10))],
+        "a stanza after rules and plug-ins" => {
+            server
+                .access
+                .administer(&["rule", "add", "grow", "mask", "--pattern", "§", "--text", &filler(10_000)], "")
+                .await;
+            vec![message(format!("<body>{}</body>", "§".repeat(100_000)))]
+        }
+        "limits.roster_items" => {
+            many(41, |at| set("", format!("<query xmlns='jabber:iq:roster'><item jid='c{at}@a'/></query>")))
+        }
+        "a roster's addresses, names and groups" => {
+            let groups = many(100, |at| format!("<group>{at:0>1000}</group>")).concat();
+            many(16, |at| {
+                set("", format!("<query xmlns='jabber:iq:roster'><item jid='c{at}@a'>{groups}</item></query>"))
+            })
+        }
+        "modules.offline.messages_max" => return offline(server, &mut player).await,
+        "modules.private.bytes_max" => {
+            vec![set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a'>{}</a></query>", filler(1_000)))]
+        }
+        "modules.private.elements_max" => {
+            many(3, |at| set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a{at}'/></query>")))
+        }
+        "modules.vcard.bytes_max" => {
+            vec![set("", format!("<vCard xmlns='vcard-temp'><FN>{}</FN></vCard>", filler(1_000)))]
+        }
+        "modules.blocking.items_max" => {
+            many(3, |at| set("", format!("<block xmlns='urn:xmpp:blocking'><item jid='b{at}@a'/></block>")))
+        }
+        "modules.archive.preferences_max" => {
+            let jids = many(3, |at| format!("<jid>p{at}@a</jid>")).concat();
+            vec![set("", format!("<prefs xmlns='{}' default='always'><always>{jids}</always></prefs>", ns::ARCHIVE))]
+        }
+        "modules.invitations.open_max" => {
+            many(3, |_| set(DOMAIN, format!("<command xmlns='{}' node='urn:xmpp:invite#invite'/>", ns::COMMANDS)))
+        }
+        "modules.upload.file_bytes_max" => vec![slot(20_000_001)],
+        "modules.upload.account_bytes_max" => [20_000_000, 20_000_000, 10_000_001].map(slot).into(),
+        "federation.queue_messages" => return last_bounce(&mut player, |_| "a@one.far.example".into(), 4, ".").await,
+        "federation.queue_size" => {
+            return last_bounce(&mut player, |_| "a@two.far.example".into(), 2, &filler(20_000)).await;
+        }
+        "queues to other servers" => return queues(&mut player).await,
+        _ if row.contains("muc") || row.contains("occupant") || row.contains("room") => in_rooms(row, name),
+        _ => return in_pubsub(server, &mut player, row, name).await,
+    };
+    refusal(&mut player, stanzas).await
+}
+
+fn slot(size: usize) -> String {
+    format!(
+        "<iq type='get' id='ID' to='upload.{DOMAIN}'><request xmlns='{}' filename='f' size='{size}'/></iq>",
+        ns::HTTP_UPLOAD
+    )
+}
+
+async fn offline(server: &Single, flooder: &mut Player) -> String {
+    let absent = format!("absent@{DOMAIN}");
+    server.access.add_user(&absent).await;
+    let refusal = last_bounce(flooder, |_| absent.clone(), 20, ".").await;
+    assert!(
+        last_bounce(&mut user(server, "friend").await, |_| absent.clone(), 2, "hello")
+            .await
+            .contains("service-unavailable")
+    );
+    let mut recipient = Player::logged_in("absent", server.access.client(&absent, 0)).await;
+    recipient.send("<presence/>").await;
+    recipient.wait_for("the friend's message", |it| text(it).contains("hello")).await;
+    refusal
+}
+
+/// One of the four shards is over its share after 2,049 queues at the latest.
+async fn queues(player: &mut Player) -> String {
+    for number in 0..2_049 {
+        player.send(&format!("<message type='headline' to='a@{number}.far.example'/>")).await;
+    }
+    text(&player.wait_for("a refusal", |it| text(it).contains("resource-constraint")).await)
+}
+
+fn in_rooms(row: &str, name: &str) -> Vec<String> {
+    let room = |at: usize| format!("{name}-{at}@rooms.{DOMAIN}");
+    let join = |at| format!("<presence id='ID' to='{}/me'><x xmlns='{}'/></presence>", room(at), ns::MUC);
+    let unlock =
+        set(&room(0), format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER));
+    let say = |children: String| format!("<message type='groupchat' id='ID' to='{}'>{children}</message>", room(0));
+    let presence = |rest: String| format!("<presence id='ID' to='{}/me'{rest}</presence>", room(0));
+    let invitations = many(3, |at| format!("<invite to='guest{at}@{DOMAIN}'/>")).concat();
+    let inside = match row {
+        "modules.muc.limits.rooms_per_account" => return many(3, join),
+        // Each counts for 10 of 20.
+        "modules.muc.limits.messages_per_minute" => many(3, |_| say(format!("<body>{}</body>", "x".repeat(37_000)))),
+        "modules.muc.limits.presences_per_minute" => many(3, |at| presence(format!("><status>{at}</status>"))),
+        "modules.muc.limits.requests_per_minute" => {
+            vec![format!("<message id='ID' to='{}'><x xmlns='{}'>{invitations}</x></message>", room(0), ns::MUC_USER)]
+        }
+        "a room's subject" => vec![say(format!("<subject>{}</subject>", "x".repeat(8 << 10)))],
+        "an occupant's presence" => {
+            vec![presence(format!(" xmlns:a='{}'>{}", "n".repeat(2_000), "<a:x/>".repeat(2_000)))]
+        }
+        _ => panic!("no test for the limit {row}"),
+    };
+    [join(0), unlock].into_iter().chain(inside).collect()
+}
+
+async fn in_pubsub(server: &Single, player: &mut Player, row: &str, name: &str) -> String {
+    let service = if row.starts_with("modules.pep") { String::new() } else { format!("pubsub.{DOMAIN}") };
+    let create = |node: &str| pubsub(&service, format!("<create node='{node}'/>"));
+    let publish = |id: String, payload: &str, max_items: &str| {
+        let options = format!(
+            "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE' type='hidden'><value>{}#publish-options</value></field>\
+             <field var='pubsub#max_items'><value>{max_items}</value></field></x>",
+            ns::PUBSUB
+        );
+        let item = format!("<item id='{id}'><p xmlns='p'>{payload}</p></item>");
+        pubsub(&service, format!("<publish node='{name}'>{item}</publish><publish-options>{options}</publish-options>"))
+    };
+    let stanzas = match row.rsplit('.').next().unwrap_or_default() {
+        "nodes_per_account" => many(3, |at| create(&format!("{name}-{at}"))),
+        "items_max" if service.is_empty() => many(3, |at| publish(at.to_string(), "", "max")),
+        "items_max" => vec![publish("0".into(), "", "3")],
+        "item_bytes_max" => vec![publish("0".into(), &"x".repeat(100), "max")],
+        "bytes_max" => many(2, |at| publish(format!("{at:0>1000}"), "", "max")),
+        "subscribers_max" => {
+            let members = many(3, |at| format!("<affiliation jid='m{at}@a' affiliation='member'/>")).concat();
+            let request = format!(
+                "<pubsub xmlns='{}'><affiliations node='{name}'>{members}</affiliations></pubsub>",
+                ns::PUBSUB_OWNER
+            );
+            vec![create(name), set(&service, request)]
+        }
+        "nodes_max" => return fill_service(server).await,
+        "subscriptions_per_account" => {
+            let subscribe = |at| pubsub(&service, format!("<subscribe node='full-{at}' jid='{name}@{DOMAIN}'/>"));
+            let stanzas = many(4, subscribe);
+            let refusal = refusal(player, stanzas).await;
+            empty_service(server).await;
+            return refusal;
+        }
+        _ => panic!("no test for the limit {row}"),
+    };
+    refusal(player, stanzas).await
+}
+
+/// Leaves the nodes for the next row.
+async fn fill_service(server: &Single) -> String {
+    let create = |node: usize| pubsub(&format!("pubsub.{DOMAIN}"), format!("<create node='full-{node}'/>"));
+    for owner in 0..6 {
+        refusal(&mut user(server, &format!("owner{owner}")).await, [2 * owner, 2 * owner + 1].map(create)).await;
+    }
+    refusal(&mut user(server, "late").await, [create(12)]).await
+}
+
+async fn empty_service(server: &Single) {
+    for node in 0..12 {
+        server.access.administer(&["pubsub", "delete", &format!("pubsub.{DOMAIN}"), &format!("full-{node}")], "").await;
+    }
+}
