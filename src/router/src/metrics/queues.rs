@@ -4,8 +4,10 @@ use vesta_telemetry::Queue;
 
 pub(crate) static ACCOUNT: Queue =
     Queue::new("account", "Events waiting for an account or entity. When full, senders get `resource-constraint`.");
-pub(crate) static OUTBOX: Queue =
-    Queue::new("outbox", "Stanzas that a session's client has not acknowledged. When full, the session ends.");
+pub(crate) static OUTBOX: Queue = Queue::new(
+    "outbox",
+    "Stanzas that a session's client has not acknowledged. When nearly full, a flooding sender gets `resource-constraint`. When full, the session ends.",
+);
 pub(crate) static CSI_BUFFER: Queue =
     Queue::new("csi_buffer", "Stanzas held back for an inactive client. When full, they are sent.");
 pub(crate) static FORWARD: Queue =

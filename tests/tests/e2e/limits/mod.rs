@@ -5,14 +5,18 @@
 //! |---|---|
 //! | `stanzas` | those that a client reaches with stanzas |
 //! | `connections` | those of streams and of the web listener |
+//! | `outboxes` | those on unacknowledged stanzas |
 
 mod connections;
+mod outboxes;
 mod stanzas;
 
 use std::cell::Cell;
 use std::net::SocketAddr;
+use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
 use vesta_tests::player::Player;
 use vesta_tests::process::vesta;
@@ -99,6 +103,18 @@ async fn user(server: &Single, name: &str) -> Player {
     Player::online(name, server.access.client(&format!("{name}@{DOMAIN}/pc"), 0)).await
 }
 
+/// Goes just past the limit of a row, and returns the refusal.
+async fn probe(server: &Single, listeners: [SocketAddr; 2], row: &str, account: String) -> String {
+    eprintln!("{account}: {row}");
+    if let Some(refusal) = connections::probe(server, listeners, row, &account).await {
+        return refusal;
+    }
+    match outboxes::probe(server, row, &account).await {
+        Some(refusal) => refusal,
+        None => stanzas::probe(server, row, &account).await,
+    }
+}
+
 #[test]
 fn each_limit_refuses_clearly_while_others_are_served() {
     run(async {
@@ -120,15 +136,13 @@ fn each_limit_refuses_clearly_while_others_are_served() {
                     continue;
                 }
                 current.set(name);
-                let account = format!("user{number}");
-                let refusal = match connections::probe(&server, [web, proxy], name, &account).await {
-                    Some(refusal) => refusal,
-                    None => stanzas::probe(&server, name, &account).await,
-                };
+                // A probe that gets no answer panics, and the other rows are still tried.
+                let probe = AssertUnwindSafe(probe(&server, [web, proxy], name, format!("user{number}")));
+                let refusal = probe.catch_unwind().await.unwrap_or_else(|_| "the probe has panicked".into());
                 if !refusal.contains(outcome.split('`').nth(1).unwrap_or("closed")) {
                     wrong.push(format!(
                         "{name}: {}",
-                        refusal.chars().rev().take(400).collect::<Vec<_>>().iter().rev().collect::<String>()
+                        &refusal[refusal.floor_char_boundary(refusal.len().saturating_sub(400))..]
                     ));
                 }
             }

@@ -11,6 +11,7 @@ use vesta_xmpp::{Envelope, Flags};
 use super::csi::CsiBuffer;
 use super::inbox::Inbox;
 use super::outbox::{Outbox, Released};
+use super::shares::SlowReader;
 use super::{AckGuard, Left, Unconfirmed};
 use crate::links::managers::ManagerHandle;
 
@@ -37,6 +38,7 @@ pub(super) struct Mailbox {
     pub(super) lagging: bool,
     /// Whether the outbox overflowed, so that the session is about to end.
     pub(super) overflowing: bool,
+    pub(super) slow_reader: Option<SlowReader>,
     /// Whether the session is detached or being resumed, until its manager announces it.
     pub(super) is_away: bool,
     /// The stored messages that the manager had when it first announced the session here.

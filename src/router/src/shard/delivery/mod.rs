@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `ack_guard` | tracks a frame until its work is done |
 //! | `inbox`, `outbox`, `csi` | one session's queues; `mailbox` combines them |
+//! | `shares` | one sender's share of an outbox, and one account's of the memory |
 //! | `message_id`, `fan_out` | a message's deduplication id; a stanza for many sessions |
 //! | `sending`, `receipts` | frames to managers, and their confirmation |
 //! | `resumption` | the mailbox's part in a resumption |
@@ -18,6 +19,7 @@ mod outbox;
 mod receipts;
 mod resumption;
 mod sending;
+mod shares;
 #[cfg(test)]
 mod tests;
 
@@ -39,6 +41,7 @@ use self::csi::CsiBuffer;
 use self::inbox::Inbox;
 use self::mailbox::Mailbox;
 use self::outbox::{Released, Same, is_for_all};
+use self::shares::SlowReader;
 use crate::links::managers::{ManagerHandle, OnItsWay};
 
 pub use ack_guard::{AckGuard, Arrived, FrameOwner};
@@ -57,6 +60,7 @@ pub struct Delivery {
     recent: Arc<Recent>,
     /// By session number. `None` once the leadership has ended.
     sessions: Mutex<Option<HashMap<u64, Mailbox>>>,
+    slow_reader: SlowReader,
 }
 
 /// The answer to a manager's announcement.
@@ -105,12 +109,18 @@ pub struct Progress {
     pub heard: Heard,
 }
 
-/// Sessions that must end because their outbox is full.
-pub type Overflowing = SmallVec<[SessionKey; 1]>;
+/// The sessions that are behind after a delivery.
+#[derive(Debug, Default)]
+pub struct Behind {
+    /// They must end, because their outboxes are full.
+    pub overflowing: SmallVec<[SessionKey; 1]>,
+    /// They must be checked with [`Delivery::overflows_account`].
+    pub with_backlog: SmallVec<[SessionKey; 1]>,
+}
 
 impl Delivery {
     pub fn new(shard: ShardId, term: Term, recent: Arc<Recent>) -> Self {
-        Self { shard, term, recent, sessions: Mutex::new(Some(HashMap::default())) }
+        Self { shard, term, recent, sessions: Mutex::new(Some(HashMap::default())), slow_reader: SlowReader::default() }
     }
 
     fn id(&self, number: u64) -> SessionId {
@@ -337,7 +347,14 @@ impl Delivery {
 
     /// The manager confirms what it has delivered.
     pub fn confirm(&self, number: u64, epoch: Epoch, sequence: Sequence) {
-        let released = self.with(number, epoch, |mailbox| mailbox.outbox.confirm(sequence));
+        let released = self.with(number, epoch, |mailbox| {
+            let before = mailbox.outbox.bytes();
+            let released = mailbox.outbox.confirm(sequence);
+            if mailbox.outbox.bytes() < before {
+                mailbox.note_progress(&self.slow_reader);
+            }
+            released
+        });
         end_all(released.unwrap_or_default());
     }
 

@@ -153,6 +153,25 @@ impl Outbox {
         self.load.bytes < BYTES_MAX / 2
     }
 
+    pub fn bytes(&self) -> usize {
+        self.load.bytes
+    }
+
+    /// Whether more is unconfirmed than one sender can have in flight.
+    pub fn is_far_behind(&self) -> bool {
+        self.stanzas.len() >= STANZAS_MAX * 3 / 8 || self.load.bytes >= BYTES_MAX * 3 / 8
+    }
+
+    /// Whether a limit is close, and the selected stanzas are at least half of the load. The rest of the outbox is for what their sender
+    /// has in flight, and for the other senders.
+    pub fn is_nearly_filled_by(&self, is_selected: impl Fn(&Envelope) -> bool) -> bool {
+        let selected = || self.stanzas.iter().map(|it| &it.stanza).filter(|it| is_selected(it));
+        let (stanzas, bytes) = (self.stanzas.len(), self.load.bytes);
+        let has_many = stanzas - self.load.bulk >= STANZAS_MAX * 3 / 4 || stanzas >= WITH_BULK_MAX * 3 / 4;
+        (has_many && 2 * selected().count() >= stanzas)
+            || (bytes >= BYTES_MAX * 5 / 8 && 2 * selected().map(|it| it.weight()).sum::<usize>() >= bytes)
+    }
+
     /// Whether the client keeps up, so that more offline messages may be sent.
     pub fn has_capacity(&self) -> bool {
         !self.lacks() && self.stanzas.len() < STANZAS_MAX / 4 && self.load.bytes < BYTES_MAX / 4

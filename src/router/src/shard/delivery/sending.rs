@@ -12,7 +12,7 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, Flags};
 
 use super::mailbox::Mailbox;
-use super::{AckGuard, Delivery, MessageId, Overflowing};
+use super::{AckGuard, Behind, Delivery, MessageId};
 use crate::links::managers::ManagerHandle;
 
 #[derive(Clone, Copy)]
@@ -29,13 +29,13 @@ struct Outgoing<'a> {
 type Frames = SmallVec<[(Arc<ManagerHandle>, Vec<Target>); 2]>;
 
 impl Delivery {
-    /// Puts a stanza into the sessions' outboxes and sends it. `guard` is held until a manager has it. Returns the
-    /// sessions that overflowed; `None` if the leadership has ended.
-    pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<Overflowing> {
+    /// Puts a stanza into the sessions' outboxes and sends it. `guard` is held until a manager has it. `None`: the
+    /// leadership has ended.
+    pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<Behind> {
         // A dead manager must not let presence fill other routers' lanes (P7).
         let guard = if stanza.is_fleeting() && guard.is_in_crowd() { &AckGuard::none() } else { guard };
         let outgoing = Outgoing { stanza, entry: BroadcastEntry::of(stanza), targets: targets.len(), guard };
-        let (mut overflowing, mut frames) = (Overflowing::new(), Frames::new());
+        let (mut behind, mut frames) = (Behind::default(), Frames::new());
         let mut asked = Vec::new();
         let mut sessions = self.sessions.lock();
         let sessions = sessions.as_mut()?;
@@ -52,9 +52,12 @@ impl Delivery {
                 continue;
             }
             mailbox.flush_csi_buffer(self.id(key.number));
+            if mailbox.has_backlog() {
+                behind.with_backlog.push(*key);
+            }
             if !mailbox.take(stanza, targets.len() - 1) {
                 if !std::mem::replace(&mut mailbox.overflowing, true) {
-                    overflowing.push(*key);
+                    behind.overflowing.push(*key);
                 }
                 continue;
             }
@@ -67,7 +70,7 @@ impl Delivery {
         }
         // Under the lock, to keep each session's numbers in order. Sending never blocks.
         self.send(frames, sessions, outgoing);
-        Some(overflowing)
+        Some(behind)
     }
 
     /// Whether a session skips a stanza, as a duplicate or as a late broadcast from an earlier leader.

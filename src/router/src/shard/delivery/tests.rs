@@ -247,7 +247,7 @@ fn a_full_outbox_ends_its_session_once_and_loses_nothing() {
     let more = super::outbox::STANZAS_MAX + 9;
     let overflowing: usize = (0..more)
         .filter_map(|_| delivery.deliver(&[KEY], &message("more"), &AckGuard::none()))
-        .map(|keys| keys.len())
+        .map(|behind| behind.overflowing.len())
         .sum();
     assert_eq!(overflowing, 1);
     assert_eq!(delivery.ended(KEY, &[]).undelivered.len(), more + 1);
@@ -285,7 +285,7 @@ fn after_the_end_nothing_is_delivered_and_what_was_not_sent_is_given_back() {
     delivery.deliver(&[KEY], &message("not sent"), &AckGuard::none());
     let Left { key, stanzas, .. } = delivery.close().pop().expect("something was not sent");
     assert_eq!((key, left(stanzas)), (KEY, vec![message("not sent")]));
-    assert_eq!(delivery.deliver(&[KEY], &message("late"), &AckGuard::none()), None);
+    assert!(delivery.deliver(&[KEY], &message("late"), &AckGuard::none()).is_none());
     delivery.finish(1, Epoch(1), Sequence(1));
     assert_eq!(received(&mut receiver), [(1, 1, "sent".into())]);
 }
@@ -556,4 +556,21 @@ fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
     let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("nothing") };
     assert_eq!(stanza.id.as_deref(), Some("newer"));
     assert!(next(&delivery, &link).is_none());
+}
+
+#[test]
+fn only_a_client_that_reads_is_protected_and_only_from_the_sender_of_most_stanzas() {
+    let (delivery, (link, _receiver)) = (Delivery::new(ShardId(0), Term(1), Arc::default()), link(STANZAS_MAX));
+    let from = |sender| Arc::new(Envelope::clone(&message("a")).with_from(Jid::parse(sender).expect("a JID")));
+    delivery.bound(KEY, link);
+    delivery.deliver(&[KEY], &from("nurse@example.com/hall"), &AckGuard::none());
+    for _ in 0..STANZAS_MAX * 4 / 5 {
+        delivery.deliver(&[KEY], &from("tybalt@example.com/street"), &AckGuard::none());
+    }
+    let floods = || ["tybalt@example.com", "nurse@example.com"].map(|party| delivery.is_flooded_by(KEY, party));
+    assert_eq!((delivery.has_slow_readers(), floods()), (false, [false, false]));
+    delivery.confirm(KEY.number, Epoch(KEY.epoch), Sequence(1));
+    assert_eq!((delivery.has_slow_readers(), floods()), (true, [true, false]));
+    delivery.confirm(KEY.number, Epoch(KEY.epoch), Sequence(STANZAS_MAX as u64 / 2));
+    assert_eq!((delivery.has_slow_readers(), floods()), (false, [false, false]));
 }

@@ -78,13 +78,14 @@ impl ShardLeader {
 
     /// Delivers a stanza, and closes the sessions that overflow. `false`: the leadership has ended.
     pub fn deliver(self: &Arc<Self>, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> bool {
-        let Some(overflowing) = self.delivery.deliver(targets, stanza, guard) else { return false };
+        let Some(behind) = self.delivery.deliver(targets, stanza, guard) else { return false };
         if self.router.inspection.tap.is_active() {
             for session in targets.iter().filter_map(|key| self.state.session(*key)) {
                 self.router.inspection.tap.record(&session.jid, false, stanza);
             }
         }
-        for key in overflowing {
+        let over_share = behind.with_backlog.into_iter().filter(|key| self.overflows_account(*key));
+        for key in behind.overflowing.into_iter().chain(over_share) {
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
             self.router.metrics.overflowed();
             // The session may have ended meanwhile.

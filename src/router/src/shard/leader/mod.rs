@@ -9,6 +9,7 @@
 //! | `process`, `ports` | what each event does, and the engine's view of the cluster |
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
 //! | `fan_out`, `departures` | broadcasts; ended sessions |
+//! | `shares` | refusals for senders who flood a session; the limit on an account's outboxes |
 //! | `peers` | queues for other servers and components, and their stanzas |
 //! | `held` | stanzas that wait for a plug-in |
 //! | `forwarding` | what goes to the next leader |
@@ -23,6 +24,7 @@ pub mod peers;
 mod ports;
 mod process;
 mod queues;
+mod shares;
 mod work;
 mod writes;
 

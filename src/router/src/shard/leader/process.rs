@@ -202,6 +202,10 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
         ports.finish();
         return guard.done();
     }
+    if let Err(error) = leader.check_outbox_share(&account.jid, &stanza) {
+        ports.finish();
+        return leader.router.fail(Arrived { stanza, ingress, guard }, &error);
+    }
     leader.router.engine().inbound(account, stanza.clone(), &ports).await;
     let is_in_log = ports.is_in_log() && !is_presence_to_entity(leader, &account.jid, &stanza);
     if !ports.finish() {

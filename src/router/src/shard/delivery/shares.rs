@@ -1,0 +1,57 @@
+//! Who may fill the outboxes (P7). One sender must not end the session of a slow client, and one account's sessions must not take the
+//! router's memory.
+
+use std::sync::Arc;
+
+use vesta_engine::SessionKey;
+use vesta_engine::host::is_of_party;
+
+use super::Delivery;
+use super::mailbox::Mailbox;
+use super::outbox::BYTES_MAX;
+
+/// The bytes in the outboxes of one account's sessions. Beyond that, a session with a backlog ends when it gets more.
+const ACCOUNT_BYTES_MAX: usize = 4 * BYTES_MAX;
+/// A smaller backlog never ends a session.
+const BACKLOG_BYTES: usize = BYTES_MAX / 8;
+
+/// A clone marks a session whose client is far behind, but keeps confirming stanzas. The number of clones tells without a lock whether a
+/// shard has such a session.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SlowReader(Arc<()>);
+
+impl Mailbox {
+    pub(super) fn has_backlog(&self) -> bool {
+        self.outbox.bytes() >= BACKLOG_BYTES
+    }
+
+    /// The client has confirmed stanzas. One that reads nothing is never marked, so its session overflows and ends.
+    pub(super) fn note_progress(&mut self, mark: &SlowReader) {
+        self.slow_reader = self.outbox.is_far_behind().then(|| mark.clone());
+    }
+}
+
+impl Delivery {
+    pub fn has_slow_readers(&self) -> bool {
+        Arc::strong_count(&self.slow_reader.0) > 1
+    }
+
+    /// Whether a slow reader's outbox is nearly full, and most of it is from this [party](vesta_engine::RouteTable::party).
+    pub fn is_flooded_by(&self, key: SessionKey, party: &str) -> bool {
+        self.read(key, |mailbox| {
+            mailbox.slow_reader.is_some()
+                && !mailbox.is_away
+                && mailbox.outbox.is_nearly_filled_by(|it| it.from.as_ref().is_some_and(|it| is_of_party(it, party)))
+        })
+    }
+
+    /// Marks a session as overflowing if the sessions of its account hold too much. Returns whether it must now end.
+    pub fn overflows_account(&self, key: SessionKey, of_account: &[SessionKey]) -> bool {
+        let mut guard = self.sessions.lock();
+        let Some(sessions) = guard.as_mut() else { return false };
+        let bytes: usize =
+            of_account.iter().filter_map(|it| sessions.get(&it.number)).map(|it| it.outbox.bytes()).sum();
+        bytes > ACCOUNT_BYTES_MAX
+            && sessions.get_mut(&key.number).is_some_and(|mailbox| !std::mem::replace(&mut mailbox.overflowing, true))
+    }
+}

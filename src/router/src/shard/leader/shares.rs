@@ -1,0 +1,38 @@
+//! Applies the shares of the outboxes to accounts (P7).
+
+use vesta_engine::SessionKey;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError};
+
+use super::ShardLeader;
+
+impl ShardLeader {
+    /// Refuses a stanza whose sender has nearly filled the outbox of one of the account's sessions.
+    pub(super) fn check_outbox_share(&self, account: &BareJid, stanza: &Envelope) -> Result<(), StanzaError> {
+        // A retransmitted stanza may have been delivered already.
+        let is_exempt = || stanza.flags.has(Flags::REPEATED) || stanza.flags.has(Flags::AGAIN);
+        let Some(sender) = stanza.from.as_ref().filter(|_| self.delivery.has_slow_readers() && !is_exempt()) else {
+            return Ok(());
+        };
+        let party = self.router.engine().routes().party(sender);
+        // A room that the session has joined would take an error for its departure.
+        let sessions: Vec<_> = self.state.read(|state| {
+            let sessions = state.records(account).map(|it| &it.session);
+            let strangers = sessions.filter(|it| !it.directed.iter().any(|to| to.bare_str() == sender.bare_str()));
+            strangers.map(|it| it.key).collect()
+        });
+        if !sessions.into_iter().any(|key| self.delivery.is_flooded_by(key, party)) {
+            return Ok(());
+        }
+        crate::metrics::queues::OUTBOX.overflowed();
+        Err(StanzaError::new(Condition::ResourceConstraint)
+            .with_text("The recipient has not read your earlier stanzas yet. Try again later."))
+    }
+
+    /// Whether a session must end, because its account's sessions together have too many unconfirmed stanzas.
+    pub(super) fn overflows_account(&self, key: SessionKey) -> bool {
+        let Some(account) = self.state.account_of(key) else { return false };
+        let sessions: Vec<_> = self.state.read(|state| state.records(&account).map(|it| it.session.key).collect());
+        sessions.len() > 1 && self.delivery.overflows_account(key, &sessions)
+    }
+}

@@ -1,0 +1,60 @@
+//! The limits on stanzas that clients have not acknowledged.
+
+use vesta_tests::deployment::{DOMAIN, Single};
+use vesta_tests::player::Player;
+use vesta_xmpp::ns;
+
+use super::user;
+use crate::login::text;
+
+/// A session that acknowledges nothing by itself.
+async fn managed(server: &Single, address: &str) -> Player {
+    let mut player = Player::logged_in(address, server.access.client(address, 0)).await;
+    player.send("<enable xmlns='urn:xmpp:sm:3'/>").await;
+    player.wait_for("stream management", |it| it.name() == "enabled").await;
+    player
+}
+
+/// Sends headlines of 200 KB.
+async fn flood(sender: &mut Player, to: &str, count: usize) {
+    let message = format!("<message type='headline' to='{to}'><body>{}</body></message>", "x".repeat(200_000));
+    for _ in 0..count {
+        sender.send(&message).await;
+    }
+}
+
+/// Goes just past the limit of this row. `None`: it is not one of this file.
+pub async fn probe(server: &Single, row: &str, name: &str) -> Option<String> {
+    let reader = format!("{name}-reader@{DOMAIN}");
+    match row {
+        "unacknowledged stanzas of all sessions" => {
+            server.access.add_user(&reader).await;
+            let (mut sender, mut sessions) = (user(server, name).await, Vec::new());
+            for number in 0..6 {
+                sessions.push(managed(server, &format!("{reader}/{number}")).await);
+                flood(&mut sender, &format!("{reader}/{number}"), 15).await;
+            }
+            sessions[0].ping().await;
+            Some(text(&sessions[5].wait_for("its end", |it| it.is(ns::STREAM, "error")).await))
+        }
+        "stanzas that a slow client has not acknowledged" => {
+            server.access.add_user(&reader).await;
+            let (mut flooder, mut phone) =
+                (user(server, name).await, managed(server, &format!("{reader}/phone")).await);
+            let address = phone.address().to_owned();
+            flood(&mut flooder, &address, 10).await;
+            for _ in 0..10 {
+                phone.wait_for("a message", |it| it.name() == "message").await;
+            }
+            phone.send("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
+            phone.ping().await;
+            flood(&mut flooder, &address, 30).await;
+            let refusal = flooder.wait_for("a refusal", |it| it.attribute("type") == Some("error")).await;
+            let mut friend = user(server, &format!("{name}-friend")).await;
+            friend.send(&format!("<message id='hello' to='{address}'><body>Hello</body></message>")).await;
+            phone.wait_for("the friend's message", |it| it.attribute("id") == Some("hello")).await;
+            Some(text(&refusal))
+        }
+        _ => None,
+    }
+}
