@@ -25,12 +25,12 @@ const FILES_MAX: usize = 5_000;
 const NAME_BYTES_MAX: usize = 255;
 const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
-#[async_trait]
 /// A file's name and type are stored too, so a tiny file counts as much as they have.
 fn counted_bytes(record: &Record) -> u64 {
     record.size.max((record.name.len() + record.media_type.as_ref().map_or(0, String::len)) as u64)
 }
 
+#[async_trait]
 impl Service for Upload {
     fn locate(&self, stanza: &Envelope) -> Option<String> {
         let is_request = stanza.payload.as_ref()?.is(ns::HTTP_UPLOAD, "request");

@@ -38,7 +38,7 @@ pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(place: &P
     assert_eq!(index(&romeo).await, ["b2:2", "c3:3", "a4:4"]);
     let newest = store.items(&romeo, "n", ALL_POSITIONS, 2).await.expect("the store works");
     assert_eq!(Vec::from_iter(newest.into_iter().map(|(_, value)| value)), ["333", "4444"]);
-    assert_eq!(store.item_bytes(&romeo).await, Ok(10));
+    assert_eq!(store.item_bytes(&romeo).await, Ok(16 + 2 * long.len() as u64));
     assert_eq!(
         store.write(LEADER, &romeo, vec![Change::ItemsRemove { collection: "n".into(), positions: 0..=3 }]).await,
         Ok(())

@@ -217,6 +217,7 @@ impl Room {
     }
 
     fn empty(jid: BareJid, config: RoomConfig, secret: String, surroundings: Surroundings) -> Self {
+        let paces = Paces::new(jid.clone(), surroundings.limits);
         Self {
             jid,
             config,
@@ -234,7 +235,7 @@ impl Room {
             nicks: HashMap::default(),
             subject: None,
             history: History::default(),
-            paces: Paces::new(surroundings.limits),
+            paces,
             told_max: surroundings.limits.occupant_list_max as usize,
             left_out: BTreeSet::new(),
             avatars: Vec::new(),

@@ -4,6 +4,7 @@
 //! What would overflow is refused, and costs nobody else anything. A new leader begins with empty vessels.
 
 use vesta_engine::Timestamp;
+use vesta_engine::host::is_within;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{BareJid, StanzaError};
@@ -22,6 +23,9 @@ pub(super) struct Paces {
     messages: Vessel,
     presences: Vessel,
     accounts: HashMap<BareJid, Pace>,
+    room: BareJid,
+    /// Domains other than the room's host. Each can make up any number of accounts, so it gets half of the room's rates.
+    domains: HashMap<String, Pace>,
 }
 
 /// What an account did lately.
@@ -71,9 +75,26 @@ impl Vessel {
 }
 
 impl Paces {
-    pub(super) fn new(limits: Limits) -> Self {
+    pub(super) fn new(room: BareJid, limits: Limits) -> Self {
         let (messages, presences) = (Vessel::default(), Vessel::default());
-        Self { limits, clock: Steady::default(), messages, presences, accounts: HashMap::default() }
+        Self {
+            limits,
+            clock: Steady::default(),
+            messages,
+            presences,
+            accounts: HashMap::default(),
+            room,
+            domains: HashMap::default(),
+        }
+    }
+
+    /// `None` for an account of the room's own host.
+    fn of_domain(&mut self, account: &BareJid) -> Option<&mut Pace> {
+        if self.domains.len() >= ACCOUNTS_MAX {
+            self.domains.clear();
+        }
+        let is_foreign = !is_within(self.room.domain(), account.domain());
+        is_foreign.then(|| self.domains.entry(account.domain().into()).or_default())
     }
 
     fn of(&mut self, account: &BareJid) -> &mut Pace {
@@ -91,6 +112,7 @@ impl Paces {
         let now = self.clock.at(now);
         let Limits { presences_per_minute, room_presences_per_minute, .. } = self.limits;
         self.of(account).presences.take(presences_per_minute, now)?;
+        self.of_domain(account).map_or(Ok(()), |it| it.presences.take(room_presences_per_minute.div_ceil(2), now))?;
         self.presences.take(room_presences_per_minute, now)
     }
 
@@ -118,7 +140,9 @@ impl Paces {
     /// As [`Paces::presence`].
     pub(super) fn message(&mut self, account: &BareJid, now: Timestamp) -> Result<(), StanzaError> {
         self.whisper(account, now)?;
-        self.messages.take(self.limits.room_messages_per_minute, self.clock.at(now))
+        let (now, per_minute) = (self.clock.at(now), self.limits.room_messages_per_minute);
+        self.of_domain(account).map_or(Ok(()), |it| it.messages.take(per_minute.div_ceil(2), now))?;
+        self.messages.take(per_minute, now)
     }
 
     /// Counts a message once more for each 4 KiB, so that one account cannot fill the other occupants' outboxes.
@@ -155,6 +179,17 @@ fn too_fast(text: String) -> StanzaError {
 mod tests {
     use super::*;
 
+    fn paces(limits: Limits) -> Paces {
+        Paces::new(BareJid::parse("coven@rooms.example.com").expect("a JID"), limits)
+    }
+
+    #[test]
+    fn another_domain_gets_half_of_a_rooms_rate() {
+        let mut paces = paces(Limits { room_messages_per_minute: 10, ..Limits::default() });
+        let mut count = |domain| (0..20).filter(|at| allowed(&mut paces, &format!("u{at}@{domain}"), 1_000)).count();
+        assert_eq!([count("flood.example"), count("example.com")], [5, 5]);
+    }
+
     fn allowed(paces: &mut Paces, account: &str, at_ms: u64) -> bool {
         paces.message(&BareJid::parse(account).expect("a JID"), Timestamp(at_ms)).is_ok()
     }
@@ -162,7 +197,7 @@ mod tests {
     #[test]
     fn a_minute_s_worth_may_be_said_at_once_and_then_one_by_one() {
         let limits = Limits { messages_per_minute: 6, ..Limits::default() };
-        let mut paces = Paces::new(limits);
+        let mut paces = paces(limits);
         let said = (0..10).filter(|_| allowed(&mut paces, "hag66@example.com", 1_000)).count();
         assert_eq!(said, 6);
         assert!(!allowed(&mut paces, "hag66@example.com", 10_999));
@@ -173,7 +208,7 @@ mod tests {
 
     #[test]
     fn a_clock_that_is_set_back_silences_nobody() {
-        let mut paces = Paces::new(Limits { messages_per_minute: 60, ..Limits::default() });
+        let mut paces = paces(Limits { messages_per_minute: 60, ..Limits::default() });
         let speaker = BareJid::parse("hag66@example.com").expect("a JID");
         assert!(allowed(&mut paces, "hag66@example.com", 7_200_000));
         assert_eq!(paces.slowly(&speaker, 10, Timestamp(7_200_000)), Ok(()));
@@ -185,7 +220,7 @@ mod tests {
     #[test]
     fn all_together_have_a_limit_too_and_0_is_none() {
         let limits = Limits { messages_per_minute: 0, room_messages_per_minute: 3, ..Limits::default() };
-        let mut paces = Paces::new(limits);
+        let mut paces = paces(limits);
         let witches = ["crone1@example.com", "hag66@example.com"];
         let said = (0..10).filter(|number| allowed(&mut paces, witches[number % 2], 1_000)).count();
         assert_eq!(said, 3);
