@@ -5,7 +5,7 @@ mod commands;
 use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
-use tokio::sync::Semaphore;
+use vesta_common::pool::{Budget, Pool};
 use vesta_engine::admin_requests;
 use vesta_engine::hooks::{Context, DeferredIq, DiscoNodes, Hooks, IqAnswer, IqRequest, Scope};
 use vesta_engine::module::{Module, Spec};
@@ -21,18 +21,18 @@ use crate::{Admin, Error, ErrorKind, registry};
 
 const NAMESPACE: &str = "http://jabber.org/protocol/admin";
 const VIA: &str = "xmpp";
-/// Commands that one router runs at a time (P7). Further ones are answered as unknown.
-const RUNNING_MAX: usize = 64;
+/// Commands that one router runs at a time, and those of one sender, whose role is not yet checked (P7). Further ones are answered as unknown.
+const RUNNING: Budget = Budget { capacity: 64, share: 8 };
 
 /// The module. One value serves all hosts, and outlives changes of the engine.
 pub struct ServiceAdministration {
     admin: OnceLock<Weak<Admin>>,
-    running: Arc<Semaphore>,
+    running: Pool<String>,
 }
 
 impl Default for ServiceAdministration {
     fn default() -> Self {
-        Self { admin: OnceLock::new(), running: Arc::new(Semaphore::new(RUNNING_MAX)) }
+        Self { admin: OnceLock::new(), running: Pool::new(RUNNING) }
     }
 }
 
@@ -111,7 +111,8 @@ impl DeferredIq for ServiceAdministration {
         let Some((command, admin)) = command.filter(|it| name_of(&it.node).is_some()).zip(self.admin()) else {
             return false;
         };
-        let Ok(permit) = self.running.clone().try_acquire_owned() else { return false };
+        let party = admin.router.engine().routes().party(request.from).to_owned();
+        let Some(permit) = self.running.try_take(Some(party), 1) else { return false };
         let (stanza, account) = (request.stanza.clone(), request.from.to_bare());
         admin.clone().router.spawn(async move {
             let response = match Box::pin(execute(&admin, &account, &stanza, &command)).await {

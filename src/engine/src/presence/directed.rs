@@ -12,6 +12,9 @@ use crate::routing::{Destination, destination, forward};
 use crate::session::DIRECTED_MAX;
 use crate::{Session, SessionChange};
 
+/// The bytes of the addresses that one session has sent presence to. They are replicated.
+const ADDRESS_BYTES_MAX: usize = 128 << 10;
+
 /// Available presence to one entity.
 pub(super) async fn available(
     context: &mut Context<'_>,
@@ -20,7 +23,8 @@ pub(super) async fn available(
     stanza: &Arc<Envelope>,
 ) -> Result<(), StanzaError> {
     if needs_remembering(context, session, to).await {
-        if session.directed.len() >= DIRECTED_MAX {
+        let bytes: usize = session.directed.iter().chain([to]).map(|it| it.as_str().len()).sum();
+        if session.directed.len() >= DIRECTED_MAX || bytes > ADDRESS_BYTES_MAX {
             return Err(
                 StanzaError::new(Condition::PolicyViolation).with_text("too many entities with directed presence")
             );

@@ -67,7 +67,7 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> String {
     let stanzas = match row {
         "limits.stanza" => vec![message(filler(256 << 10))],
         "a stanza's depth" => vec![message("<x>".repeat(64))],
-        "characters to escape in an id" => vec![format!("<message id='ID{}'/>", "\"".repeat(257))],
+        "a stanza as it is delivered" => return escaped_id(&mut player).await,
         "a presence" => vec![format!("<presence id='ID'><status>{}</status></presence>", filler(16 << 10))],
         "a stanza after rules and plug-ins" => {
             server
@@ -75,6 +75,12 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> String {
                 .administer(&["rule", "add", "grow", "mask", "--pattern", "§", "--text", &filler(10_000)], "")
                 .await;
             vec![message(format!("<body>{}</body>", "§".repeat(100_000)))]
+        }
+        "recipients of directed presence" => {
+            for at in 0..64 {
+                player.send(&format!("<presence to='{at:0>1010}@{DOMAIN}/{}'/>", filler(1_020))).await;
+            }
+            vec![format!("<presence id='ID' to='{}@{DOMAIN}'/>", filler(1_000))]
         }
         "limits.roster_items" => {
             many(41, |at| set("", format!("<query xmlns='jabber:iq:roster'><item jid='c{at}@a'/></query>")))
@@ -90,7 +96,7 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> String {
             vec![set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a'>{}</a></query>", filler(1_000)))]
         }
         "modules.private.elements_max" => {
-            many(3, |at| set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a{at}'/></query>")))
+            many(3, |at| set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a{at}'>.</a></query>")))
         }
         "modules.vcard.bytes_max" => {
             vec![set("", format!("<vCard xmlns='vcard-temp'><FN>{}</FN></vCard>", filler(1_000)))]
@@ -125,6 +131,13 @@ fn slot(size: usize) -> String {
     )
 }
 
+/// Each quotation mark is written as 6 bytes. The response would end the stream of the bystander, whose library reads 1 MiB.
+async fn escaped_id(player: &mut Player) -> String {
+    let id = "\"".repeat(165_000);
+    player.send(&format!("<iq type='result' to='bystander@{DOMAIN}/pc' id='{}'/>", "\"".repeat(250_000))).await;
+    text(&answer(player, &format!("<message to='bystander@{DOMAIN}' id='ID{id}'/>")).await).replace("&quot;", "")
+}
+
 async fn offline(server: &Single, flooder: &mut Player) -> String {
     let absent = format!("absent@{DOMAIN}");
     server.access.add_user(&absent).await;
@@ -155,15 +168,25 @@ fn in_rooms(row: &str, name: &str) -> Vec<String> {
         set(&room(0), format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER));
     let say = |children: String| format!("<message type='groupchat' id='ID' to='{}'>{children}</message>", room(0));
     let presence = |rest: String| format!("<presence id='ID' to='{}/me'{rest}</presence>", room(0));
-    let invitations = many(3, |at| format!("<invite to='guest{at}@{DOMAIN}'/>")).concat();
+    let invite = |id: &str| {
+        format!(
+            "<message id='{id}' to='{}'><x xmlns='{}'><invite to='guest@{DOMAIN}'/></x></message>",
+            room(0),
+            ns::MUC_USER
+        )
+    };
     let inside = match row {
         "modules.muc.limits.rooms_per_account" => return many(3, join),
         // Each counts for 10 of 20.
         "modules.muc.limits.messages_per_minute" => many(3, |_| say(format!("<body>{}</body>", "x".repeat(37_000)))),
         "modules.muc.limits.presences_per_minute" => many(3, |at| presence(format!("><status>{at}</status>"))),
-        "modules.muc.limits.requests_per_minute" => {
-            vec![format!("<message id='ID' to='{}'><x xmlns='{}'>{invitations}</x></message>", room(0), ns::MUC_USER)]
-        }
+        "modules.muc.limits.requests_per_minute" => vec![["1", "2", "ID"].map(invite).concat()],
+        "a room's affiliations" => many(21, |request| {
+            let reason = "x".repeat(1_000);
+            let ban =
+                |at| format!("<item jid='u{request}-{at}@a' affiliation='outcast'><reason>{reason}</reason></item>");
+            set(&room(0), format!("<query xmlns='{}'>{}</query>", ns::MUC_ADMIN, many(200, ban).concat()))
+        }),
         "a room's subject" => vec![say(format!("<subject>{}</subject>", "x".repeat(8 << 10)))],
         "an occupant's presence" => {
             vec![presence(format!(" xmlns:a='{}'>{}", "n".repeat(2_000), "<a:x/>".repeat(2_000)))]

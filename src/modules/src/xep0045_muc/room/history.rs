@@ -20,9 +20,8 @@ const SILENCE_MS: u64 = 5_000;
 /// How many somebody gets who says nothing about it.
 const UNASKED_MAX: usize = 20;
 
-/// The bytes of the messages at hand, and of those that one newcomer gets. More would overflow a session's outbox.
-const BYTES_MAX: usize = 4 << 20;
-const WANTED_BYTES_MAX: usize = 1 << 20;
+/// The bytes of the messages in memory, which must fit into a newcomer's outbox.
+const BYTES_MAX: usize = 1 << 20;
 
 /// The newest messages, oldest first.
 #[derive(Debug, Default)]
@@ -73,14 +72,10 @@ impl History {
         let since = request.since.map(|since| u64::try_from(since.0).unwrap_or(0));
         let earliest = age.max(since).unwrap_or(0);
         let mut characters = request.max_characters;
-        let (mut wanted, mut bytes) = (Vec::new(), 0);
+        let mut wanted = Vec::new();
         // Who enters is told the subject anyway.
         let said = self.0.iter().rev().filter(|(_, message)| !sets_subject(message));
         for (at, message) in said.take(most).take_while(|(at, _)| at.0 >= earliest) {
-            bytes += message.size();
-            if bytes > WANTED_BYTES_MAX && !wanted.is_empty() {
-                break;
-            }
             let message = stamped(message, room, *at);
             // §7.2.14: those of whole stanzas count, not of their text.
             if let Some(left) = &mut characters {

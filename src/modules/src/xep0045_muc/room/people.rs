@@ -18,6 +18,8 @@ use super::{Affiliate, Effects, Occupant, Room};
 
 /// How many people a room may have an affiliation for.
 const PEOPLE_MAX: usize = 50_000;
+/// The bytes of their addresses, nicknames and reasons.
+const PEOPLE_BYTES_MAX: usize = 4 << 20;
 /// How many changes one request may ask for.
 const CHANGES_MAX: usize = 500;
 /// The most bytes of a reason: it is kept with an affiliation.
@@ -111,6 +113,7 @@ impl Room {
         }
         let changes: Vec<_> = query.items.iter().map(|item| self.allowed(asker, item)).collect::<Result<_, _>>()?;
         self.check_owners(&changes)?;
+        self.check_size(&changes, query)?;
         let actor = self.occupant(asker).map(|it| Actor { jid: None, nick: Some(it.nick().to_owned()) });
         let mut effects = Effects::default();
         for (change, item) in changes.into_iter().zip(&query.items) {
@@ -131,6 +134,26 @@ impl Room {
             }
         }
         Ok(effects)
+    }
+
+    /// Refuses changes that grow the list of affiliations past [`PEOPLE_BYTES_MAX`].
+    fn check_size(&self, changes: &[Change], query: &Query) -> Result<(), StanzaError> {
+        let size = |person: &BareJid, texts: [&Option<String>; 2]| {
+            person.as_str().len() + texts.into_iter().flatten().map(String::len).sum::<usize>()
+        };
+        let stored = |(person, it): (&BareJid, &Affiliate)| size(person, [&it.nick, &it.reason]);
+        let growth = |(change, item): (&Change, &Item)| match change {
+            Change::Affiliation { person, to, nick } if *to != Affiliation::None => {
+                size(person, [nick, &item.reason]).saturating_sub(self.people.get_key_value(person).map_or(0, stored))
+            }
+            _ => 0,
+        };
+        let added: usize = changes.iter().zip(&query.items).map(growth).sum();
+        if added > 0 && self.people.iter().map(stored).sum::<usize>() + added > PEOPLE_BYTES_MAX {
+            let text = "A room's affiliations can have 4 MiB, with their nicknames and reasons.";
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+        }
+        Ok(())
     }
 
     /// Gives somebody an affiliation, with all that follows from it. `nick`: reserved for them; an empty one is none any more.

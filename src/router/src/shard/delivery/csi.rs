@@ -11,6 +11,8 @@ use vesta_xmpp::{Envelope, Flags};
 
 /// The buffer's limit (P7). One more stanza flushes it.
 pub const BUFFERED_MAX: usize = 256;
+/// The same in bytes, so that a flush fits into the outbox.
+const BYTES_MAX: usize = 512 << 10;
 
 #[derive(Debug, Default)]
 pub struct CsiBuffer {
@@ -41,7 +43,8 @@ impl CsiBuffer {
         let is_out_of_date =
             |older: &Envelope| discriminant(&older.kind) == discriminant(&stanza.kind) && older.from == stanza.from;
         self.stanzas.retain(|older| !is_out_of_date(older));
-        if self.stanzas.len() >= BUFFERED_MAX {
+        let bytes: usize = self.stanzas.iter().chain([stanza]).map(|it| it.weight()).sum();
+        if self.stanzas.len() >= BUFFERED_MAX || bytes > BYTES_MAX {
             return false;
         }
         self.stanzas.push(stanza.clone());
@@ -63,6 +66,12 @@ mod tests {
         stanza.from = Some(Jid::parse(from).expect("a JID"));
         stanza.content = format!("<show>{show}</show>").into();
         Arc::new(stanza)
+    }
+
+    #[test]
+    fn large_stanzas_flush_the_buffer_early() {
+        let (mut buffer, show) = (CsiBuffer::default(), "x".repeat(200_000));
+        assert_eq!(["a@x/1", "a@x/2", "a@x/3"].map(|from| buffer.keep(&presence(from, &show))), [true, true, false]);
     }
 
     fn message(flags: Flags) -> Arc<Envelope> {
