@@ -30,8 +30,12 @@ fn at_server<'a>(mechanism: Mechanism, messages: impl Iterator<Item = &'a [u8]>)
 
 fn at_client(mechanism: Mechanism, challenge: &[u8], success: &[u8]) {
     let (bindings, mechanisms) = (ChannelBindings::default(), [mechanism.name().to_owned()]);
-    let terms = client::Terms { mechanisms: &mechanisms, binding_types: None, bindings: &bindings, allowed: &[mechanism] };
-    let (choice, credentials) = (client::choose(&terms).expect("offered"), client::Credentials { username: "u".into(), password: Secret::from("p") });
+    let terms =
+        client::Terms { mechanisms: &mechanisms, binding_types: None, bindings: &bindings, allowed: &[mechanism] };
+    let (choice, credentials) = (
+        client::choose(&terms).expect("offered"),
+        client::Credentials { username: "u".into(), password: Secret::from("p") },
+    );
     let (mut exchange, _) = client::Exchange::start(&choice, &credentials, &bindings, NONCE.into());
     // Five digits could be a count of iterations that takes seconds.
     let is_slow = challenge.windows(7).any(|it| it.starts_with(b"i=") && it[2..].iter().all(u8::is_ascii_digit));
@@ -39,7 +43,8 @@ fn at_client(mechanism: Mechanism, challenge: &[u8], success: &[u8]) {
 }
 
 fuzz_target!(|input: &[u8]| {
-    let (messages, scram) = (|| input.split(|byte| *byte == 0xFF), Mechanism::Scram { hash: Hash::Sha256, plus: false });
+    let (messages, scram) =
+        (|| input.split(|byte| *byte == 0xFF), Mechanism::Scram { hash: Hash::Sha256, plus: false });
     at_server(Mechanism::Plain, messages());
     at_server(scram, messages());
     at_client(scram, messages().next().unwrap_or_default(), messages().nth(1).unwrap_or_default());
