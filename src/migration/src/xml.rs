@@ -59,8 +59,7 @@ fn moved(element: &Element, from: &str) -> Element {
     if element.namespace() != from {
         return element.clone();
     }
-    let mut copy = Element::new(ns::CLIENT, element.name());
-    element.attributes().for_each(|(namespace, name, value)| copy.set_namespaced(namespace, name, value));
+    let copy = element.without_content().with_namespace(ns::CLIENT);
     element.nodes().iter().fold(copy, |copy, node| match node {
         Node::Element(child) => copy.with_child(moved(child, from)),
         Node::Text(text) => copy.with_text(text),

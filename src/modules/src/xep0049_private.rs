@@ -81,6 +81,10 @@ impl PrivateStorage {
     }
 
     async fn get(&self, context: &mut Context<'_>, asked: Private) -> IqAnswer {
+        if asked.elements.len() > self.config.elements_max {
+            let text = format!("A request can name {} elements.", self.config.elements_max);
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+        }
         // §2.3: one namespace at a time.
         if asked.elements.windows(2).any(|pair| pair[0].namespace() != pair[1].namespace()) {
             return Err(Condition::BadRequest.into());
@@ -89,11 +93,14 @@ impl PrivateStorage {
         if let Some(view) = self.view_of(&asked) {
             stored.elements.insert(0, view.get(context).await?);
         }
-        let found = |asked: Element| {
-            let found = stored.elements.iter().find(|element| same(element, &asked)).cloned();
-            found.unwrap_or_else(|| Element::new(asked.namespace(), asked.name()))
-        };
-        let elements = asked.elements.into_iter().map(found).collect();
+        let mut elements: Vec<Element> = Vec::new();
+        for asked in asked.elements {
+            // Each once, or a short request would have a huge answer.
+            if !elements.iter().any(|element| same(element, &asked)) {
+                let found = stored.elements.iter().find(|element| same(element, &asked)).cloned();
+                elements.push(found.unwrap_or_else(|| asked.without_content()));
+            }
+        }
         Ok(Some(Private { elements }.to_element()))
     }
 
@@ -272,6 +279,18 @@ mod tests {
         }
         let two = "<query xmlns='jabber:iq:private'><a xmlns='a:a'/><b xmlns='b:b'/></query>";
         is_refused(&hamlet, "get", two, "modify", "bad-request");
+    }
+
+    #[test]
+    fn an_element_is_returned_once_however_often_it_is_named() {
+        let world = world(Config::default());
+        let hamlet = world.online("hamlet@example.com/denmark");
+        let asked = |count| {
+            format!("<query xmlns='jabber:iq:private'>{}</query>", "<exodus xmlns='exodus:prefs'/>".repeat(count))
+        };
+        stores(&hamlet, PREFS);
+        finds(&hamlet, &asked(100), PREFS);
+        is_refused(&hamlet, "get", &asked(101), "modify", "policy-violation");
     }
 
     /// T33: at the limit nothing changes.

@@ -59,9 +59,7 @@ pub(crate) fn with_texts(
         if !is_prose(child) {
             return Some(child.clone());
         }
-        let mut changed = Element::new(ns::CLIENT, child.name()).with_text(change(child)?);
-        child.attributes().for_each(|(namespace, name, value)| changed.set_namespaced(namespace, name, value));
-        Some(changed)
+        Some(child.without_content().with_text(change(child)?))
     });
     with_content(stanza, &Element::new(ns::CLIENT, "stanza").with_children(children))
 }

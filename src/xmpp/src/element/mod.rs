@@ -176,6 +176,23 @@ impl Element {
         }
     }
 
+    /// A copy with the name and the attributes, but no content. It shares their namespaces.
+    #[must_use]
+    pub fn without_content(&self) -> Self {
+        Self {
+            namespace: self.namespace.clone(),
+            name: self.name.clone(),
+            attributes: self.attributes.clone(),
+            children: Vec::new(),
+        }
+    }
+
+    /// The element in another namespace. Its children stay in theirs.
+    #[must_use]
+    pub fn with_namespace(self, namespace: &str) -> Self {
+        Self { namespace: namespace.into(), ..self }
+    }
+
     /// Removes the child elements for which `keeps` is false.
     pub fn retain_children(&mut self, mut keeps: impl FnMut(&Element) -> bool) {
         self.children.retain(|node| match node {

@@ -90,14 +90,10 @@ impl Retraction {
         if !self.author.as_ref().is_none_or(is_theirs) {
             return None;
         }
-        let mut left = Element::new(said.namespace(), said.name());
-        for (namespace, name, value) in said.attributes() {
-            left.set_namespaced(namespace, name, value);
-        }
         let stamp = DateTime::from_unix_ms(now.0).to_string();
         let mut retracted = Element::new(ns::RETRACTION, "retracted").with("stamp", stamp);
         self.explain(&mut retracted);
-        Some(left.with_children(author.cloned()).with_child(retracted))
+        Some(said.without_content().with_children(author.cloned()).with_child(retracted))
     }
 
     /// Who does it, where that is not the author, and why.
