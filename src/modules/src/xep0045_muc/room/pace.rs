@@ -14,6 +14,9 @@ use crate::xep0045_muc::Limits;
 /// Of how many accounts a room knows what they did (P7). Beyond, all are forgotten, and may do as much again.
 const ACCOUNTS_MAX: usize = 32 * 1024;
 const MINUTE_US: u64 = 60_000_000;
+/// All occupants' large messages together may come in a burst of 3 MiB, which fits into an outbox, and then at 256 KiB per second.
+const LARGE_BURST_US: u64 = 12_000_000;
+const LARGE_US_PER_4_KIB: u64 = 1_000_000 / 64;
 
 /// What was done in a room lately.
 #[derive(Debug)]
@@ -23,6 +26,7 @@ pub(super) struct Paces {
     messages: Vessel,
     presences: Vessel,
     accounts: HashMap<BareJid, Pace>,
+    large_messages: Vessel,
     room: BareJid,
     /// Domains other than the room's host. Each can make up any number of accounts, so it gets half of the room's rates.
     domains: HashMap<String, Pace>,
@@ -64,13 +68,21 @@ impl Vessel {
     }
 
     fn take_many(&mut self, count: u64, per_minute: u32, now: Timestamp) -> Result<(), StanzaError> {
-        let now_us = now.0.saturating_mul(1_000);
-        let empty_at = self.0.max(now_us) + count * MINUTE_US.checked_div(per_minute.into()).unwrap_or(0);
-        if empty_at > now_us + MINUTE_US {
-            return Err(too_fast(format!("{per_minute} a minute are allowed here. Try again later.")));
+        match self.fill(count * MINUTE_US.checked_div(per_minute.into()).unwrap_or(0), MINUTE_US, now) {
+            true => Ok(()),
+            false => Err(too_fast(format!("{per_minute} a minute are allowed here. Try again later."))),
         }
-        self.0 = empty_at;
-        Ok(())
+    }
+
+    /// Adds what takes `cost_us` to drain, unless the bucket would then need more than `burst_us`.
+    fn fill(&mut self, cost_us: u64, burst_us: u64, now: Timestamp) -> bool {
+        let now_us = now.0.saturating_mul(1_000);
+        let empty_at = self.0.max(now_us) + cost_us;
+        let fits = empty_at <= now_us + burst_us;
+        if fits {
+            self.0 = empty_at;
+        }
+        fits
     }
 }
 
@@ -83,6 +95,7 @@ impl Paces {
             messages,
             presences,
             accounts: HashMap::default(),
+            large_messages: Vessel::default(),
             room,
             domains: HashMap::default(),
         }
@@ -153,7 +166,15 @@ impl Paces {
         let (now, per_minute) = (self.clock.at(now), self.limits.messages_per_minute);
         // At most half a minute's quota, which leaves room for the message itself.
         let count = (bytes as u64 / 4096).min(u64::from(per_minute) / 2);
-        self.of(account).messages.take_many(count, per_minute, now)
+        self.of(account).messages.take_many(count, per_minute, now)?;
+        if bytes < 4096 || self.limits.room_messages_per_minute == 0 {
+            return Ok(());
+        }
+        let cost_us = (bytes as u64 / 4096 * LARGE_US_PER_4_KIB).min(LARGE_BURST_US);
+        let is_admitted = self.large_messages.fill(cost_us, LARGE_BURST_US, now);
+        is_admitted
+            .then_some(())
+            .ok_or_else(|| too_fast("This room gets too many large messages. Try again later.".into()))
     }
 
     /// XEP-0500 §5: somebody says something for people, in a room where so many seconds have to lie between two messages of one account.
@@ -181,6 +202,17 @@ mod tests {
 
     fn paces(limits: Limits) -> Paces {
         Paces::new(BareJid::parse("coven@rooms.example.com").expect("a JID"), limits)
+    }
+
+    #[test]
+    fn large_messages_of_all_accounts_together_fit_into_an_outbox() {
+        let mut paces = paces(Limits::default());
+        let mut is_allowed = |number: usize, bytes| {
+            let account = BareJid::parse(&format!("u{number}@example.com")).expect("a JID");
+            paces.size(&account, bytes, Timestamp(1_000)).is_ok()
+        };
+        assert_eq!((0..100).filter(|number| is_allowed(*number, 256 << 10)).count(), 12);
+        assert!(is_allowed(0, 4_000));
     }
 
     #[test]

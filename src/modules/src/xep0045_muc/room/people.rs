@@ -105,7 +105,8 @@ impl Room {
             return Err(Condition::BadRequest.into());
         }
         if query.items.len() > CHANGES_MAX || self.people.len() + query.items.len() > PEOPLE_MAX {
-            return Err(StanzaError::new(Condition::PolicyViolation).with_text("too many people"));
+            let text = format!("A request can have {CHANGES_MAX} changes, and a room {PEOPLE_MAX} affiliations.");
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         if query.items.iter().filter_map(|item| item.reason.as_ref()).any(|reason| reason.len() > REASON_BYTES_MAX) {
             let text = format!("a reason may have {REASON_BYTES_MAX} bytes");
