@@ -4,14 +4,23 @@ use std::ops::Range;
 
 use vesta_xmpp::payload::rsm::{Page, Position, Request};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, StanzaError, ns};
+use vesta_xmpp::{Element, StanzaError, escape_into, ns};
 
 /// The most items in one page.
 const ITEMS_MAX: usize = 2_000;
-/// The size at which a page is cut short. A page always has at least one item.
-const BYTES_MAX: u64 = 1024 * 1024;
+/// The size of a page's items. With the `<set/>`, it is within the 1 MiB that `vesta-client` reads. A page always has at least one item.
+const BYTES_MAX: u64 = 1000 * 1024;
+/// An item's markup.
+const ITEM_BYTES: u64 = 128;
 
-/// Selects the page that `query` asks for. `describe` gives an item's id and size. The `<set/>` is returned if the request had one,
+/// The size of texts as they are written in XML.
+pub(crate) fn written_size<'a>(texts: impl IntoIterator<Item = &'a str>) -> u64 {
+    let mut written = Vec::new();
+    texts.into_iter().for_each(|text| escape_into(&mut written, text));
+    written.len() as u64
+}
+
+/// Selects the page that `query` asks for. `describe` gives an item's id, and the written size of the rest. The `<set/>` is returned if the request had one,
 /// or if the page is not the whole list.
 pub(crate) fn page<T>(
     query: &Element,
@@ -26,9 +35,9 @@ pub(crate) fn page<T>(
         items
             .take(max)
             .take_while(|item| {
-                let fits = bytes < BYTES_MAX;
-                bytes += describe(item).1;
-                fits
+                let (is_first, (id, rest)) = (bytes == 0, describe(item));
+                bytes += ITEM_BYTES + written_size([id]) + rest;
+                is_first || bytes <= BYTES_MAX
             })
             .count()
     };
@@ -46,4 +55,19 @@ pub(crate) fn page<T>(
     let set =
         Page { first: items.first().map(id), first_index, last: items.last().map(id), count: Some(all.len() as u32) };
     Ok((range, (request.is_some() || items.len() < all.len()).then(|| set.to_element())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_is_cut_by_the_written_size_of_its_items() {
+        let length =
+            |id: &str, bytes| page(&Element::new("", "query"), &[id; 2_000], |id| (id, bytes)).unwrap().0.len();
+        assert_eq!(
+            [length("a", 0), length(&"'".repeat(1_000), 0), length("a", 200_000), length("a", 2 << 20)],
+            [2_000, 167, 5, 1]
+        );
+    }
 }

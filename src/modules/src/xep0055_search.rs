@@ -195,7 +195,9 @@ impl UserSearch {
         context.account.cache(directory);
         context.account.linger();
         found.truncate(self.0.results_max);
-        let (range, set) = paging::page(query, &found, |(account, _)| (account.as_str(), 512))?;
+        let (range, set) = paging::page(query, &found, |(account, values)| {
+            (account.as_str(), 256 + paging::written_size(values.iter().map(String::as_str)))
+        })?;
         Ok(results(&found[range], form.is_some()).with_children(set))
     }
 

@@ -146,8 +146,9 @@ async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Elemen
         wants_rooms && terms.iter().all(|term| text.contains(term))
     };
     let found = channels(context, matches).await?;
-    let (range, set) =
-        paging::page(&search, &found, |it| (it.address.as_str(), (256 + it.name.len() + it.description.len()) as u64))?;
+    let (range, set) = paging::page(&search, &found, |it| {
+        (it.address.as_str(), 128 + paging::written_size([&*it.name, &it.description]))
+    })?;
     Ok(Element::new(NAMESPACE, "result").with_children(found[range].iter().map(item)).with_children(set))
 }
 

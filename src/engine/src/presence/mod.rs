@@ -48,7 +48,7 @@ pub(crate) async fn outbound(context: &mut Context<'_>, session: &Arc<Session>, 
         }
     }
     let outcome = match (kind, &stanza.to) {
-        (PresenceType::Available | PresenceType::Unavailable, _) if stanza.weight() > BYTES_MAX => {
+        (PresenceType::Available | PresenceType::Unavailable, _) if stanza.size() > BYTES_MAX => {
             Err(StanzaError::new(Condition::PolicyViolation).with_text("A presence may have 16 KiB."))
         }
         (PresenceType::Available, None) => broadcast::available(context, session, stanza.clone()).await,

@@ -6,7 +6,7 @@
 //!
 //! | stage | files | does |
 //! |---|---|---|
-//! | filter | `filter` | applies the account's filters |
+//! | filter | `size`, `filter` | checks the size, and applies the account's filters |
 //! | decide | `decide`, `rules` | selects the sessions by RFC 6121 §8.5 |
 //! | store | `store`, `offline`, `keys` | deduplicates, and writes to the archive or offline storage; [`written`] continues afterwards |
 //! | deliver | `deliver` | fills the sessions' outboxes |
@@ -24,6 +24,7 @@ mod keys;
 mod message;
 pub(crate) mod offline;
 mod rules;
+mod size;
 pub(crate) mod store;
 #[cfg(test)]
 mod store_tests;
@@ -84,9 +85,8 @@ pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
 
 /// A stanza for the account, or for a virtual host itself.
 pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    if let Err(error) = context.limits().check_message(&stanza) {
-        bounce(context, &stanza, &error);
-    } else if context.account.jid.local().is_none() {
+    let Some(stanza) = size::checked(context, stanza) else { return };
+    if context.account.jid.local().is_none() {
         to_server(context, &stanza).await;
     } else if filter::passes(context, Direction::Inbound, &stanza).await {
         to_account(context, stanza).await;

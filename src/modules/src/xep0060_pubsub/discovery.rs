@@ -51,7 +51,7 @@ impl Transaction<'_> {
         }
         self.check_access(context, name, from).await?;
         let entries = self.entries(context, name).await?;
-        let (range, set) = paging::page(query, &entries, |entry| (&entry.key, entry.key.len() as u64))?;
+        let (range, set) = paging::page(query, &entries, |entry| (&entry.key, 0))?;
         let items = entries[range]
             .iter()
             .map(|entry| Item { name: Some(entry.key.clone()), ..Item::new(self.address.clone()) });

@@ -247,9 +247,7 @@ impl Pubsub {
             }
         }
         nodes.sort();
-        let (range, set) = paging::page(query, &nodes, |(name, title)| {
-            (name, (name.len() + title.as_ref().map_or(0, String::len)) as u64)
-        })?;
+        let (range, set) = paging::page(query, &nodes, |(name, title)| (name, paging::written_size(title.as_deref())))?;
         let items = nodes.drain(range).map(|(node, name)| Item {
             jid: context.account.jid.clone().into(),
             node: Some(node),
