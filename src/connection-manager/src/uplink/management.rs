@@ -12,6 +12,9 @@ use vesta_xmpp::management::{Counters, Resumable, TooMany};
 
 /// A client that can resume is asked when it has so many stanzas to acknowledge.
 const ASK_STANZAS: u64 = 8;
+/// A client is asked after this many bytes even while an earlier request is unanswered. So a slow one shows its progress through a backlog,
+/// and the router refuses a flood instead of ending its session.
+const ASK_BYTES: u32 = 32 * 1024;
 /// Unwritten or unacked bytes at which a client's burst is held back. With the answers in flight, the outbox stays below its 4 MiB.
 pub(crate) const BACKLOG_BYTES: usize = 1024 * 1024;
 /// The same in unacked stanzas, of the outbox's 2,000.
@@ -32,6 +35,8 @@ pub(super) struct Management {
     awaits: bool,
     /// The last place that the client was asked about.
     asked: u64,
+    /// The bytes that have come since.
+    unasked_bytes: u32,
     /// What the client has not acknowledged, oldest first, up to the last frame that came in: the twin of the router's outbox, which
     /// bounds it.
     twin: VecDeque<Arc<Envelope>>,
@@ -72,6 +77,7 @@ impl Management {
             owes,
             awaits,
             asked,
+            unasked_bytes: 0,
             twin,
             unacked_bytes: 0,
             stalled_sweeps: 0,
@@ -145,10 +151,22 @@ impl Management {
     fn asks_for(&mut self, sent: Sequence, enough: u64) -> bool {
         let is_due = !self.awaits && sent.0 >= self.asked.max(self.counters.acknowledged()) + enough;
         if is_due {
-            self.awaits = true;
-            self.asked = sent.0;
+            self.note_request(sent);
         }
         is_due
+    }
+
+    /// Whether a request must follow the stanza `sent`, because of [`ASK_BYTES`].
+    pub(super) fn asks_in_between(&mut self, sent: Sequence) -> bool {
+        let is_due = self.unasked_bytes >= ASK_BYTES && !matches!(self.resumption, Resumption::Asked(..));
+        if is_due {
+            self.note_request(sent);
+        }
+        is_due
+    }
+
+    fn note_request(&mut self, sent: Sequence) {
+        (self.awaits, self.asked, self.unasked_bytes) = (true, sent.0, 0);
     }
 
     /// The client has got so many.
@@ -177,7 +195,9 @@ impl Management {
 
     /// A frame to the client has come.
     pub(super) fn keep(&mut self, stanza: Arc<Envelope>) {
-        self.unacked_bytes += stanza.weight();
+        let weight = stanza.weight();
+        self.unacked_bytes += weight;
+        self.unasked_bytes = self.unasked_bytes.saturating_add(weight as u32);
         self.twin.push_back(stanza);
     }
 
@@ -242,6 +262,18 @@ mod tests {
         let mut envelope = Envelope::new(StanzaType::Message(MessageType::Chat));
         envelope.id = Some(id.to_string().into());
         Arc::new(envelope)
+    }
+
+    #[test]
+    fn a_backlog_has_requests_throughout() {
+        let mut management = new(0, 0);
+        assert!(management.asks(Sequence(1)));
+        let large = Arc::new(Envelope { content: vec![b' '; 20_000].into(), ..Envelope::clone(&message(0)) });
+        let asks = [2, 3, 4, 5].map(|sent| {
+            management.keep(large.clone());
+            management.asks_in_between(Sequence(sent))
+        });
+        assert_eq!(asks, [false, true, false, true]);
     }
 
     #[test]

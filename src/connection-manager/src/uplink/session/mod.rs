@@ -257,6 +257,9 @@ impl Session {
         }
         if let Some(management) = &mut state.management {
             management.keep(stanza.clone());
+            if is_written && !overflows && management.asks_in_between(target.sequence) {
+                state.outgoing.push(management::write_request);
+            }
         }
         if stanza.kind == StanzaType::Message(MessageType::Error) {
             state.window.fail_trace(stanza);

@@ -36,6 +36,10 @@ impl Delivery {
         Arc::strong_count(&self.slow_reader.0) > 1
     }
 
+    pub fn is_slow_reader(&self, key: SessionKey) -> bool {
+        self.has_slow_readers() && self.read(key, |mailbox| mailbox.slow_reader.is_some())
+    }
+
     /// Whether a slow reader's outbox is nearly full, and most of it is from this [party](vesta_engine::RouteTable::party).
     pub fn is_flooded_by(&self, key: SessionKey, party: &str) -> bool {
         self.read(key, |mailbox| {

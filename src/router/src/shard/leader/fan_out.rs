@@ -101,6 +101,11 @@ impl ShardLeader {
 
     /// Whether a stanza may go straight to an account's sessions: it overtakes nothing, and no module has to see it.
     fn may_bypass(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
+        // A notification for a slow client counts against its sender's share.
+        let is_notification = stanza.kind == StanzaType::Message(MessageType::Headline);
+        if is_notification && sessions.iter().any(|key| self.delivery.is_slow_reader(*key)) {
+            return false;
+        }
         let (engine, mut is_watched) = (self.router.engine(), false);
         let is_admitted = self.queues.may_bypass(recipient.bare_str(), |account| {
             is_watched = engine.watches_broadcast(account, stanza);
