@@ -37,6 +37,8 @@ pub(crate) struct Budgets {
     pub(crate) downloads: Pool<IpAddr>,
     /// Connections that verify a dialback key, by the address that has asked.
     pub(crate) dialbacks: Pool<IpAddr>,
+    /// What a client may send ahead on one HTTP/2 stream.
+    pub(crate) stream_window: u32,
 }
 
 impl Budgets {
@@ -47,7 +49,10 @@ impl Budgets {
         let connection_bytes = CONNECTION_BYTES + limits.stanza_bytes_before as u64;
         let large_bytes = 32 * limits.stanza_bytes_after.max(256 << 10) as u64;
         let downloads = part_of_memory(8, 512 * DOWNLOAD_BYTES, 8_192 * DOWNLOAD_BYTES) / DOWNLOAD_BYTES;
+        let stream_window = part_of_memory(4_096, 64 << 10, 256 << 10);
+        let uploads = part_of_memory(4, 256 * stream_window, 8_192 * stream_window) / stream_window;
         Self {
+            stream_window: stream_window as u32,
             strangers: memory.map(|bytes| Pool::new(shared_by(4, (bytes / 2 / connection_bytes).max(1_024)))),
             handshakes: Pool::new(shared_by(4, limits.logins_at_once.max(1) as u64)),
             small_requests: Pool::new(shared_by(8, part_of_memory(16, 8 * MIB, 128 * MIB))),
@@ -55,7 +60,7 @@ impl Budgets {
                 capacity: part_of_memory(8, large_bytes, large_bytes.max(256 * MIB)),
                 share: large_bytes / 4,
             }),
-            uploads: Pool::new(Budget { capacity: 8_192, share: UPLOADS_PER_ACCOUNT }),
+            uploads: Pool::new(Budget { capacity: uploads, share: UPLOADS_PER_ACCOUNT }),
             upload_buffers: Pool::new(shared_by(8, part_of_memory(4, 32 * MIB, 256 * MIB))),
             downloads: Pool::new(Budget { capacity: downloads, share: (downloads / 4).min(256) }),
             dialbacks: Pool::new(shared_by(8, 256)),

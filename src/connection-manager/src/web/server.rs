@@ -26,8 +26,6 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 /// The largest request head, and the buffer size for bodies.
 const BUFFER_BYTES: usize = 64 * 1024;
-/// What a client may send ahead on one HTTP/2 connection. One stream gets half, so that a waiting upload does not block the others.
-const WINDOW_BYTES: u32 = 512 * 1024;
 /// Concurrent requests on one HTTP/2 connection.
 const STREAMS_MAX: u32 = 32;
 
@@ -97,7 +95,9 @@ impl Web {
         let outcome = if is_http2 {
             let mut builder = http2::Builder::new(Executor(self.clone()));
             builder.max_concurrent_streams(STREAMS_MAX).max_send_buf_size(BUFFER_BYTES / 2);
-            builder.initial_connection_window_size(WINDOW_BYTES).initial_stream_window_size(WINDOW_BYTES / 2);
+            // Each stream has its own part of the connection's window, or uploads that wait would block the running ones.
+            let window = self.shared.admission.budgets.stream_window;
+            builder.initial_connection_window_size(STREAMS_MAX * window).initial_stream_window_size(window);
             let server = builder.serve_connection(io, service);
             self.drive(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
         } else {

@@ -116,6 +116,28 @@ fn slots_and_files_expire() {
     });
 }
 
+/// The account's buffers are enough for ten of them.
+#[test]
+fn uploads_that_wait_do_not_block_the_others_on_their_connection() {
+    run(async {
+        const SIZE: usize = 1 << 20;
+        let mut server = Single::start_with(&options("limits.memory = '160 MiB'")).await;
+        let (https, mut romeo) = (address(&mut server.process, "https").await, online(&server.access, "romeo").await);
+        let root = reqwest::Certificate::from_der(&server.access.certificate.der).unwrap();
+        let client = reqwest::Client::builder().no_proxy().resolve(DOMAIN, https).tls_certs_only([root]);
+        let client = client.timeout(vesta_tests::PATIENCE).build().unwrap();
+        let url = |path: &str| format!("https://{DOMAIN}:{}{path}", https.port());
+        assert_eq!(client.get(url("/")).send().await.unwrap().version(), reqwest::Version::HTTP_2);
+        let mut uploads = Vec::new();
+        for _ in 0..24 {
+            uploads.push(client.put(url(&slot(&mut romeo, "f", SIZE, "a/b").await.put)).body(vec![7; SIZE]).send());
+        }
+        for response in futures_util::future::join_all(uploads).await {
+            assert_eq!(response.unwrap().status(), 201);
+        }
+    });
+}
+
 #[test]
 fn memory_does_not_grow_with_the_size_of_a_file() {
     run(async {

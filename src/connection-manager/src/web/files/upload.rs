@@ -16,6 +16,9 @@ use crate::budgets::UPLOADS_PER_ACCOUNT;
 use crate::random;
 use crate::web::{Failure, Request, Web};
 
+/// An upload may wait for the account's earlier ones, which can be large.
+const BUFFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30 * 60);
+
 pub(in crate::web) async fn upload(web: &Arc<Web>, request: Request) -> Result<Response, Failure> {
     // In a task, so that the slot is released even if the client disconnects.
     let (sender, outcome) = oneshot::channel();
@@ -63,7 +66,7 @@ async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64)
     // One part is being filled while another is written.
     let buffers =
         web.shared.admission.budgets.upload_buffers.take(Some(file.party()), size.min(2 * files.part_bytes as u64));
-    let Ok(_buffers) = timeout(STALL_TIMEOUT, buffers).await else {
+    let Ok(_buffers) = timeout(BUFFER_TIMEOUT, buffers).await else {
         return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "Too many uploads are in progress."));
     };
     let mut writer =
