@@ -26,7 +26,10 @@ const MANUAL: &str = include_str!("../../../../docs/operators/limits.md");
 const MEMORY_CAP: u64 = 160 << 20;
 
 /// The rows that affect the whole process, take a long time or refuse nothing, each with the test that covers it.
-const ELSEWHERE: [(&str, &str); 29] = [
+const ELSEWHERE: [(&str, &str); 32] = [
+    ("a response to a request", "a_long_response_arrives"),
+    ("a page of a list", "a_page_is_cut_by_the_written_size"),
+    ("a room's messages of more than 4 KiB", "large_messages_of_all_accounts_together"),
     ("`modules.push.registrations_max`", "a_further_registration_replaces_the_oldest"),
     ("`federation.stanzas_per_second`", "a_peer_ahead_of_its_rate"),
     ("`limits.connections`", "all_addresses_share_the_limit_in_all"),
@@ -76,7 +79,7 @@ fn options(proxy: SocketAddr) -> Options {
          offline.messages_max = 20
          private = {{ bytes_max = 1000, elements_max = 2 }}
          vcard.bytes_max = 1000
-         blocking.items_max = 2
+         blocking.items_max = 200
          archive.preferences_max = 2
          invitations.open_max = 2
          pep.limits = {pubsub}

@@ -102,7 +102,21 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> String {
             vec![set("", format!("<vCard xmlns='vcard-temp'><FN>{}</FN></vCard>", filler(1_000)))]
         }
         "modules.blocking.items_max" => {
-            many(3, |at| set("", format!("<block xmlns='urn:xmpp:blocking'><item jid='b{at}@a'/></block>")))
+            many(201, |at| set("", format!("<block xmlns='urn:xmpp:blocking'><item jid='b{at}@a'/></block>")))
+        }
+        "a block list" => many(2, |request| {
+            let items = many(70, |at| format!("<item jid='{at:0>1000}@a/{request:0>1000}'/>")).concat();
+            set("", format!("<block xmlns='urn:xmpp:blocking'>{items}</block>"))
+        }),
+        "a push registration" => {
+            vec![set(
+                "",
+                format!("<enable xmlns='urn:xmpp:push:0' jid='app@{DOMAIN}' node='n'>{}</enable>", " ".repeat(4_096)),
+            )]
+        }
+        "items that a pubsub request names" => {
+            let items = format!("<items node='n'>{}</items>", "<item id='a'/>".repeat(101));
+            vec![pubsub("", items).replace("'set'", "'get'")]
         }
         "modules.archive.preferences_max" => {
             let jids = many(3, |at| format!("<jid>p{at}@a</jid>")).concat();
@@ -187,6 +201,10 @@ fn in_rooms(row: &str, name: &str) -> Vec<String> {
                 |at| format!("<item jid='u{request}-{at}@a' affiliation='outcast'><reason>{reason}</reason></item>");
             set(&room(0), format!("<query xmlns='{}'>{}</query>", ns::MUC_ADMIN, many(200, ban).concat()))
         }),
+        "changes of a room's roles and affiliations" => {
+            let members = many(501, |at| format!("<item jid='u{at}@a' affiliation='member'/>")).concat();
+            vec![set(&room(0), format!("<query xmlns='{}'>{members}</query>", ns::MUC_ADMIN))]
+        }
         "a room's subject" => vec![say(format!("<subject>{}</subject>", "x".repeat(8 << 10)))],
         "an occupant's presence" => {
             vec![presence(format!(" xmlns:a='{}'>{}", "n".repeat(2_000), "<a:x/>".repeat(2_000)))]
