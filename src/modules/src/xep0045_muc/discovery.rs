@@ -11,7 +11,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::commands;
-use super::room::{DIRECTORY, Listing, ROOM, Room};
+use super::room::{DIRECTORY, Listing, MODERATION_0, ROOM, Room, TOMBSTONES};
 use super::service::{Outcome, answer};
 
 /// How many rooms one answer lists. Who wants more asks on (XEP-0059).
@@ -179,7 +179,15 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
         choose(config.has_password, "muc_passwordprotected", "muc_unsecured"),
     ];
     if config.is_archived {
-        let kept = [ns::ARCHIVE, ns::ARCHIVE_EXTENDED, ns::STANZA_ID, ns::MODERATION, ns::RETRACTION];
+        let kept = [
+            ns::ARCHIVE,
+            ns::ARCHIVE_EXTENDED,
+            ns::STANZA_ID,
+            ns::MODERATION,
+            MODERATION_0,
+            ns::RETRACTION,
+            TOMBSTONES,
+        ];
         features.extend(kept.map(str::to_owned));
     }
     let field = |name: &str, kind, value: String| Field { kind: Some(kind), ..Field::new(name, [value]) };

@@ -13,7 +13,7 @@ use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::room::{Effects, OWNERS, Room, VCARD, avatars};
+use super::room::{Effects, FASTENING, OWNERS, Room, VCARD, avatars};
 use super::service::{Outcome, bury};
 use super::{Rooms, discovery};
 use crate::xep0313_archive::pages;
@@ -52,7 +52,7 @@ impl Rooms {
                 let (answer, effects) = room.command(from, &Command::parse(&payload)?)?;
                 Ok((effects, Some(answer.to_element())))
             }
-            (ns::MODERATION, true) => {
+            (ns::MODERATION | FASTENING, true) => {
                 moderate(context, room, from, &payload, stanza).await?;
                 done(Effects::default())
             }
@@ -143,7 +143,7 @@ async fn moderate(
     payload: &Element,
     stanza: &Arc<Envelope>,
 ) -> Outcome {
-    let retraction = room.moderate(from, payload)?;
+    let retraction = room.moderate(from, payload, context.stanza_key())?;
     if !bury(context, room, &retraction).await? {
         return Err(Condition::ItemNotFound.into());
     }

@@ -3,7 +3,7 @@
 use vesta_engine::hooks::Context;
 use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
 use super::access::{self, Access, Affiliation};
 use super::errors::bad_request;
@@ -16,9 +16,14 @@ const AUTHORIZATION: &str = "http://jabber.org/protocol/pubsub#subscribe_authori
 
 /// The form in a message that answers a subscription request.
 pub(crate) fn authorization(stanza: &Envelope) -> Option<Form> {
-    stanza.payload.as_ref().filter(|payload| payload.is(ns::DATA_FORMS, "x") && !stanza.kind.is_error())?;
-    let form = Form::parse(&stanza.payload_element().ok()??).ok()?;
-    (form.kind == FormKind::Submit && form.form_type() == Some(AUTHORIZATION)).then_some(form)
+    let is_message = matches!(stanza.kind, StanzaType::Message(_)) && !stanza.kind.is_error();
+    // Most messages are not parsed.
+    let may_have_form = stanza.flags.has(Flags::OTHER)
+        && str::from_utf8(&stanza.content).is_ok_and(|content| content.contains("subscribe_authorization"));
+    let message = (is_message && may_have_form).then(|| stanza.to_element().ok())??;
+    let mut forms =
+        message.children().filter(|child| child.is(ns::DATA_FORMS, "x")).filter_map(|x| Form::parse(x).ok());
+    forms.find(|form| form.kind == FormKind::Submit && form.form_type() == Some(AUTHORIZATION))
 }
 
 impl Transaction<'_> {

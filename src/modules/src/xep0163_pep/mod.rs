@@ -348,7 +348,7 @@ impl Hook<InboundSubscription> for Pep {
 #[async_trait]
 impl Hook<InboundMessage> for Pep {
     fn applies(&self, event: &InboundMessage) -> bool {
-        event.stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::DATA_FORMS, "x"))
+        authorization(&event.stanza).is_some()
     }
 
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {

@@ -1,6 +1,8 @@
 //! Messages that are taken back: by those who said them (XEP-0424), or by moderators (XEP-0425).
 //!
 //! The archive keeps a tombstone: who has said something, when, and who has taken it back, but not what it was.
+//!
+//! Clients speak either version 0.2 or 0.3 of XEP-0425. Both requests are served, and announcements and tombstones have both forms.
 
 use vesta_engine::Timestamp;
 use vesta_engine::log::{LogId, LoggedMessage};
@@ -12,11 +14,20 @@ use super::Room;
 use super::privileges::{Act, may};
 use super::telling::occupant_id;
 
+/// The namespaces of XEP-0425 version 0.2.
+pub(in super::super) const FASTENING: &str = "urn:xmpp:fasten:0";
+pub(in super::super) const MODERATION_0: &str = "urn:xmpp:message-moderate:0";
+const RETRACTION_0: &str = "urn:xmpp:message-retract:0";
+/// XEP-0424 §5.
+pub(in super::super) const TOMBSTONES: &str = "urn:xmpp:message-retract:1#tombstone";
+
 /// Somebody takes a message back.
 #[derive(Debug)]
 pub(in super::super) struct Retraction {
     /// The message's place in the archive.
     pub(in super::super) message: LogId,
+    /// The id of the message that announces it.
+    id: String,
     /// The id of the occupant whose message it has to be; `None`: anybody's.
     author: Option<String>,
     /// `<moderated/>`, where a moderator does it.
@@ -26,33 +37,42 @@ pub(in super::super) struct Retraction {
 }
 
 impl Room {
-    /// A moderator takes somebody's message back (XEP-0425 §3).
+    /// A moderator takes somebody's message back (XEP-0425 §3). `announcement_id` must be unique.
     ///
     /// # Errors
     /// `forbidden` for others, `item-not-found` for an id that no message has, `bad-request` for a request that is none.
-    pub(in super::super) fn moderate(&self, moderator: &Jid, request: &Element) -> Result<Retraction, StanzaError> {
+    pub(in super::super) fn moderate(
+        &self,
+        moderator: &Jid,
+        request: &Element,
+        announcement_id: String,
+    ) -> Result<Retraction, StanzaError> {
         let moderator = self.occupant(moderator).filter(|it| may(it.role, Act::Moderate));
         let moderator = moderator.ok_or(Condition::Forbidden)?;
-        if !request.is(ns::MODERATION, "moderate") || request.child(ns::RETRACTION, "retract").is_none() {
-            return Err(Condition::BadRequest.into());
-        }
+        let (moderate, retraction) = match (request.namespace(), request.name()) {
+            (ns::MODERATION, "moderate") => (Some(request), ns::RETRACTION),
+            (FASTENING, "apply-to") => (request.child(MODERATION_0, "moderate"), RETRACTION_0),
+            _ => (None, ""),
+        };
+        let moderate = moderate.filter(|it| it.child(retraction, "retract").is_some()).ok_or(Condition::BadRequest)?;
         let id = request.attribute("id").ok_or(Condition::BadRequest)?;
         let moderated = Element::new(ns::MODERATION, "moderated").with("by", moderator.address.as_str());
         Ok(Retraction {
             message: self.archive_ids.parse(&self.jid, id).ok_or(Condition::ItemNotFound)?,
+            id: announcement_id,
             author: None,
             moderated: Some(moderated.with_child(occupant_id(&moderator.id))),
-            reason: request.child(ns::MODERATION, "reason").map(Element::text),
+            reason: moderate.child(moderate.namespace(), "reason").map(Element::text),
         })
     }
 
     /// What an occupant's message takes back, if it is a retraction (XEP-0424 §3).
     pub(in super::super) fn taken_back(&self, stanza: &Envelope) -> Option<Retraction> {
-        stanza.payload.as_ref().filter(|payload| payload.is(ns::RETRACTION, "retract"))?;
-        let retract = stanza.payload_element().ok().flatten()?;
+        let element = stanza.flags.has(Flags::CONTENT).then(|| stanza.to_element().ok())??;
+        let target = element.child(ns::RETRACTION, "retract")?.attribute("id")?;
         let author = Some(self.occupant(stanza.from.as_ref()?)?.id.clone());
-        let message = self.archive_ids.parse(&self.jid, retract.attribute("id")?)?;
-        Some(Retraction { message, author, moderated: None, reason: None })
+        let (message, id) = (self.archive_ids.parse(&self.jid, target)?, stanza.id.as_deref().unwrap_or(target).into());
+        Some(Retraction { message, id, author, moderated: None, reason: None })
     }
 
     /// What is left of a message: the archive is to hold it from now on. `None`: it can't be taken back by this one.
@@ -73,11 +93,14 @@ impl Room {
 impl Retraction {
     /// What all are told: from the room itself, since only that may say it (XEP-0425 §6).
     pub(in super::super) fn announcement(&self, room: &Room) -> Envelope {
-        let mut retract =
-            Element::new(ns::RETRACTION, "retract").with("id", room.archive_ids.format(&room.jid, self.message));
+        let target = room.archive_ids.format(&room.jid, self.message);
+        let mut retract = Element::new(ns::RETRACTION, "retract").with("id", &target);
         self.explain(&mut retract);
         let mut message = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room.jid.clone());
+        message.id = Some(self.id.as_str().into());
         message.append(&retract);
+        let old_form = self.moderated_0(Element::new(RETRACTION_0, "retract"));
+        message.append(&Element::new(FASTENING, "apply-to").with("id", target).with_children(old_form));
         message.flags.set(Flags::CONTENT);
         message
     }
@@ -91,9 +114,17 @@ impl Retraction {
             return None;
         }
         let stamp = DateTime::from_unix_ms(now.0).to_string();
-        let mut retracted = Element::new(ns::RETRACTION, "retracted").with("stamp", stamp);
+        let mut retracted = Element::new(ns::RETRACTION, "retracted").with("id", &self.id).with("stamp", &stamp);
         self.explain(&mut retracted);
-        Some(said.without_content().with_children(author.cloned()).with_child(retracted))
+        let old_form = self.moderated_0(Element::new(RETRACTION_0, "retracted").with("stamp", stamp));
+        Some(said.without_content().with_children(author.cloned()).with_child(retracted).with_children(old_form))
+    }
+
+    /// `<moderated/>` as version 0.2 has it. `None` for the author's own retraction.
+    fn moderated_0(&self, action: Element) -> Option<Element> {
+        let moderated = self.moderated.as_ref()?;
+        let reason = self.reason.as_ref().map(|reason| Element::new(MODERATION_0, "reason").with_text(reason));
+        Some(moderated.clone().with_namespace(MODERATION_0).with_child(action).with_children(reason))
     }
 
     /// Who does it, where that is not the author, and why.

@@ -53,8 +53,10 @@ fn a_moderator_takes_a_message_back() {
     assert!(refused.contains("item-not-found"), "{refused}");
     crone.sends(&request);
     let told = format!(
-        "<message type='groupchat' from='{ROOM}'><retract xmlns='urn:xmpp:message-retract:1' id='{id}'>\
+        "<message type='groupchat' from='{ROOM}' id='*'><retract xmlns='urn:xmpp:message-retract:1' id='{id}'>\
          <moderated xmlns='urn:xmpp:message-moderate:1' by='{ROOM}/firstwitch'>{ID}</moderated><reason>Not here</reason></retract>\
+         <apply-to xmlns='urn:xmpp:fasten:0' id='{id}'><moderated xmlns='urn:xmpp:message-moderate:0' by='{ROOM}/firstwitch'>{ID}\
+         <retract xmlns='urn:xmpp:message-retract:0'/><reason>Not here</reason></moderated></apply-to>\
          <stanza-id xmlns='urn:xmpp:sid:0' by='{ROOM}' id='*'/></message>"
     );
     crone.receives(&told);
@@ -81,13 +83,34 @@ fn somebody_takes_back_what_they_have_said() {
     say(&hag, "my name is Hecate");
     let id = stanza_id(&next(&crone));
     let retract = format!(
-        "<message type='groupchat' to='{ROOM}'><retract xmlns='urn:xmpp:message-retract:1' id='{id}'/><body>I take it back</body></message>"
+        "<message type='groupchat' to='{ROOM}' id='r1'><origin-id xmlns='urn:xmpp:sid:0' id='o'/>\
+         <retract xmlns='urn:xmpp:message-retract:1' id='{id}'/><body>I take it back</body></message>"
     );
     for (witch, is_gone) in [(&crone, false), (&hag, true)] {
         witch.sends(&retract);
         world.forget_received();
         assert_eq!(!archive(&crone).contains("Hecate"), is_gone);
     }
+    assert!(archive(&crone).contains("<retracted xmlns='urn:xmpp:message-retract:1' id='r1' stamp="));
+}
+
+#[test]
+fn a_moderator_may_use_version_0_2() {
+    let world = world();
+    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    say(&hag, "free magic potions");
+    let id = stanza_id(&next(&crone));
+    crone.sends(&format!(
+        "<iq type='set' id='m' to='{ROOM}'><apply-to xmlns='urn:xmpp:fasten:0' id='{id}'><moderate xmlns='urn:xmpp:message-moderate:0'>\
+         <retract xmlns='urn:xmpp:message-retract:0'/><reason>Spam</reason></moderate></apply-to></iq>"
+    ));
+    world.forget_received();
+    let archive = archive(&hag);
+    assert!(
+        !archive.contains("potions") && archive.contains("<retracted xmlns='urn:xmpp:message-retract:0'"),
+        "{archive}"
+    );
+    assert!(archive.contains("<reason>Spam</reason></moderated>"), "{archive}");
 }
 
 /// What is said in a room is kept for as long as what users write to each other, also where these have no archives.
