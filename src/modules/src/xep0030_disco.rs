@@ -85,14 +85,18 @@ impl IqHandler for AnswerInfo {
 #[async_trait]
 impl IqHandler for AnswerItems {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        match node(context, request).await? {
-            Node::Found(answer) => return Ok(Some(answer)),
-            Node::Unknown => return Err(Condition::ItemNotFound.into()),
-            Node::None => {}
+        let node = node(context, request).await?;
+        if let Node::Found(answer) = node {
+            return Ok(Some(answer));
         }
-        let disco = what_is_told(context, request).await?;
-        // §8: a stranger gets an empty list.
-        let Some(disco) = disco else { return Ok(Some(disco::Items::default().to_element())) };
+        // §8: an account that does not exist has an empty list at every node, and a stranger must not see a difference.
+        let Some(disco) = what_is_told(context, request).await? else {
+            let node = request.payload()?.attribute("node").filter(|node| !node.is_empty()).map(str::to_owned);
+            return Ok(Some(disco::Items { node, items: Vec::new() }.to_element()));
+        };
+        if let Node::Unknown = node {
+            return Err(Condition::ItemNotFound.into());
+        }
         let mut items = disco.items().to_vec();
         for nodes in &context.hooks.nodes {
             items.extend(nodes.items(context, request).await?);
@@ -271,5 +275,15 @@ mod tests {
             }
         }
         world.nobody_receives_anything();
+    }
+
+    #[test]
+    fn a_stranger_gets_an_empty_list_at_any_node_whether_or_not_the_account_exists() {
+        let world = crate::transcript::world("");
+        let [romeo, _juliet] = crate::transcript::users(&world, ["romeo", "juliet"]);
+        for account in ["juliet@example.com", "nobody@example.com"] {
+            let query = format!("<query xmlns='{}' node='n'/>", ns::DISCO_ITEMS);
+            crate::transcript::asks(&romeo, "get", account, &query, "'result' node='n'/>");
+        }
     }
 }

@@ -11,6 +11,13 @@ use vesta_xmpp::{Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::room::{Effects, Occupant, Room};
 
+const NOT_JOINED: &str = "You are not in this room.";
+
+/// XEP-0410 §3.2.
+pub(super) fn not_an_occupant() -> StanzaError {
+    StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel).with_text(NOT_JOINED)
+}
+
 /// A request or an answer from one occupant to another.
 pub(super) fn pass(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Result<Effects, StanzaError> {
     let is_answer = !matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set));
@@ -22,12 +29,11 @@ pub(super) fn pass(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Re
         // §6.6 has another word for those who want to know what somebody is.
         let discovers = |payload: &Name| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*payload.namespace);
         let is_discovery = stanza.payload.as_ref().is_some_and(discovers);
-        let error = match is_discovery {
-            true => StanzaError::new(Condition::BadRequest),
-            // XEP-0410 §3.2.
-            false => StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel),
-        };
-        return Err(error.with_text("You are not in this room."));
+        return Err(if is_discovery {
+            StanzaError::new(Condition::BadRequest).with_text(NOT_JOINED)
+        } else {
+            not_an_occupant()
+        });
     };
     let other = room.with_nick(nick).ok_or(Condition::ItemNotFound)?;
     let id = stanza.id.as_deref().unwrap_or_default();

@@ -94,12 +94,15 @@ impl Rooms {
             answer(context, stanza, of_room_that_went(kind, stanza).map(|it| it.with_to(from.clone())));
             return Ok(());
         }
-        let (mut room, made_now) = reached?;
+        let (mut room, made_now) = match reached {
+            Err(error) if error.condition == Condition::ItemNotFound => return Err(no_room(stanza)),
+            reached => reached?,
+        };
         // §10.1.3, §17.2: a room that is not configured yet is there for its owner alone. Who wants to enter is told so by the room.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         if room.is_locked && !is_presence && room.affiliation(from) < Affiliation::Owner {
             context.account.cache(room);
-            return Err(Condition::ItemNotFound.into());
+            return Err(no_room(stanza));
         }
         let decided = match (stanza.kind, nick) {
             (StanzaType::Presence(kind), nick) => present(context, &mut room, from, kind, nick.as_deref(), stanza)
@@ -266,6 +269,15 @@ const ROOMS_AT_ONCE: u32 = 256;
 /// All that a room's archive shows.
 const ARCHIVED: LogQuery =
     LogQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 1, backwards: false };
+
+/// The error for a room that does not exist. To a self-ping, `item-not-found` would mean "still joined" (XEP-0410 §3.2).
+fn no_room(stanza: &Envelope) -> StanzaError {
+    let is_ping = stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::PING, "ping"));
+    match is_ping && stanza.to.as_ref().is_some_and(Jid::is_full) {
+        true => relay::not_an_occupant(),
+        false => Condition::ItemNotFound.into(),
+    }
+}
 
 /// The answer to somebody who leaves a room that is not there, or asks for presence in it.
 fn of_room_that_went(kind: PresenceType, stanza: &Envelope) -> Option<Envelope> {

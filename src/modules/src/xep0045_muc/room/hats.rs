@@ -26,7 +26,8 @@ const URI: &str = "hats#uri";
 const TITLE: &str = "hats#title";
 const HUE: &str = "hats#hue";
 const WHO: &str = "hats#jid";
-const WHICH: &str = "hat";
+/// Accepted in place of [`URI`], because some of the XEP's examples have it.
+const URI_ALIAS: &str = "hat";
 
 /// A hat. Its URI tells it from others.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -120,7 +121,7 @@ impl Room {
         let option = |(uri, hat): (&String, &Hat)| FieldOption { label: Some(hat.title.clone()), value: uri.clone() };
         let which = || Field {
             options: self.hats.iter().map(option).collect(),
-            ..field(WHICH, FieldKind::ListSingle, "The hat", true)
+            ..field(URI, FieldKind::ListSingle, "The hat", true)
         };
         let form = Form::of_type(FormKind::Form, ns::HATS_COMMANDS);
         match name {
@@ -149,7 +150,11 @@ impl Room {
 
     /// `assign`, `unassign`, `destroy`.
     fn hand_out(&mut self, name: &str, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
-        let uri = form.value(WHICH).filter(|uri| self.hats.contains_key(*uri)).ok_or(Condition::ItemNotFound)?;
+        let uri = form
+            .value(URI)
+            .or(form.value(URI_ALIAS))
+            .filter(|uri| self.hats.contains_key(*uri))
+            .ok_or(Condition::ItemNotFound)?;
         let people = match name {
             "destroy" => self.wearers(uri),
             _ => vec![

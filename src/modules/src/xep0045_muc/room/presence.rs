@@ -174,17 +174,22 @@ impl Room {
         self.people.iter().any(|(owner, it)| it.nick.as_deref() == Some(nick) && owner.as_str() != account)
     }
 
-    /// An occupant wants another nick (§7.6). All sessions that share the old one get it.
+    /// An occupant wants another nick (§7.6). All sessions that share the old one get it. If it is the account's other nick, they join that one.
     fn change_nick(&mut self, session: &Jid, nick: &str, presence: &Bytes) -> Result<Effects, StanzaError> {
         let account = session.bare_str();
-        if self.with_nick(nick).is_some() || self.is_reserved_from(nick, account) {
+        let moving = self.occupant(session).map_or(0, |it| it.sessions.len());
+        let is_taken = |it: &Occupant| it.jid.as_str() != account || it.sessions.len() + moving > SESSIONS_MAX;
+        if self.with_nick(nick).is_some_and(is_taken) || self.is_reserved_from(nick, account) {
             return Err(Condition::Conflict.into());
         }
         let address = self.address(nick)?;
         let old = self.nicks.get(session).cloned().and_then(|old| self.take(&old));
         let Some(old) = old else { return Err(Condition::NotAcceptable.into()) };
         let mut effects = Effects::default();
-        let mut occupant = Occupant { address, ..old.clone() };
+        let mut occupant = match self.with_nick(nick) {
+            Some(own) => Occupant { sessions: [&own.sessions[..], &old.sessions].concat(), ..own.clone() },
+            None => Occupant { address, ..old.clone() },
+        };
         occupant.show(session, presence);
         effects.remember = vec![old.no_record(), occupant.record()];
         let next_nick = Some(nick.to_owned());

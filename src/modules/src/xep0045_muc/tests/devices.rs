@@ -171,3 +171,29 @@ fn a_decline_reaches_every_device_of_the_inviter() {
         assert_eq!(devices.map(|device| rest(&device).matches("<decline").count()), [1, 1]);
     }
 }
+
+#[test]
+fn a_device_can_change_to_the_nickname_of_the_accounts_other_device() {
+    let world = world();
+    let (crone, [phone, laptop]) = scene(&world, &[], "kim2");
+    laptop.sends(&format!("<presence to='{ROOM}/kim'/>"));
+    let told = rest(&laptop);
+    assert!(told.contains("code='303'") && !told.contains("conflict"), "{told}");
+    world.forget_caches();
+    say(&crone, "Welcome");
+    for device in [&phone, &laptop] {
+        assert!(rest(device).contains("Welcome"));
+    }
+    say(&laptop, "Thanks");
+    assert!(rest(&crone).contains(&format!("from='{ROOM}/kim'")));
+}
+
+#[test]
+fn a_self_ping_to_a_room_that_does_not_exist_says_not_joined() {
+    let world = world();
+    let kim = world.online("kim@example.com/phone");
+    for (to, condition) in [(format!("{ROOM}/kim"), "<not-acceptable"), (ROOM.into(), "<item-not-found")] {
+        kim.sends(&format!("<iq type='get' id='p' to='{to}'><ping xmlns='urn:xmpp:ping'/></iq>"));
+        assert!(rest(&kim).contains(condition), "{to}");
+    }
+}
