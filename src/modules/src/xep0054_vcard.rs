@@ -28,7 +28,7 @@ pub(crate) const KEY: &str = "vcard";
 pub struct Config {
     /// Enables the module.
     pub enabled: bool,
-    /// Largest vCard in bytes, including its photo. A larger one is refused with `policy-violation`.
+    /// Largest vCard in bytes, including its photo unless that is the current PEP avatar. A larger one is refused with `policy-violation`.
     pub bytes_max: usize,
 }
 
@@ -49,6 +49,11 @@ pub struct VCards {
 pub(crate) trait Extension: Send + Sync {
     /// A vCard is about to be stored.
     async fn saving(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError>;
+
+    /// A vCard is too large. Removes the parts that [`Extension::reading`] adds anyway.
+    async fn shorten(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
+        Ok(())
+    }
 
     /// A vCard is about to be sent to `reader`, and may be changed.
     async fn reading(
@@ -73,9 +78,15 @@ impl VCards {
 
     async fn set(&self, context: &mut Context<'_>, card: VCard) -> IqAnswer {
         let card = card.as_element();
-        let change = match card.nodes().is_empty() {
+        let mut stored = card.clone();
+        if card.to_bytes(ns::CLIENT).len() > self.bytes_max {
+            for extension in &self.extensions {
+                extension.shorten(context, &mut stored).await?;
+            }
+        }
+        let change = match stored.nodes().is_empty() {
             true => Change::DataRemove { key: KEY.into() },
-            false => Change::DataPut { key: KEY.into(), value: card.to_bytes(ns::CLIENT) },
+            false => Change::DataPut { key: KEY.into(), value: stored.to_bytes(ns::CLIENT) },
         };
         if matches!(&change, Change::DataPut { value, .. } if value.len() > self.bytes_max) {
             let text = format!("A vCard may have {} bytes.", self.bytes_max);

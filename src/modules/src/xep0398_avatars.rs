@@ -1,7 +1,8 @@
 //! XEP-0398: User Avatar to vCard-Based Avatars Conversion (version 1.0.0).
 //!
 //! The PEP avatar (XEP-0084) is the account's avatar. A vCard's photo is published there, a vCard is read with the PEP avatar as its
-//! photo, and presence gets its hash (XEP-0153). Those without access to the avatar's nodes see no photo.
+//! photo, and presence gets its hash (XEP-0153). Those without access to the avatar's nodes see no photo. Whoever has the
+//! user's directed presence, as a room does, counts as subscribed to it.
 
 use std::sync::Arc;
 
@@ -104,7 +105,10 @@ async fn photo(
     nodes: &mut Transaction<'_>,
     reader: &Jid,
 ) -> Result<Option<Element>, Refusal> {
-    if !nodes.may_read(context, DATA, reader).await? {
+    let is_for_presence = nodes.options(DATA).is_some_and(|options| options.get("access_model") == "presence");
+    let has_presence =
+        context.sessions().iter().flat_map(|it| &it.directed).any(|to| to.bare_str() == reader.bare_str());
+    if !((is_for_presence && has_presence) || nodes.may_read(context, DATA, reader).await?) {
         return Ok(None);
     }
     let metadata = nodes.newest(context, METADATA, 1).await?.pop().and_then(|item| item.payload);
@@ -139,6 +143,17 @@ impl Extension for Avatars {
         Ok(self.0.publish(context, nodes, publications).await?)
     }
 
+    async fn shorten(&self, context: &mut Context<'_>, card: &mut Element) -> Result<(), StanzaError> {
+        let (mut nodes, owner) = (self.0.open(context).await?, context.account.jid.clone().into());
+        let avatar = Element::new(ns::VCARD, "vCard").with_children(photo(context, &mut nodes, &owner).await?);
+        nodes.close(context);
+        let hash = |card: &Element| publications(card).pop().map(|it| it.id);
+        if hash(&avatar).is_some_and(|avatar| Some(avatar) == hash(card)) {
+            card.retain_children(|child| !child.is(ns::VCARD, "PHOTO"));
+        }
+        Ok(())
+    }
+
     async fn reading(
         &self,
         context: &mut Context<'_>,
@@ -162,11 +177,11 @@ impl Extension for Avatars {
 }
 
 impl Avatars {
-    /// The hash to put into presence. Directed presence may go to strangers.
-    async fn hash(&self, context: &mut Context<'_>, is_directed: bool) -> Result<Option<String>, Refusal> {
+    /// The hash to put into presence, broadcast or directed (§4).
+    async fn hash(&self, context: &mut Context<'_>) -> Result<Option<String>, Refusal> {
         let mut nodes = self.0.open(context).await?;
         let model = nodes.options(METADATA).map(|options| options.get("access_model"));
-        let is_shown = model == Some("open") || (model == Some("presence") && !is_directed);
+        let is_shown = matches!(model, Some("open" | "presence"));
         let hash = if is_shown { current(context, &mut nodes).await? } else { None };
         nodes.close(context);
         Ok(hash)
@@ -180,7 +195,7 @@ impl Hook<OutboundPresence> for Avatars {
         if context.store().is_away() {
             return Flow::Continue;
         }
-        let Ok(Some(hash)) = self.hash(context, stanza.to.is_some()).await else { return Flow::Continue };
+        let Ok(Some(hash)) = self.hash(context).await else { return Flow::Continue };
         if stanza
             .to_element()
             .is_ok_and(|presence| presence.child(UPDATE, "x").and_then(|x| x.child(UPDATE, "photo")).is_none())

@@ -107,21 +107,46 @@ fn translate(conference: &Element, namespace: &str) -> Element {
 }
 
 fn to_native(storage: &Element, native: &[Item]) -> Vec<(String, Element)> {
-    let extensions: BTreeMap<_, _> = native
-        .iter()
-        .filter_map(|item| Some((item.id.as_str(), item.payload.as_ref()?.child(NATIVE, "extensions")?)))
-        .collect();
+    let before: BTreeMap<_, _> = native.iter().filter_map(|it| Some((it.id.as_str(), it.payload.as_ref()?))).collect();
     let convert = |conference: &Element| {
         let room = room(conference)?.to_string();
-        let own = Element::new(NATIVE, "extensions")
-            .with_children(conference.children().filter(|child| child.namespace() != LEGACY).cloned());
-        // Old clients drop the extensions that they do not know.
-        let kept = Some(own)
-            .filter(|own| !own.nodes().is_empty())
-            .or_else(|| extensions.get(room.as_str()).map(|it| (*it).clone()));
-        Some((room, translate(conference, NATIVE).with_children(kept)))
+        let before = before.get(room.as_str()).copied();
+        Some((room, update_native(conference, before)))
     };
     storage.children().filter_map(convert).collect::<BTreeMap<_, _>>().into_iter().collect()
+}
+
+fn by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&'a str, &'a str), Vec<&'a Element>> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    elements.for_each(|it| groups.entry((it.namespace(), it.name())).or_default().push(it));
+    groups
+}
+
+/// A bookmark after an old client has saved it. Such clients drop the extensions that they do not know, so those stay (§3.4).
+fn update_native(conference: &Element, before: Option<&Element>) -> Element {
+    let old = before.and_then(|it| it.child(NATIVE, "extensions"));
+    let (kept, mut changed) = (by_name(old.into_iter().flat_map(Element::children)), by_name(conference.children()));
+    changed.retain(|name, elements| name.0 != LEGACY && kept.get(name) != Some(&*elements));
+    let translated = translate(conference, NATIVE);
+    if let Some(before) = before.filter(|it| changed.is_empty() && translate(it, NATIVE) == translated) {
+        return before.clone();
+    }
+    let mut extensions = old.cloned().unwrap_or_else(|| Element::new(NATIVE, "extensions"));
+    extensions.retain_children(|it| !changed.contains_key(&(it.namespace(), it.name())));
+    let saved = conference.children().filter(|it| changed.contains_key(&(it.namespace(), it.name())));
+    let extensions = extensions.with_children(saved.cloned());
+    translated.with_children(Some(extensions).filter(|it| !it.nodes().is_empty()))
+}
+
+/// Adds what an old client has saved in a bookmark, and the new form cannot express.
+fn with_legacy_parts(conference: Element, before: Option<&Element>) -> Element {
+    let Some(before) = before else { return conference };
+    let attributes = before
+        .attributes()
+        .filter(|(namespace, name, _)| namespace.is_empty() && !["jid", "name", "autojoin"].contains(name));
+    let children =
+        before.children().filter(|it| it.namespace() == LEGACY && !["nick", "password"].contains(&it.name()));
+    attributes.fold(conference, |it, (_, name, value)| it.with(name, value)).with_children(children.cloned())
 }
 
 fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
@@ -135,9 +160,12 @@ fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
     {
         return storage.clone();
     }
+    let saved = storage(legacy).into_iter().flat_map(Element::children);
+    let saved: BTreeMap<_, _> = saved.filter_map(|it| Some((room(it)?.to_string(), it))).collect();
     let conferences = current.iter().map(|(id, conference)| {
         let extensions = conference.child(NATIVE, "extensions").into_iter().flat_map(Element::children).cloned();
-        translate(conference, LEGACY).with("jid", id).with_children(extensions)
+        with_legacy_parts(translate(conference, LEGACY).with("jid", id), saved.get(id).copied())
+            .with_children(extensions)
     });
     let others = storage(legacy).into_iter().flat_map(Element::children).filter(|child| room(child).is_none()).cloned();
     Element::new(LEGACY, "storage").with_children(conferences.filter(|it| room(it).is_some()).chain(others))

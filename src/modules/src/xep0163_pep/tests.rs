@@ -279,3 +279,60 @@ fn server_answers_for_the_node_of_its_own_capabilities() {
         "result urn:xmpp:blocking",
     );
 }
+
+fn publish_avatar(actor: &Actor<'_>, image: &[u8]) -> String {
+    let id = crate::entity::hex(&Hash::Sha1.of(image));
+    let data = format!("<data xmlns='urn:xmpp:avatar:data'>{}</data>", encode_base64(image));
+    let metadata = format!("<metadata xmlns='urn:xmpp:avatar:metadata'><info id='{id}' type='image/png'/></metadata>");
+    asks(actor, "set", "", &publication("urn:xmpp:avatar:data", &id, &data, ""), OK);
+    asks(actor, "set", "", &publication("urn:xmpp:avatar:metadata", &id, &metadata, ""), OK);
+    id
+}
+
+#[test]
+fn an_avatar_without_options_shows_in_rooms_and_not_to_other_strangers() {
+    let world = world("");
+    let ([juliet, stranger], room) = (users(&world, ["juliet", "stranger"]), "ball@rooms.example.com");
+    let (id, card) = (publish_avatar(&juliet, b"abc"), "<vCard xmlns='vcard-temp'/>");
+    juliet.sends(&format!("<presence to='{room}/J'><x xmlns='{}'/></presence>", ns::MUC));
+    iq(&juliet, "set", room, &format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form("", "")));
+    stranger.sends(&format!("<presence to='{room}/S'><x xmlns='{}'/></presence>", ns::MUC));
+    assert!(received(&stranger).concat().contains(&format!("<photo>{id}<")));
+    asks(&stranger, "get", &format!("{room}/J"), card, "YWJj");
+    asks(&stranger, "get", JULIET, card, "!YWJj");
+}
+
+#[test]
+fn a_vcard_can_be_saved_as_it_was_read_beside_a_large_avatar() {
+    let world = world("");
+    let [juliet] = users(&world, ["juliet"]);
+    publish_avatar(&juliet, &[7; 100 << 10]);
+    let read = asks(&juliet, "get", "", "<vCard xmlns='vcard-temp'/>", "<PHOTO>");
+    let card = read[read.find("<vCard").unwrap()..].replace("</vCard></iq>", "<FN>Juliet</FN></vCard>");
+    asks(&juliet, "set", "", &card, OK);
+    asks(&juliet, "get", "", "<vCard xmlns='vcard-temp'/>", "<FN>Juliet <BINVAL>BwcH");
+    asks(&juliet, "set", "", &card.replacen("BwcH", "AAAA", 1), "policy-violation");
+}
+
+#[test]
+fn each_form_of_a_bookmark_keeps_what_the_other_does_not_know() {
+    let world = world("");
+    let [juliet] = users(&world, ["juliet"]);
+    let native = |name: &str| {
+        let extensions = "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>";
+        let conference = format!("<conference xmlns='{BOOKMARKS}' name='{name}'>{extensions}</conference>");
+        publication(BOOKMARKS, "tomb@rooms.example.com", &conference, "")
+    };
+    asks(&juliet, "set", "", &native("Tomb"), OK);
+    let saved = "<conference jid='tomb@rooms.example.com' name='Tomb' minimize='1'><print_status>all</print_status><pin xmlns='x'/></conference>";
+    asks(&juliet, "set", "", &private(&format!("<storage xmlns='storage:bookmarks'>{saved}</storage>")), OK);
+    asks(&juliet, "get", "", &items(BOOKMARKS), "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>");
+    asks(&juliet, "set", "", &native("Vault"), OK);
+    asks(
+        &juliet,
+        "get",
+        "",
+        &private("<storage xmlns='storage:bookmarks'/>"),
+        "Vault minimize='1' <print_status>all <pin <mute",
+    );
+}
