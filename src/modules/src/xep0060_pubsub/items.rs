@@ -174,6 +174,7 @@ impl Transaction<'_> {
         let item =
             Item { id: id.to_owned(), payload, publisher: publisher.bare_str().to_owned(), published: context.now() };
         if self.node(name)?.options.is_on("persist_items") {
+            self.retract_oldest(context, name, id).await?;
             self.store(context, name, &item).await?;
         }
         context.count(if self.profile.is_personal { "pep" } else { "pubsub" }, "published", 1);
@@ -181,6 +182,22 @@ impl Transaction<'_> {
             .with("node", name)
             .with_child(item.into_element(ns::PUBSUB_EVENT, self.node(name)?));
         self.announce(context, name, event).await
+    }
+
+    /// Makes room for the item `id` with a retraction, if the node is full and configured to do that.
+    async fn retract_oldest(&mut self, context: &mut Context<'_>, name: &str, id: &str) -> Result<(), Refusal> {
+        let options = &self.node(name)?.options;
+        if options.get("publish_node_full") != "retract-oldest" {
+            return Ok(());
+        }
+        let (kept, notifies) =
+            (options.count("max_items", self.profile.limits.items_max), options.is_on("notify_retract"));
+        let index = self.load_index(context, name).await?;
+        let is_full = index.len() as u64 >= kept && index.iter().all(|entry| entry.key != id);
+        if let Some(oldest) = index.first().filter(|_| is_full).map(|entry| entry.key.clone()) {
+            Box::pin(self.remove(context, name, &oldest, notifies)).await?;
+        }
+        Ok(())
     }
 
     async fn store(&mut self, context: &Context<'_>, name: &str, item: &Item) -> Result<(), Refusal> {
@@ -197,9 +214,10 @@ impl Transaction<'_> {
         let node = self.node(name)?;
         let (kept, live) = (node.options.count("max_items", limits.items_max), live(node, context.now()));
         // A personal node with `max` holds data such as bookmarks, of which none may be dropped silently.
-        let is_full =
-            self.profile.is_personal && node.options.get("max_items") == "max" && replaced.is_none() && count > kept;
+        let keeps_all = self.profile.is_personal && node.options.get("max_items") == "max";
         let unexpired = node.index.iter().flatten().filter(|entry| live.contains(&entry.position)).count() as u64;
+        let is_full = replaced.is_none()
+            && ((keeps_all && count > kept) || (node.options.get("publish_node_full") == "reject" && unexpired > kept));
         self.changes.push(Change::ItemPut { collection: collection(name), key: item.id.clone(), position, value });
         self.touched.insert(name.to_owned());
         self.state.bytes = Some((before + bytes).saturating_sub(replaced.unwrap_or(0)));

@@ -38,8 +38,7 @@ impl Transaction<'_> {
             .with(field("pubsub#node", FieldKind::TextSingle, "Node", name))
             .with(field("pubsub#subscriber_jid", FieldKind::JidSingle, "Subscriber", subscriber.as_str()))
             .with(field("pubsub#allow", FieldKind::Boolean, "Allow this subscription?", "false"));
-        let owners = self.node(name)?.owners().chain(self.profile.is_personal.then_some(&self.address));
-        let owners = owners.cloned().map(Jid::from).collect();
+        let owners = self.owners(name)?;
         self.notify(name, MessageType::Normal, &[form.to_element()], owners);
         Ok(())
     }
@@ -96,16 +95,7 @@ impl Transaction<'_> {
             self.change_member(name, jid, |member| member.subscriptions.retain(|it| it.jid != *jid))?;
         }
         let state = if is_subscribed { "subscribed" } else { "none" };
-        let change = Element::new(ns::PUBSUB_EVENT, "subscription")
-            .with("node", name)
-            .with("jid", jid.as_str())
-            .with("subscription", state);
-        self.notify(
-            name,
-            MessageType::Headline,
-            &[Element::new(ns::PUBSUB_EVENT, "event").with_child(change)],
-            vec![jid.clone()],
-        );
+        self.announce_subscription(name, jid, state, vec![jid.clone()])?;
         if is_subscribed { self.send_last_item(context, name, jid).await } else { Ok(()) }
     }
 

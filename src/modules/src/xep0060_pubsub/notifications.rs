@@ -51,7 +51,12 @@ impl Notification {
 const GREETINGS_BYTES_MAX: usize = 256 << 10;
 
 fn message_type(node: &Node) -> MessageType {
-    if node.options.get("notification_type") == "normal" { MessageType::Normal } else { MessageType::Headline }
+    // A headline reaches only those who are online.
+    if node.options.get("notification_type") == "normal" && !node.options.is_on("presence_based_delivery") {
+        MessageType::Normal
+    } else {
+        MessageType::Headline
+    }
 }
 
 impl Transaction<'_> {
@@ -96,6 +101,31 @@ impl Transaction<'_> {
         }
         let (kind, event) = (message_type(node), Element::new(ns::PUBSUB_EVENT, "event").with_child(change));
         self.notify(name, kind, &[event], subscribers).contacts = contacts;
+        Ok(())
+    }
+
+    /// The owners, among them the account of a personal node.
+    pub(super) fn owners(&self, name: &str) -> Result<Vec<Jid>, Refusal> {
+        let owners = self.node(name)?.owners().chain(self.profile.is_personal.then_some(&self.address));
+        Ok(owners.cloned().map(Jid::from).collect())
+    }
+
+    /// Tells `to` of a subscription's new state (§8.8.4), and the owners too if the node has `notify_sub`.
+    pub(super) fn announce_subscription(
+        &mut self,
+        name: &str,
+        jid: &Jid,
+        state: &str,
+        mut to: Vec<Jid>,
+    ) -> Result<(), Refusal> {
+        if self.node(name)?.options.is_on("notify_sub") {
+            to.extend(self.owners(name)?);
+        }
+        if !to.is_empty() {
+            let change = Element::new(ns::PUBSUB_EVENT, "subscription").with("node", name).with("jid", jid.as_str());
+            let event = Element::new(ns::PUBSUB_EVENT, "event").with_child(change.with("subscription", state));
+            self.notify(name, MessageType::Headline, &[event], to);
+        }
         Ok(())
     }
 

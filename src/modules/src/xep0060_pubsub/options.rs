@@ -20,7 +20,10 @@ const GROUPS_MAX: usize = 64;
 enum Kind {
     Text,
     Texts,
+    Jids,
     Flag,
+    /// A flag for a feature that Vesta lacks. It can only be off, and no form offers it.
+    Off,
     Choice(&'static [&'static str]),
     /// A positive number, or `max`.
     Count,
@@ -33,12 +36,16 @@ const FIELDS: &[(&str, Kind, &str, &str)] = &[
     ("description",              Kind::Text,  "",      "Description"),
     ("type",                     Kind::Text,  "",      "Type of the payloads, such as their namespace"),
     ("language",                 Kind::Text,  "",      "Language"),
+    ("contact",                  Kind::Jids,  "",      "Whom to contact with questions"),
+    ("body_xslt",                Kind::Text,  "",      "URL of an XSL transformation with which clients can make a message body of a payload"),
+    ("dataform_xslt",            Kind::Text,  "",      "URL of an XSL transformation with which clients can make a data form of a payload"),
     ("access_model",             Kind::Choice(&["open", "presence", "roster", "authorize", "whitelist"]), "open", "Who may subscribe and retrieve items"),
     ("roster_groups_allowed",    Kind::Texts, "",      "Roster groups with access"),
     ("publish_model",            Kind::Choice(&["publishers", "subscribers", "open"]), "publishers", "Who may publish"),
     ("subscribe",                Kind::Flag,  "1",     "Allow subscriptions"),
     ("persist_items",            Kind::Flag,  "1",     "Store items"),
     ("max_items",                Kind::Count, "100",   "Most items to store"),
+    ("publish_node_full",        Kind::Choice(&["discard-oldest", "retract-oldest", "reject"]), "discard-oldest", "What publishing to a full node does"),
     ("item_expire",              Kind::Count, "max",   "Seconds after which an item expires"),
     ("max_payload_size",         Kind::Count, "max",   "Largest payload in bytes"),
     ("deliver_notifications",    Kind::Flag,  "1",     "Send notifications"),
@@ -46,6 +53,10 @@ const FIELDS: &[(&str, Kind, &str, &str)] = &[
     ("notify_config",            Kind::Flag,  "0",     "Notify of configuration changes"),
     ("notify_delete",            Kind::Flag,  "1",     "Notify of the node's deletion"),
     ("notify_retract",           Kind::Flag,  "1",     "Notify of removed items"),
+    ("notify_sub",               Kind::Flag,  "0",     "Notify owners of new and ended subscriptions"),
+    ("presence_based_delivery",  Kind::Flag,  "0",     "Notify only subscribers who are online"),
+    ("purge_offline",            Kind::Off,   "0",     ""),
+    ("tempsub",                  Kind::Off,   "0",     ""),
     ("notification_type",        Kind::Choice(&["headline", "normal"]), "headline", "Message type of notifications"),
     ("send_last_published_item", Kind::Choice(&["never", "on_sub", "on_sub_and_presence"]), "on_sub", "When to send the last item"),
     ("itemreply",                Kind::Choice(&["owner", "publisher"]), "owner", "Whom replies go to; publisher also reveals each item's publisher"),
@@ -85,7 +96,11 @@ impl Options {
     }
 
     pub(super) fn groups(&self) -> &[String] {
-        self.0.get("roster_groups_allowed").map_or(&[], Vec::as_slice)
+        self.list("roster_groups_allowed")
+    }
+
+    fn list(&self, name: &str) -> &[String] {
+        self.0.get(name).map_or(&[], Vec::as_slice)
     }
 
     pub(super) fn model(&self) -> Model {
@@ -103,8 +118,9 @@ impl Options {
         let mut changed = self.clone();
         for field in &form.fields {
             let Some((name, kind, default, _)) = row(field) else { continue };
-            let invalid =
-                || Refusal::from(Condition::NotAcceptable).with_text(format!("{PREFIX}{name} has an invalid value."));
+            let fault =
+                if matches!(kind, Kind::Off) { "can only be off at this server" } else { "has an invalid value" };
+            let invalid = || Refusal::from(Condition::NotAcceptable).with_text(format!("{PREFIX}{name} {fault}."));
             match normalize(*kind, &field.values).ok_or_else(invalid)? {
                 values if values.is_empty() || values == [*default] => changed.0.remove(name),
                 values => changed.0.insert(name, values),
@@ -130,7 +146,7 @@ impl Options {
         for field in form.fields.iter().filter(|field| field.name.as_deref().is_some_and(|name| name != "FORM_TYPE")) {
             let is_met = row(field).is_some_and(|(name, kind, ..)| match (*name, kind) {
                 ("max_items", _) => self.count(name, limits.items_max) == wanted.count(name, limits.items_max),
-                (_, Kind::Texts) => self.groups() == wanted.groups(),
+                (_, Kind::Texts | Kind::Jids) => self.list(name) == wanted.list(name),
                 _ => self.get(name) == wanted.get(name),
             });
             if !is_met {
@@ -148,11 +164,12 @@ impl Options {
             let (field_kind, choices) = match of {
                 Kind::Text | Kind::Count => (FieldKind::TextSingle, Vec::new()),
                 Kind::Texts => (FieldKind::ListMulti, self.groups().iter().map(String::as_str).collect()),
-                Kind::Flag => (FieldKind::Boolean, Vec::new()),
+                Kind::Jids => (FieldKind::JidMulti, Vec::new()),
+                Kind::Flag | Kind::Off => (FieldKind::Boolean, Vec::new()),
                 Kind::Choice(choices) => (FieldKind::ListSingle, choices.to_vec()),
             };
             let values = match of {
-                Kind::Texts => self.groups().to_vec(),
+                Kind::Texts | Kind::Jids => self.list(name).to_vec(),
                 _ => Some(self.get(name).to_owned()).filter(|value| !value.is_empty()).into_iter().collect(),
             };
             let options = choices
@@ -166,7 +183,11 @@ impl Options {
                 ..Field::new(&format!("{PREFIX}{name}"), values)
             }
         };
-        FIELDS.iter().map(field).fold(Form::of_type(kind, FORM_TYPE), Form::with)
+        FIELDS
+            .iter()
+            .filter(|row| !matches!(row.1, Kind::Off))
+            .map(field)
+            .fold(Form::of_type(kind, FORM_TYPE), Form::with)
     }
 
     /// Only the values that differ from the defaults, for the store.
@@ -188,12 +209,14 @@ fn normalize(kind: Kind, values: &[String]) -> Option<Vec<String>> {
         return None;
     }
     let value = match (kind, &values[..]) {
-        (Kind::Texts, all) => {
+        (Kind::Jids, all) if all.iter().any(|it| vesta_xmpp::Jid::parse(it).is_err()) => return None,
+        (Kind::Texts | Kind::Jids, all) => {
             return (all.len() <= GROUPS_MAX).then(|| all.iter().map(|it| (*it).to_owned()).collect());
         }
         (_, []) => return Some(Vec::new()),
         (Kind::Text, [value]) | (Kind::Count, [value @ "max"]) => (*value).to_owned(),
         (Kind::Flag, [value]) => u8::from(boolean(value)?).to_string(),
+        (Kind::Off, [value]) if boolean(value) == Some(false) => "0".into(),
         (Kind::Choice(choices), [value]) if choices.contains(value) => (*value).to_owned(),
         (Kind::Count, [value]) => value.trim().parse::<std::num::NonZeroU64>().ok()?.to_string(),
         _ => return None,

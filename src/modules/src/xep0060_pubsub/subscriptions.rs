@@ -95,11 +95,15 @@ impl Transaction<'_> {
         if is_pending && before.is_some() && !request.is_repeated {
             return Err(error(Condition::NotAuthorized, "pending-subscription"));
         }
+        let is_new = !is_pending && before.is_none_or(|it| it.is_pending);
         let subscription =
             Subscription { is_pending, ..before.cloned().unwrap_or_else(|| Subscription::new(jid.clone(), false)) };
         let subscription = with_options(subscription, request.pubsub.child(ns::PUBSUB, "options"))?;
         let result = subscription.to_element(ns::PUBSUB, Some(name));
         self.save_subscription(context, name, subscription)?;
+        if is_new {
+            self.announce_subscription(name, &jid, "subscribed", Vec::new())?;
+        }
         match is_pending {
             true => self.ask_owners(name, &jid)?,
             false => self.send_last_item(context, name, &jid).await?,
@@ -148,6 +152,7 @@ impl Transaction<'_> {
     ) -> Result<Option<Element>, Refusal> {
         let (name, jid) = (request.node()?, self.named_subscription(context, request)?.jid);
         self.change_member(name, &jid, |member| member.subscriptions.retain(|it| it.jid != jid))?;
+        self.announce_subscription(name, &jid, "none", Vec::new())?;
         Ok(wrap(
             Element::new(ns::PUBSUB, "subscription")
                 .with("node", name)

@@ -327,3 +327,38 @@ fn removed_account_leaves_its_successor_no_rights() {
     get(&successor, "<items node='n'/>", "item-not-found");
     get(&successor, "<items node='his'/>", "closed-node");
 }
+
+#[test]
+fn every_registered_option_is_a_valid_precondition() {
+    let world = world("");
+    let options = "notify_sub=1 presence_based_delivery=1 purge_offline=0 tempsub=false contact=a@b body_xslt=x dataform_xslt=y \
+                   publish_node_full=reject";
+    let [juliet, _] = with_node(&world, options);
+    set(&juliet, &format!("{}<publish-options>{}</publish-options>", publish("1"), form("pubsub#", options)), OK);
+    set(&juliet, &create("m", "purge_offline=1"), "not-acceptable");
+}
+
+#[test]
+fn owners_are_notified_of_subscriptions_if_they_ask() {
+    let world = world("");
+    let [juliet, romeo] = with_node(&world, "notify_sub=1");
+    set(&romeo, &subscribe("romeo"), OK);
+    set(&romeo, &subscribe("romeo"), OK);
+    set(&romeo, "<unsubscribe node='n' jid='romeo@example.com'/>", OK);
+    gets(&juliet, &["jid='romeo@example.com' subscription='subscribed'", "subscription='none'"]);
+}
+
+#[test]
+fn a_full_node_rejects_or_retracts_as_configured() {
+    for (action, answer, notifications) in
+        [("reject", "node-full", &[][..]), ("retract-oldest", OK, &["<retract id='1'", "text-2"])]
+    {
+        let world = world("");
+        let [juliet, romeo] = with_node(&world, &format!("max_items=1 publish_node_full={action}"));
+        set(&romeo, &subscribe("romeo"), OK);
+        set(&juliet, &publish("1"), OK);
+        world.forget_received();
+        set(&juliet, &publish("2"), answer);
+        gets(&romeo, notifications);
+    }
+}
