@@ -3,8 +3,8 @@
 //! A registration belongs to the resource that made it. It is notified of a message unless that resource has an active session. That
 //! includes room messages, call proposals (XEP-0353), and messages that were unacknowledged when the connection was lost.
 //!
-//! A notification is best effort. A permanent error from the app server removes the registration. So does the end of the
-//! access that made it: a new credential generation, or the revocation of its device.
+//! A notification is best effort. Many permanent errors in a row from the app server remove the registration. So does the end
+//! of the access that made it: a new credential generation, or the revocation of its device.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +13,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;
+use vesta_engine::extension::body_of;
 use vesta_engine::hooks::{
     AccessEnded, Activity, Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, IqResponse, Order, Scope,
     SessionActivity, Timer, Watcher,
@@ -62,13 +63,25 @@ pub struct Config {
     pub include_sender: bool,
     /// Tells the app server the first 200 characters of an unencrypted message.
     pub include_body: bool,
+    /// Sent in place of a message's text, because some app servers for iOS wake the app only for a notification with a text. Empty
+    /// sends none.
+    pub body_placeholder: String,
+    /// A registration is removed after this many permanent errors in a row from its app server.
+    pub errors_max: u32,
     /// Most registrations per account. A further one replaces the oldest.
     pub registrations_max: usize,
 }
 
 impl Default for Config {
     fn default() -> Self {
-        Self { enabled: true, include_sender: false, include_body: false, registrations_max: 10 }
+        Self {
+            enabled: true,
+            include_sender: false,
+            include_body: false,
+            body_placeholder: "New message".into(),
+            errors_max: 16,
+            registrations_max: 10,
+        }
     }
 }
 
@@ -110,6 +123,8 @@ struct Registration {
     generation: Option<Generation>,
     /// The publish options, which usually hold a secret.
     options: Option<Element>,
+    /// Permanent errors since the app server last took a notification.
+    errors: u32,
     /// The notifications in the current burst, including those that were held back.
     burst: u8,
 }
@@ -128,6 +143,7 @@ impl Registration {
             device: element.attribute("device").map(str::to_owned),
             generation: Generation::parse(element.attribute("generation")),
             options: element.child(ns::DATA_FORMS, "x").cloned(),
+            errors: element.attribute("errors").and_then(|count| count.parse().ok()).unwrap_or(0),
             burst: 0,
         })
     }
@@ -139,6 +155,7 @@ impl Registration {
         let element = element.with("resource", &self.resource).with_optional("device", self.device.as_ref());
         element
             .with_optional("generation", self.generation.map(|it| it.0.to_string()))
+            .with_optional("errors", (self.errors > 0).then(|| self.errors.to_string()))
             .with_children(self.options.clone())
     }
 }
@@ -189,6 +206,7 @@ impl IqHandler for Push {
         let (mut asked, mut all) =
             (Registration::parse(&payload, request.from.resource().unwrap_or_default())?, load(context).await?);
         asked.device = Some(context.session.map_or("", |session| SessionLogin::of(session).device).to_owned());
+        asked.errors = 0;
         asked.generation = context.access().await?.map(|access| access.generation);
         if payload.name() == "enable" {
             crate::xep0175_anonymous::check_recipient(context, request.from, &asked.target.service)?;
@@ -259,18 +277,23 @@ fn is_important(context: &Context<'_>, stanza: &Envelope) -> bool {
 }
 
 impl Push {
-    fn summary(&self, stanza: &Envelope) -> Form {
-        let sender = stanza
-            .from
-            .as_ref()
-            .filter(|_| self.0.include_sender)
-            .map(|from| Field::new("last-message-sender", [from.as_str()]));
-        let message = self.0.include_body.then(|| stanza.to_element().ok()).flatten();
-        let body = message.as_ref().and_then(|message| message.child(ns::CLIENT, "body"));
-        let body = body.map(|body| {
-            Field::new("last-message-body", [body.text().chars().take(BODY_CHARS_MAX).collect::<String>()])
-        });
-        sender.into_iter().chain(body).fold(bare_summary(), Form::with)
+    /// Without a stanza, it stands for several.
+    fn summary(&self, stanza: Option<&Envelope>) -> Form {
+        let sender = stanza.and_then(|it| it.from.as_ref()).filter(|_| self.0.include_sender);
+        let body = stanza.filter(|_| self.0.include_body).and_then(body_of).filter(|body| !body.is_empty());
+        let body = body.map_or_else(|| self.0.body_placeholder.clone(), |it| it.chars().take(BODY_CHARS_MAX).collect());
+        let fields = [
+            ("message-count", "1"),
+            ("last-message-sender", sender.map_or("", |it| it.as_str())),
+            ("last-message-body", &body),
+        ];
+        let fields =
+            fields.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| Field::new(name, [value]));
+        fields.fold(Form::of_type(FormKind::Submit, "urn:xmpp:push:summary"), Form::with)
+    }
+
+    fn follow_up(&self, registration: &Registration) -> Arc<FollowUp> {
+        Arc::new(FollowUp { push: Push(self.0.clone()), target: registration.target.clone() })
     }
 
     /// Notifies the selected registrations of a message.
@@ -287,32 +310,37 @@ impl Push {
             }
         };
         for registration in all.0.iter_mut().filter(|it| selects(it)) {
-            if registration.burst == 0 && context.after(TIMEOUT, Arc::new(registration.target.clone())).is_err() {
+            if registration.burst == 0 && context.after(TIMEOUT, self.follow_up(registration)).is_err() {
                 context.count("push", "dropped", 1);
                 continue;
             }
             registration.burst = registration.burst.saturating_add(1);
             if registration.burst <= BURST {
-                publish(context, registration, &self.summary(stanza));
+                self.publish(context, registration, Some(stanza));
             }
         }
         context.account.cache(all);
     }
+
+    fn publish(&self, context: &mut Context<'_>, registration: &Registration, stanza: Option<&Envelope>) {
+        let (Registration { target, options, .. }, summary) = (registration, self.summary(stanza));
+        let item = Element::new(ns::PUBSUB, "item")
+            .with_child(Element::new(NAMESPACE, "notification").with_child(summary.to_element()));
+        let publish = Element::new(ns::PUBSUB, "publish").with_optional("node", target.node.as_ref()).with_child(item);
+        let options = options.clone().map(|form| Element::new(ns::PUBSUB, "publish-options").with_child(form));
+        let request = Element::new(ns::PUBSUB, "pubsub").with_child(publish).with_children(options);
+        let is_sent = context.domain_kind(target.service.domain()).is_some()
+            && context
+                .request(IqType::Set, target.service.clone(), &request, TIMEOUT, self.follow_up(registration))
+                .is_ok();
+        context.count("push", if is_sent { "sent" } else { "dropped" }, 1);
+    }
 }
 
-fn bare_summary() -> Form {
-    Form::of_type(FormKind::Submit, "urn:xmpp:push:summary").with(Field::new("message-count", ["1"]))
-}
-
-fn publish(context: &mut Context<'_>, Registration { target, options, .. }: &Registration, summary: &Form) {
-    let item = Element::new(ns::PUBSUB, "item")
-        .with_child(Element::new(NAMESPACE, "notification").with_child(summary.to_element()));
-    let publish = Element::new(ns::PUBSUB, "publish").with_optional("node", target.node.as_ref()).with_child(item);
-    let options = options.clone().map(|form| Element::new(ns::PUBSUB, "publish-options").with_child(form));
-    let request = Element::new(ns::PUBSUB, "pubsub").with_child(publish).with_children(options);
-    let is_sent = context.domain_kind(target.service.domain()).is_some()
-        && context.request(IqType::Set, target.service.clone(), &request, TIMEOUT, Arc::new(target.clone())).is_ok();
-    context.count("push", if is_sent { "sent" } else { "dropped" }, 1);
+/// Handles a notification's response, and the end of its burst.
+struct FollowUp {
+    push: Push,
+    target: Target,
 }
 
 #[async_trait]
@@ -358,12 +386,12 @@ impl Hook<SessionActivity> for Push {
 
 /// The end of a burst.
 #[async_trait]
-impl Hook<Timer> for Target {
+impl Hook<Timer> for FollowUp {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
         let Some(mut all) = context.account.take_cached::<Registrations>() else { return Flow::Continue };
-        for registration in all.0.iter_mut().filter(|it| it.target == *self) {
+        for registration in all.0.iter_mut().filter(|it| it.target == self.target) {
             if std::mem::take(&mut registration.burst) > BURST {
-                publish(context, registration, &bare_summary());
+                self.push.publish(context, registration, None);
             }
         }
         context.account.cache(all);
@@ -383,25 +411,31 @@ fn is_permanent(response: &Envelope) -> bool {
 }
 
 #[async_trait]
-impl Hook<IqResponse> for Target {
+impl Hook<IqResponse> for FollowUp {
     async fn on(&self, context: &mut Context<'_>, IqResponse { stanza }: &mut IqResponse) -> Flow {
         if stanza.as_ref().is_none_or(|response| response.kind.is_error()) {
             context.count("push", "failed", 1);
         }
-        if stanza.as_deref().is_some_and(is_permanent) {
-            let removal = async {
-                let mut all = load(context).await?;
-                all.0.retain(|it| it.target != *self);
-                save(context, all).await
-            };
-            match removal.await {
-                Ok(()) => context.count("push", "unregistered", 1),
-                Err(error) => {
-                    tracing::warn!(account = %context.account.jid, %error, "cannot remove a refused push registration; check the database")
-                }
-            }
+        if let Some(response) = stanza.as_deref().filter(|it| !it.kind.is_error() || is_permanent(it))
+            && let Err(error) = self.count_errors(context, response.kind.is_error()).await
+        {
+            tracing::warn!(account = %context.account.jid, %error, "cannot update a push registration; check the database");
         }
         Flow::Continue
+    }
+}
+
+impl FollowUp {
+    async fn count_errors(&self, context: &mut Context<'_>, is_error: bool) -> Result<(), StoreError> {
+        let mut all = load(context).await?;
+        let found = all.0.iter_mut().find(|it| it.target == self.target);
+        let Some(registration) = found.filter(|it| is_error || it.errors > 0) else { return Ok(()) };
+        registration.errors = if is_error { registration.errors.saturating_add(1) } else { 0 };
+        if is_error && registration.errors >= self.push.0.errors_max {
+            all.0.retain(|it| it.target != self.target);
+            context.count("push", "unregistered", 1);
+        }
+        save(context, all).await
     }
 }
 
@@ -431,7 +465,7 @@ mod tests {
         let [juliet, app, romeo] = scene(&world);
         chat(&romeo, JULIET);
         app.receives_nothing();
-        let pushed = "from='juliet@example.com' node='token' s3 message-count !words !romeo";
+        let pushed = "from='juliet@example.com' node='token' s3 message-count last-message-body !words !romeo";
         // The message is still unacknowledged.
         juliet.becomes(Activity::Detached);
         gets(&app, &[pushed]);
@@ -470,19 +504,30 @@ mod tests {
     }
 
     #[test]
-    fn only_a_permanent_error_removes_the_registration() {
-        let world = world("");
+    fn only_permanent_errors_in_a_row_remove_the_registration() {
+        let world = world("push.errors_max = 2");
         let [juliet, app, romeo] = scene(&world);
         juliet.disconnects();
-        for (kind, condition) in
-            [("wait", "resource-constraint"), ("cancel", "service-unavailable"), ("cancel", "item-not-found")]
-        {
+        let permanent = Some(("cancel", "item-not-found"));
+        for error in [
+            permanent,
+            None,
+            permanent,
+            Some(("wait", "resource-constraint")),
+            Some(("cancel", "service-unavailable")),
+            permanent,
+        ] {
+            world.forget_caches();
             chat(&romeo, JULIET);
             let request = gets(&app, &["<publish"]);
-            let error =
-                format!("<error type='{kind}'><{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>");
+            let (kind, error) = error.map_or(("result", String::new()), |(kind, condition)| {
+                (
+                    "error",
+                    format!("<error type='{kind}'><{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>"),
+                )
+            });
             app.sends(&format!(
-                "<iq type='error' id='{}' to='{JULIET}'>{error}</iq>",
+                "<iq type='{kind}' id='{}' to='{JULIET}'>{error}</iq>",
                 between(&request, " id='", '\'')
             ));
         }
@@ -500,7 +545,7 @@ mod tests {
         (0..20).for_each(|_| chat(&romeo, JULIET));
         assert_eq!(received(&app).len(), usize::from(BURST));
         world.advance(TIMEOUT.as_millis() as u64);
-        gets(&app, &["<publish"]);
+        gets(&app, &["<publish last-message-body"]);
         world.forget_received();
         asks(&juliet, "set", "", &format!("<disable xmlns='{NAMESPACE}' jid='app@example.com/pc'/>"), "result");
         chat(&romeo, JULIET);
