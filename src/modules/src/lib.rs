@@ -16,7 +16,7 @@
 //! | [`xep0049_private`] | private XML storage | `private` |
 //! | [`xep0054_vcard`] | vcard-temp | `vcard` |
 //! | [`xep0065_proxy`] | the SOCKS5 proxy for file transfers | none: `[proxy]` enables it |
-//! | [`xep0077_registration`] | in-band registration, off by default | `registration` |
+//! | [`xep0077_registration`] | password changes; in-band registration, off by default | `registration` |
 //! | [`xep0191_blocking`] | block lists | `blocking` |
 //! | [`xep0313_archive`] | message archive, with preferences and stanza ids | `archive` |
 //! | [`xep0160_offline`] | offline messages, with delayed delivery | `offline` |
@@ -276,7 +276,10 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
         (config.muc.enabled, Arc::new(xep0045_muc::Rooms::new(&config.muc, &config.archive))),
         (config.private.enabled, Arc::new(private)),
         (config.vcard.enabled, Arc::new(vcards)),
-        (config.registration.enabled, Arc::new(xep0077_registration::Registration::new(&config.registration))),
+        (
+            config.registration.enabled || config.registration.password_change,
+            Arc::new(xep0077_registration::Registration::new(&config.registration)),
+        ),
         (config.blocking.enabled, Arc::new(blocking)),
         (config.archive.enabled, Arc::new(xep0313_archive::Archive::new(&config.archive))),
         (config.offline.enabled, Arc::new(xep0160_offline::OfflineMessages::new(&config.offline))),

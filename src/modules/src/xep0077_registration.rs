@@ -1,7 +1,7 @@
 //! XEP-0077: In-Band Registration (version 2.4).
 //!
 //! Makes an account before authentication (§3.1), and lets an authenticated user change the password (§3.3) and remove the
-//! account (§3.2), each its own alone (T51). Off unless switched on: an open server is found by spammers within days. How often one
+//! account (§3.2), each its own alone (T51). Only the password change is on by default: an open server is found by spammers within days. How often one
 //! address may register is the connection manager's limit. Left out: forms and redirection (§4, §5).
 
 use std::sync::Arc;
@@ -22,16 +22,18 @@ pub const SPEC: Spec = Spec {
     version: "2.4",
     status: Status::Partial,
     since: "0.1.0",
-    note: "accounts of the server, without forms; off by default",
+    note: "accounts of the server, without forms; only password changes are on by default",
 };
 
 /// Key `registration`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Enables the module.
+    /// Lets users remove their account, and strangers create one if `new_accounts` allows that.
     pub enabled: bool,
-    /// Lets anyone create an account. If false, users can only change their password and remove their account.
+    /// Lets users change their own password, whatever `enabled` says.
+    pub password_change: bool,
+    /// Lets anyone create an account, if `enabled` is set.
     pub new_accounts: bool,
     /// Text shown in the registration form.
     pub instructions: String,
@@ -39,7 +41,12 @@ pub struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        Self { enabled: false, new_accounts: true, instructions: "Choose a username and a password.".into() }
+        Self {
+            enabled: false,
+            password_change: true,
+            new_accounts: true,
+            instructions: "Choose a username and a password.".into(),
+        }
     }
 }
 
@@ -49,7 +56,7 @@ pub struct Registration {
 }
 
 /// Answers authenticated users.
-struct OwnAccount;
+struct OwnAccount(Config);
 
 /// Answers before authentication.
 pub(crate) struct NewAccount {
@@ -75,10 +82,10 @@ impl Module for Registration {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.server.feature(ns::REGISTER);
         for scope in [Scope::Server, Scope::OwnAccount] {
-            hooks.iq_get(ns::REGISTER, "query", scope, Arc::new(OwnAccount));
-            hooks.iq_set(ns::REGISTER, "query", scope, Arc::new(OwnAccount));
+            hooks.iq_get(ns::REGISTER, "query", scope, Arc::new(OwnAccount(self.config.clone())));
+            hooks.iq_set(ns::REGISTER, "query", scope, Arc::new(OwnAccount(self.config.clone())));
         }
-        if self.config.new_accounts {
+        if self.config.enabled && self.config.new_accounts {
             hooks.registration(Arc::new(NewAccount { instructions: self.config.instructions.clone() }));
         }
     }
@@ -118,8 +125,12 @@ impl IqHandler for OwnAccount {
         }
         let given = Register::parse(&request.payload()?)?;
         match given.remove {
-            true => remove(context).await,
-            false => change_password(context, given).await,
+            true if self.0.enabled => remove(context).await,
+            false if self.0.password_change => change_password(context, given).await,
+            _ => {
+                Err(StanzaError::new(Condition::NotAllowed)
+                    .with_text("Only an administrator can do that at this server."))
+            }
         }
     }
 }
@@ -170,7 +181,7 @@ mod tests {
     use crate::transcript::iq_error;
 
     fn world(new_accounts: bool) -> World {
-        World::new(vec![Arc::new(Registration::new(&Config { new_accounts, ..Config::default() }))])
+        World::new(vec![Arc::new(Registration::new(&Config { enabled: true, new_accounts, ..Config::default() }))])
     }
 
     fn query(fields: &str) -> String {
@@ -287,5 +298,17 @@ mod tests {
         let bill = set("<username>juliet</username><password>Calliope</password>");
         let made = world.register("juliet@example.com", "example.com", &bill);
         assert_eq!(made.kind, StanzaType::Iq(IqType::Result), "the name is free again");
+    }
+
+    #[test]
+    fn by_default_a_user_can_change_the_password_but_not_remove_the_account() {
+        use crate::transcript::{asks, users, world};
+        let change = query("<username>bill</username><password>Calliope</password>");
+        for (config, outcome) in [("", "'result'"), ("registration.password_change = false", "'error'")] {
+            let world = world(config);
+            let [bill] = users(&world, ["bill"]);
+            asks(&bill, "set", "example.com", &query("<remove/>"), "'error'");
+            asks(&bill, "set", "example.com", &change, outcome);
+        }
     }
 }
