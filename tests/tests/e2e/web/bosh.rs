@@ -144,3 +144,29 @@ fn bad_requests_get_their_terminal_conditions() {
         juliet.wait_for("the last message", |it| body(it) == "bye").await;
     });
 }
+
+/// The closed request is at the session's own manager in one round, and at the other one in the next.
+#[test]
+fn a_message_during_a_page_load_reaches_the_next_page() {
+    run(async {
+        let mut cluster = Cluster::start_with(&options("")).await;
+        let mut managers = Vec::new();
+        for manager in &mut cluster.managers {
+            managers.push(address(&mut manager.process, "http").await);
+        }
+        let mut juliet = online(&cluster.access, "juliet").await;
+        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let mut romeo = Client::log_in(managers).await;
+        for text in ["0", "1"] {
+            tokio::select! {
+                response = romeo.send("", &chat("juliet", text)) => panic!("the request is not held: {response:?}"),
+                _ = juliet.wait_for("romeo's message", |it| body(it) == text) => {}
+            }
+            juliet.ping().await;
+            juliet.send(&chat("romeo", text)).await;
+            juliet.ping().await;
+            assert_eq!(romeo.send("", "").await.child(ns::CLIENT, "message").map(body).as_deref(), Some(text));
+            romeo.managers.reverse();
+        }
+    });
+}

@@ -44,6 +44,10 @@ impl Body {
         self.start.attribute(name)
     }
 
+    pub(super) fn number(&self, name: &str) -> Option<u64> {
+        self.attribute(name)?.parse().ok()
+    }
+
     /// XEP-0206 §5.
     pub(super) fn is_restart(&self) -> bool {
         matches!(self.start.attribute_namespaced(ns::XBOSH, "restart"), Some("true" | "1"))
@@ -80,12 +84,24 @@ impl Condition {
     }
 }
 
+const END: &[u8] = b"</body>";
+
+/// The payload of a [`response`], by its length.
+pub(super) fn payload_of(response: &Bytes, length: usize) -> Bytes {
+    let end = response.len() - END.len();
+    response.slice(end - length..end)
+}
+
 pub(super) fn response<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a str)>, payload: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(payload.len() + 128);
     out.extend_from_slice(b"<body");
     write_attribute("xmlns", ns::HTTP_BIND, &mut out);
     attributes.into_iter().for_each(|(name, value)| write_attribute(name, value, &mut out));
-    for part in [b">", payload, b"</body>"] {
+    // XEP-0206 §4, §7: for stream features and stream errors.
+    if str::from_utf8(payload).is_ok_and(|payload| payload.contains("<stream:")) {
+        write_attribute("xmlns:stream", ns::STREAM, &mut out);
+    }
+    for part in [b">", payload, END] {
         out.extend_from_slice(part);
     }
     out.into()

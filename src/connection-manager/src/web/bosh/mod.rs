@@ -36,10 +36,13 @@ const MANAGER_DIGITS: usize = 16;
 /// The capacity of the pipe to the stream, in each direction.
 const PIPE_BYTES: usize = 64 * 1024;
 /// Requests that wait for a session's task.
-const QUEUE_LENGTH: usize = 4;
+const QUEUE_LENGTH: usize = 8;
 /// A relayed request of this byte and a session id asks for the session's account. No XML begins like this, and neither do the
 /// requests of bytestreams. The response is this byte and the account, if it has one. It is empty if there is no such session.
 const ASK_LOGIN: u8 = 2;
+/// A relayed request of this byte, a request id in 8 bytes and a session id says that the request's connection has gone. A manager of
+/// release 0.1.1 ignores it.
+const ABANDON: u8 = 3;
 /// The longest time from a request to its response.
 const RESPONSE_TIMEOUT: Duration = WAIT_MAX.saturating_add(Duration::from_secs(5));
 
@@ -49,8 +52,43 @@ pub(super) struct Sessions(Mutex<HashMap<String, Handle>>);
 
 #[derive(Clone, Debug)]
 struct Handle {
-    requests: mpsc::Sender<(Body, Reply)>,
+    requests: mpsc::Sender<Event>,
     account: Arc<OnceLock<BareJid>>,
+}
+
+#[derive(Debug)]
+enum Event {
+    Request(Body, Reply),
+    /// The connection of the request with this id has gone.
+    Abandoned(u64),
+}
+
+/// Tells the session if a request is dropped before it has its response, as hyper does when the connection closes.
+struct Unanswered<'a> {
+    web: &'a Arc<Web>,
+    /// `None` once it is answered.
+    sid: Option<String>,
+    rid: u64,
+}
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        let Some(sid) = self.sid.take() else { return };
+        let Some(manager) = other_manager(self.web, &sid) else { return abandon(self.web, &sid, self.rid) };
+        let (uplink, notice) =
+            (self.web.shared.uplink.clone(), [&[ABANDON][..], &self.rid.to_be_bytes(), sid.as_bytes()].concat());
+        self.web.spawn(async move {
+            if !matches!(timeout(RESPONSE_TIMEOUT, uplink.relay(manager, notice.into())).await, Ok(Ok(_))) {
+                tracing::debug!("cannot tell another connection manager that a BOSH request was closed");
+            }
+        });
+    }
+}
+
+fn abandon(web: &Web, sid: &str, rid: u64) {
+    if web.bosh.0.lock().get(sid).is_some_and(|session| session.requests.try_send(Event::Abandoned(rid)).is_err()) {
+        tracing::debug!("cannot tell a BOSH session that its request was closed: it has too many requests");
+    }
 }
 
 /// Whether a session has logged in.
@@ -84,14 +122,17 @@ pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) ->
 async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
     let Some(body) = Body::parse(&bytes) else { return Some(Condition::BadRequest.response()) };
     let Some(sid) = body.attribute("sid") else { return create(web, client, body).await };
-    match other_manager(web, sid) {
+    let mut unanswered = Unanswered { web, sid: Some(sid.to_owned()), rid: body.rid };
+    let response = match other_manager(web, sid) {
         None => submit(web, body).await,
         Some(manager) => match web.shared.uplink.relay(manager, bytes).await {
             Ok(response) => (!response.is_empty()).then_some(response),
             Err(RelayError::UnknownPeer) => Some(Condition::ItemNotFound.response()),
             Err(RelayError::NoRouter) => None,
         },
-    }
+    };
+    unanswered.sid.take();
+    response
 }
 
 /// The manager that a session id names, unless it is this one.
@@ -124,6 +165,10 @@ pub(super) async fn answer_relayed(web: &Arc<Web>, request: &Bytes) -> Bytes {
     if let [ASK_LOGIN, sid @ ..] = &request[..] {
         return answer_login(web, &String::from_utf8_lossy(sid));
     }
+    if let Some((rid, sid)) = request.strip_prefix(&[ABANDON]).and_then(<[u8]>::split_first_chunk) {
+        abandon(web, &String::from_utf8_lossy(sid), u64::from_be_bytes(*rid));
+        return Bytes::new();
+    }
     match Body::parse(request) {
         Some(body) => timeout(RESPONSE_TIMEOUT, submit(web, body)).await.ok().flatten().unwrap_or_default(),
         None => Condition::BadRequest.response(),
@@ -135,7 +180,7 @@ async fn submit(web: &Web, body: Body) -> Option<Bytes> {
     let session = body.attribute("sid").and_then(|sid| web.bosh.0.lock().get(sid).cloned());
     let Some(session) = session else { return Some(Condition::ItemNotFound.response()) };
     let (reply, response) = oneshot::channel();
-    session.requests.try_send((body, reply)).ok()?;
+    session.requests.try_send(Event::Request(body, reply)).ok()?;
     response.await.ok()
 }
 
@@ -166,7 +211,7 @@ async fn create(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<Bytes> {
 }
 
 /// Dropping the pipe is a lost connection to the stream, so a session with stream management can be resumed.
-async fn run(mut session: Session, mut requests: mpsc::Receiver<(Body, Reply)>, pipe: DuplexStream) {
+async fn run(mut session: Session, mut requests: mpsc::Receiver<Event>, pipe: DuplexStream) {
     let (mut reader, mut writer) = tokio::io::split(pipe);
     let mut output = BytesMut::new();
     while !session.is_over() {
@@ -176,9 +221,10 @@ async fn run(mut session: Session, mut requests: mpsc::Receiver<(Body, Reply)>, 
             written = writer.write(&session.input), if !session.input.is_empty() => {
                 session.input.advance(written.unwrap_or(session.input.len()));
             }
-            Some((body, reply)) = requests.recv(), if session.input.is_empty() => {
-                session.request(body, reply, Instant::now());
-            }
+            Some(event) = requests.recv(), if session.input.is_empty() => match event {
+                Event::Request(body, reply) => session.request(body, reply, Instant::now()),
+                Event::Abandoned(rid) => session.abandon(rid, Instant::now()),
+            },
             read = reader.read_buf(&mut output), if has_capacity => match read {
                 Ok(0) | Err(_) => session.stream_ended(Instant::now()),
                 Ok(_) => {

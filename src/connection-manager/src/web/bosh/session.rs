@@ -1,4 +1,7 @@
 //! One BOSH session: the order of requests, held requests, retransmission and timeouts (XEP-0124 §7 to §14). No I/O and no clock.
+//!
+//! A browser that loads another page closes its held request, and continues with the next id. So a request whose connection has gone
+//! gets no payload, and one that has got it in the meantime gives it back.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,6 +18,10 @@ use super::body::{self, Body, Condition};
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(50);
 /// The session ends when the client has had no request pending for this long.
 const INACTIVITY: Duration = Duration::from_secs(60);
+/// The longest inactivity that a client may ask for (§10).
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+/// The responses that are kept for a client that acknowledges them (§9.2), and their bytes.
+const UNACKED_MAX: (usize, usize) = (16, 1 << 20);
 /// Simultaneous requests. At most one of them is held.
 const REQUESTS: usize = 2;
 /// No more is read from the stream while this much waits for a request.
@@ -22,11 +29,34 @@ const OUTPUT_BYTES_MAX: usize = 256 * 1024;
 
 pub(super) type Reply = oneshot::Sender<Bytes>;
 
+/// A request, and its retransmissions.
 #[derive(Debug)]
-struct Held {
+struct Request {
     rid: u64,
     reply: Reply,
-    until: Instant,
+    /// How many of them have arrived and were not abandoned.
+    attempts: u32,
+}
+
+impl Request {
+    fn is_connected(&self) -> bool {
+        self.attempts > 0 && !self.reply.is_closed()
+    }
+
+    fn repeat(&mut self, reply: Reply) {
+        (self.reply, self.attempts) = (reply, self.attempts.saturating_add(1));
+    }
+}
+
+#[derive(Debug)]
+struct Sent {
+    rid: u64,
+    response: Bytes,
+    /// The elements in it.
+    payload: Bytes,
+    /// As [`Request::attempts`].
+    attempts: u32,
+    at: Instant,
 }
 
 #[derive(Debug)]
@@ -38,11 +68,15 @@ pub(super) struct Session {
     creation: Vec<(&'static str, String)>,
     wait: Duration,
     next_rid: u64,
-    held: Option<Held>,
+    /// With the end of its wait.
+    held: Option<(Request, Instant)>,
     /// A request that arrived before its predecessor.
-    early: Option<(Body, Reply)>,
+    early: Option<(Body, Request)>,
     /// The last responses, for retransmission.
-    sent: VecDeque<(u64, Bytes)>,
+    sent: VecDeque<Sent>,
+    /// The last response that the client has acknowledged, if it does that.
+    acked: Option<u64>,
+    inactivity: Duration,
     /// Elements for the client.
     output: Vec<u8>,
     /// Why the session ends, once the stream has an error or has ended.
@@ -55,10 +89,9 @@ pub(super) struct Session {
 impl Session {
     /// Begins with the session creation request, which is held until the stream has sent its features.
     pub(super) fn new(sid: &str, body: &Body, reply: Reply, now: Instant) -> Self {
-        let number = |name| body.attribute(name)?.parse::<u64>().ok();
         // §12: a polling session holds no request.
-        let hold = number("hold").unwrap_or(1).min(1);
-        let wait = number("wait").map_or(WAIT_MAX, Duration::from_secs).min(WAIT_MAX);
+        let hold = body.number("hold").unwrap_or(1).min(1);
+        let wait = body.number("wait").map_or(WAIT_MAX, Duration::from_secs).min(WAIT_MAX);
         let creation = vec![
             ("xmlns:xmpp", ns::XBOSH.to_owned()),
             ("sid", sid.to_owned()),
@@ -66,6 +99,8 @@ impl Session {
             ("hold", hold.to_string()),
             ("requests", REQUESTS.to_string()),
             ("inactivity", INACTIVITY.as_secs().to_string()),
+            ("maxpause", PAUSE_MAX.as_secs().to_string()),
+            ("ack", body.rid.to_string()),
             ("polling", "2".into()),
             ("ver", "1.11".into()),
             ("xmpp:version", "1.0".into()),
@@ -80,9 +115,11 @@ impl Session {
             creation,
             wait: wait * hold as u32,
             next_rid: body.rid + 1,
-            held: Some(Held { rid: body.rid, reply, until: now + WAIT_MAX }),
+            held: Some((Request { rid: body.rid, reply, attempts: 1 }, now + WAIT_MAX)),
             early: None,
             sent: VecDeque::new(),
+            acked: body.number("ack").map(|_| 0),
+            inactivity: INACTIVITY,
             output: Vec::new(),
             condition: None,
             has_stream_ended: false,
@@ -102,12 +139,12 @@ impl Session {
 
     /// When to call [`Session::expire`].
     pub(super) fn deadline(&self) -> Instant {
-        self.held.as_ref().map_or(self.last_response + INACTIVITY, |held| held.until)
+        self.held.as_ref().map_or(self.last_response + self.inactivity, |(_, until)| *until)
     }
 
     pub(super) fn expire(&mut self, now: Instant) {
         match self.held {
-            Some(_) => self.respond(now),
+            Some(_) => self.respond(Vec::new(), now),
             None => {
                 self.input.clear();
                 self.fail(Condition::ItemNotFound);
@@ -117,16 +154,20 @@ impl Session {
 
     /// §14.2, §14.3.
     pub(super) fn request(&mut self, body: Body, reply: Reply, now: Instant) {
-        if let Some((_, response)) = self.sent.iter().find(|(rid, _)| *rid == body.rid) {
-            send(reply, response.clone());
-        } else if let Some(held) = self.held.as_mut().filter(|held| held.rid == body.rid) {
-            held.reply = reply;
+        self.inactivity = INACTIVITY;
+        if let Some(sent) = self.sent.iter_mut().find(|sent| sent.rid == body.rid) {
+            sent.attempts = sent.attempts.saturating_add(1);
+            send(reply, sent.response.clone());
+        } else if let Some(request) = self.pending(body.rid) {
+            request.repeat(reply);
+            self.flush(now);
         } else if body.rid == self.next_rid + 1 {
-            self.early = Some((body, reply));
+            let request = Request { rid: body.rid, reply, attempts: 1 };
+            self.early = Some((body, request));
         } else if body.rid == self.next_rid {
-            self.process(&body, reply, now);
-            if let Some((body, reply)) = self.early.take() {
-                self.process(&body, reply, now);
+            self.process(&body, Request { rid: body.rid, reply, attempts: 1 }, now);
+            if let Some((body, request)) = self.early.take() {
+                self.process(&body, request, now);
             }
         } else {
             send(reply, Condition::ItemNotFound.response());
@@ -134,17 +175,52 @@ impl Session {
         }
     }
 
-    fn process(&mut self, body: &Body, reply: Reply, now: Instant) {
+    fn pending(&mut self, rid: u64) -> Option<&mut Request> {
+        let held = self.held.as_mut().map(|(request, _)| request);
+        held.into_iter().chain(self.early.as_mut().map(|(_, request)| request)).find(|request| request.rid == rid)
+    }
+
+    /// A request's connection has gone before its response was written.
+    pub(super) fn abandon(&mut self, rid: u64, now: Instant) {
+        if let Some(request) = self.pending(rid) {
+            request.attempts = request.attempts.saturating_sub(1);
+        } else if let Some(sent) = self.sent.iter_mut().find(|sent| sent.rid == rid) {
+            sent.attempts = sent.attempts.saturating_sub(1);
+            if sent.attempts == 0 && !sent.payload.is_empty() {
+                self.output = [&std::mem::take(&mut sent.payload)[..], &self.output].concat();
+                sent.response = body::response([], &[]);
+                self.flush(now);
+            }
+        }
+    }
+
+    fn process(&mut self, body: &Body, request: Request, now: Instant) {
+        let last_sent = self.sent.back().map_or(0, |sent| sent.rid);
+        // §9.2: without the attribute, the client has all responses.
+        self.acked = self.acked.map(|_| body.number("ack").unwrap_or(last_sent));
+        let missing = self.acked.and_then(|acked| self.sent.iter().find(|sent| Some(sent.rid) == acked.checked_add(1)));
+        let report = missing
+            .map(|sent| vec![("report", sent.rid.to_string()), ("time", (now - sent.at).as_millis().to_string())]);
         self.next_rid += 1;
-        self.respond(now);
-        self.held = Some(Held { rid: body.rid, reply, until: now + self.wait });
+        let pause = body.number("pause").map(|seconds| Duration::from_secs(seconds).min(PAUSE_MAX));
+        // §10: the responses to a pause have no payload.
+        let kept = if pause.is_some() { std::mem::take(&mut self.output) } else { Vec::new() };
+        self.respond(Vec::new(), now);
+        self.held = Some((request, now + self.wait));
         // The space makes an empty request count as a sign of life.
         self.input.extend_from_slice(b" ");
         self.input.extend_from_slice(if body.is_restart() { &self.stream_start } else { &body.payload });
         if body.attribute("type") == Some("terminate") {
             self.input.extend_from_slice(framing::STREAM_END);
         }
-        self.flush(now);
+        match (pause, report) {
+            (Some(pause), _) => {
+                self.respond(Vec::new(), now);
+                (self.output, self.inactivity) = (kept, pause);
+            }
+            (None, Some(report)) => self.respond(report, now),
+            (None, None) => self.flush(now),
+        }
     }
 
     /// Takes the complete parts at the start of `bytes`, and returns their length.
@@ -180,33 +256,48 @@ impl Session {
     }
 
     fn flush(&mut self, now: Instant) {
-        if self.has_stream_ended || !self.output.is_empty() {
-            self.respond(now);
+        let is_connected = self.held.as_ref().is_some_and(|(request, _)| request.is_connected());
+        if is_connected && (self.has_stream_ended || !self.output.is_empty()) {
+            self.respond(Vec::new(), now);
         }
     }
 
     /// Answers the held request, if there is one.
-    fn respond(&mut self, now: Instant) {
-        let Some(Held { rid, reply, .. }) = self.held.take() else { return };
-        let mut attributes = std::mem::take(&mut self.creation);
-        if self.has_stream_ended || self.condition.is_some() {
+    fn respond(&mut self, mut attributes: Vec<(&'static str, String)>, now: Instant) {
+        let Some((request, _)) = self.held.take() else { return };
+        let payload = if request.is_connected() { std::mem::take(&mut self.output) } else { Vec::new() };
+        attributes.append(&mut self.creation);
+        // §9.1.
+        attributes.extend((self.next_rid - 1 > request.rid).then(|| ("ack", (self.next_rid - 1).to_string())));
+        if request.is_connected() && (self.has_stream_ended || self.condition.is_some()) {
             attributes.push(("type", "terminate".into()));
             attributes.extend(self.condition.map(|condition| ("condition", condition.name().into())));
             self.is_over = true;
         }
-        let attributes = attributes.iter().map(|(name, value)| (*name, value.as_str()));
-        let response = body::response(attributes, &std::mem::take(&mut self.output));
-        if self.sent.len() == REQUESTS {
-            self.sent.pop_front();
-        }
-        self.sent.push_back((rid, response.clone()));
+        let response = body::response(attributes.iter().map(|(name, value)| (*name, value.as_str())), &payload);
+        let Request { rid, reply, attempts } = request;
+        let payload = body::payload_of(&response, payload.len());
+        self.sent.push_back(Sent { rid, response: response.clone(), payload, attempts, at: now });
+        self.forget_responses();
         self.last_response = now;
         send(reply, response);
     }
 
+    /// Keeps one response per simultaneous request, and some more that are not acknowledged.
+    fn forget_responses(&mut self) {
+        while self.sent.len() > REQUESTS {
+            let bytes: usize = self.sent.iter().map(|sent| sent.response.len()).sum();
+            let is_unacked = self.acked.is_some_and(|acked| self.sent[0].rid > acked);
+            if is_unacked && self.sent.len() <= UNACKED_MAX.0 && bytes <= UNACKED_MAX.1 {
+                break;
+            }
+            self.sent.pop_front();
+        }
+    }
+
     fn fail(&mut self, condition: Condition) {
-        let pending = [self.held.take().map(|held| held.reply), self.early.take().map(|(_, reply)| reply)];
-        pending.into_iter().flatten().for_each(|reply| send(reply, condition.response()));
+        let pending = [self.held.take().map(|(request, _)| request), self.early.take().map(|(_, request)| request)];
+        pending.into_iter().flatten().for_each(|request| send(request.reply, condition.response()));
         self.is_over = true;
     }
 }
@@ -226,11 +317,25 @@ mod tests {
         Body::parse(&format!("<body xmlns='{}' rid='{rid}' to='a'>{payload}</body>", ns::HTTP_BIND).into()).unwrap()
     }
 
+    fn body_with(rid: u64, attributes: &str) -> Body {
+        Body::parse(&format!("<body xmlns='{}' rid='{rid}' {attributes}/>", ns::HTTP_BIND).into()).unwrap()
+    }
+
+    fn request_with(session: &mut Session, rid: u64, attributes: &str) -> Response {
+        let (reply, response) = oneshot::channel();
+        session.request(body_with(rid, attributes), reply, Instant::now());
+        response
+    }
+
     fn session() -> Session {
+        session_with("to='a'")
+    }
+
+    fn session_with(attributes: &str) -> Session {
         let (reply, mut response) = oneshot::channel();
-        let mut session = Session::new("sid", &body(1, ""), reply, Instant::now());
+        let mut session = Session::new("sid", &body_with(1, attributes), reply, Instant::now());
         session.stream_wrote(b"<stream:stream from='a' id='b'><stream:features/>", Instant::now());
-        assert!(text(&mut response).contains("authid='b'><stream:features xmlns:stream="));
+        assert!(text(&mut response).contains(&format!("authid='b' xmlns:stream='{}'><stream:features", ns::STREAM)));
         session.input.clear();
         session
     }
@@ -295,6 +400,59 @@ mod tests {
         session.stream_wrote(b"<stream:error><conflict/></stream:error></stream:stream>", Instant::now());
         assert!(!session.is_over());
         let response = text(&mut request(&mut session, 2, ""));
-        assert!(response.contains("condition='remote-stream-error'><stream:error"), "{response}");
+        assert!(
+            response.contains("condition='remote-stream-error'") && response.contains("<stream:error"),
+            "{response}"
+        );
+    }
+
+    #[test]
+    fn a_stanza_waits_for_the_next_page_whenever_the_closed_request_is_noticed() {
+        for is_noticed_first in [true, false] {
+            let mut session = session();
+            let _relayed = request(&mut session, 2, "");
+            if is_noticed_first {
+                session.abandon(2, Instant::now());
+            }
+            session.stream_wrote(b"<message/>", Instant::now());
+            if !is_noticed_first {
+                session.abandon(2, Instant::now());
+            }
+            assert_eq!(text(&mut request(&mut session, 3, "")).matches("<message").count(), 1);
+            assert!(!text(&mut request(&mut session, 2, "")).contains("<message"));
+        }
+    }
+
+    #[test]
+    fn a_late_notice_takes_nothing_from_a_retransmission() {
+        let mut session = session();
+        let (_first, mut again) = (request(&mut session, 2, ""), request(&mut session, 2, ""));
+        session.stream_wrote(b"<message/>", Instant::now());
+        session.abandon(2, Instant::now());
+        assert!(text(&mut again).contains("<message"));
+        assert_eq!(text(&mut request(&mut session, 3, "")), "");
+    }
+
+    #[test]
+    fn a_pause_is_answered_at_once_without_payload_and_extends_the_inactivity() {
+        let (mut session, start) = (session(), Instant::now());
+        session.stream_wrote(b"<message/>", start);
+        assert!(text(&mut request_with(&mut session, 2, "pause='200'")).ends_with("'></body>"));
+        assert!(session.deadline() >= start + Duration::from_secs(200));
+        assert!(text(&mut request(&mut session, 3, "")).contains("<message"));
+        assert_eq!(session.inactivity, INACTIVITY);
+    }
+
+    #[test]
+    fn requests_are_acknowledged_and_a_missing_response_is_reported_and_kept() {
+        let mut session = session_with("to='a' ack='1'");
+        let _lost = request(&mut session, 2, "");
+        session.stream_wrote(b"<message/>", Instant::now());
+        for rid in 3..7 {
+            assert!(text(&mut request_with(&mut session, rid, "ack='1'")).contains("report='2' time="));
+        }
+        assert!(text(&mut request(&mut session, 2, "")).contains("<message"));
+        let (mut held, _next) = (request(&mut session, 7, ""), request_with(&mut session, 8, "ack='6'"));
+        assert!(text(&mut held).contains("ack='8'"));
     }
 }
