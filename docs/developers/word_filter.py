@@ -14,8 +14,11 @@ class WordFilter(plugin_pb2_grpc.PluginServicer):
         self.pattern = re.compile(rf"\b({'|'.join(map(re.escape, words))})\b", re.IGNORECASE)
 
     def Filter(self, request: plugin_pb2.Stanza, context: grpc.ServicerContext) -> plugin_pb2.Decision:
-        body, count = self.pattern.subn("***", request.body)
-        return plugin_pb2.Decision(body=body) if count else plugin_pb2.Decision()
+        pairs = zip(request.texts, request.normalized_texts, strict=True)
+        texts = [self.pattern.sub("***", plain) if self.pattern.search(plain) else text for text, plain in pairs]
+        if texts == list(request.texts):
+            return plugin_pb2.Decision()
+        return plugin_pb2.Decision(texts=plugin_pb2.Texts(texts=texts))
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use vesta_xmpp::Envelope;
+use vesta_xmpp::{Envelope, Jid};
 
 use crate::hooks::Context;
 
@@ -25,6 +25,12 @@ pub type PendingDecision = Pin<Box<dyn Future<Output = Decision> + Send>>;
 pub trait Inspector: Debug + Send + Sync {
     /// `None`: the stanza is not selected, and goes on at once.
     fn inspect(self: Arc<Self>, stanza: &Arc<Envelope>) -> Option<PendingDecision>;
+
+    /// Sees a stanza again when a service is about to pass it on to `recipient`, as a room does with a private message. It runs in the
+    /// service's event.
+    fn inspect_relayed(&self, stanza: Arc<Envelope>, _recipient: &Jid) -> Decision {
+        Decision::Pass(stanza)
+    }
 }
 
 /// The kinds of events.
@@ -81,6 +87,14 @@ impl Context<'_> {
     /// Tells webhooks and plug-ins of an event.
     pub fn emit(&self, kind: EventKind, data: impl Fn() -> EventData) {
         self.settings.emit(kind, data);
+    }
+
+    /// Applies the operator's rules to a stanza that this entity would pass on to `recipient`.
+    pub fn inspect_relayed(&self, stanza: Arc<Envelope>, recipient: &Jid) -> Decision {
+        match &self.settings.inspector {
+            Some(inspector) => inspector.inspect_relayed(stanza, recipient),
+            None => Decision::Pass(stanza),
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use vesta_engine::extension::{Decision, EventData, EventKind, Inspector, Observer, PendingDecision, address, body_of};
+use vesta_engine::extension::{Decision, EventData, EventKind, Inspector, Observer, PendingDecision, address};
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundSubscription, Order};
 use vesta_engine::login::{Authenticator, Outcome};
 use vesta_engine::module::{Module, Spec};
@@ -80,18 +80,24 @@ impl Extensions {
         stanza.from.as_ref().map(party).unwrap_or_default()
     }
 
-    fn apply_rules(&self, mut stanza: Arc<Envelope>, limit: usize) -> Decision {
+    /// `relayed_to`: a service passes the stanza on to this account. The rules that have selected it before do not apply again.
+    fn apply_rules(&self, mut stanza: Arc<Envelope>, relayed_to: Option<&Jid>, limit: usize) -> Decision {
         for rule in &self.rules {
-            if !rule.matches(&stanza, &self.hub) {
-                continue;
+            let is_direct = rule.selector.matches(&stanza, &self.hub);
+            let is_selected =
+                is_direct || (relayed_to.is_some() && rule.selector.matches_to(&stanza, relayed_to, &self.hub));
+            let Some(matched) = is_selected.then(|| rule.matched_text(&stanza)).flatten() else { continue };
+            let (is_applied, recipient) = (is_direct && relayed_to.is_some(), relayed_to.or(stanza.to.as_ref()));
+            let recipient = recipient.map_or("", |it| it.as_str());
+            if !is_applied {
+                rule.record(&stanza, recipient, &matched, &self.hub);
             }
-            rule.record(&stanza, &self.hub);
             match rule.rule.action {
                 Action::Allow | Action::AutoAccept => break,
+                _ if is_applied => {}
                 Action::Report => self.observe(EventKind::Report, &|| {
-                    let (sender, recipient, body) =
-                        (address(&stanza.from), address(&stanza.to), body_of(&stanza).unwrap_or_default());
-                    vec![("rule", rule.rule.name.clone()), ("sender", sender), ("recipient", recipient), ("body", body)]
+                    let (rule, sender) = (rule.rule.name.clone(), address(&stanza.from));
+                    vec![("rule", rule), ("sender", sender), ("recipient", recipient.into()), ("body", matched.clone())]
                 }),
                 Action::Reject | Action::Drop | Action::Mask => match rule.apply(stanza, limit) {
                     Decision::Pass(masked) => stanza = masked,
@@ -105,7 +111,7 @@ impl Extensions {
     async fn decide(self: Arc<Self>, stanza: Arc<Envelope>) -> Decision {
         // Another server may send larger stanzas than a client.
         let limit = self.stanza_bytes.max(stanza.size());
-        let mut decision = self.apply_rules(stanza, limit);
+        let mut decision = self.apply_rules(stanza, None, limit);
         for plugin in &self.plugins {
             decision = match decision {
                 Decision::Pass(stanza) if plugin.selector.matches(&stanza, &self.hub) => {
@@ -131,6 +137,11 @@ impl Inspector for Extensions {
         let mut selectors = self.rules.iter().map(|it| &it.selector).chain(self.plugins.iter().map(|it| &it.selector));
         let is_selected = selectors.any(|it| it.matches(stanza, &self.hub)) || self.responder(stanza).is_some();
         is_selected.then(|| Box::pin(self.clone().decide(stanza.clone())) as _)
+    }
+
+    fn inspect_relayed(&self, stanza: Arc<Envelope>, recipient: &Jid) -> Decision {
+        let limit = self.stanza_bytes.max(stanza.size());
+        self.apply_rules(stanza, Some(recipient), limit)
     }
 }
 

@@ -18,8 +18,10 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Secret, StanzaError};
 
 use self::proto::plugin_client::PluginClient;
 use crate::config::{OnFailure, Plugin};
-use crate::rewrite::{reject, with_content, with_texts};
+use crate::edits::Edited;
+use crate::rewrite::{Change, reject, with_content, with_texts};
 use crate::selector::Selector;
+use crate::visible::{normalized, texts};
 use crate::{Hub, metrics};
 
 #[allow(missing_docs, clippy::all, reason = "generated")]
@@ -59,7 +61,10 @@ fn describe(status: &Status) -> String {
 fn to_proto(stanza: &Envelope) -> proto::Stanza {
     let mut xml = Vec::new();
     stanza.write_alone(&mut xml);
+    let texts = stanza.to_element().as_ref().map(texts).unwrap_or_default();
     proto::Stanza {
+        normalized_texts: texts.iter().map(|text| normalized(text).into()).collect(),
+        texts,
         kind: stanza.kind.element().into(),
         r#type: stanza.kind.attribute().unwrap_or_default().into(),
         sender: address(&stanza.from),
@@ -109,7 +114,22 @@ fn decide(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<Decision,
         Some(Action::Body(_)) if !stanza.flags.has(Flags::BODY) => return Ok(Decision::Pass(stanza.clone())),
         Some(Action::Body(body)) => {
             let mut body = Some(checked_text(body)?);
-            with_texts(stanza, |child| if child.name() == "body" { body.take() } else { Some(child.text()) })?
+            with_texts(stanza, |element, old| match element.is(vesta_xmpp::ns::CLIENT, "body") {
+                true => body.take().map_or(Change::Remove, |new| Change::Replace(Edited::comparing(old, new))),
+                false => Change::Keep,
+            })?
+        }
+        Some(Action::Texts(proto::Texts { texts: new })) => {
+            let count = stanza.to_element().as_ref().map(texts).unwrap_or_default().len();
+            if new.len() != count {
+                return Err(format!("the plug-in has returned {} texts for {count}", new.len()));
+            }
+            let mut new = new.into_iter().map(checked_text).collect::<Result<Vec<_>, _>>()?.into_iter();
+            with_texts(stanza, |_, old| {
+                new.next()
+                    .filter(|new| new != old)
+                    .map_or(Change::Keep, |new| Change::Replace(Edited::comparing(old, new)))
+            })?
         }
         Some(Action::Xml(xml)) => {
             with_content(stanza, &parse_stanza(&xml)?.to_element().map_err(|error| error.to_string())?)?

@@ -3,7 +3,8 @@
 //! | module | subject |
 //! |---|---|
 //! | [`config`] | the table `[plugins]` |
-//! | `selector`, `rewrite` | which stanzas are meant; changes to a stanza |
+//! | `selector`, `visible` | which stanzas are meant; their text |
+//! | `edits`, `rewrite` | changes to a text, and to a stanza |
 //! | `rules` | the built-in rules |
 //! | [`grpc`] | the calls to one plug-in |
 //! | `extensions` | all of them, as the engine's ports |
@@ -11,6 +12,7 @@
 //! | [`webhook`] | one signed request |
 
 pub mod config;
+mod edits;
 mod extensions;
 pub mod grpc;
 pub mod hub;
@@ -18,6 +20,7 @@ pub mod metrics;
 mod rewrite;
 mod rules;
 mod selector;
+mod visible;
 pub mod webhook;
 
 pub use config::Config;

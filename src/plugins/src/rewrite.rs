@@ -7,7 +7,12 @@ use vesta_xmpp::element::Node;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
 
-const XHTML: &str = "http://jabber.org/protocol/xhtml-im";
+use crate::edits::Edited;
+use crate::visible::{all_text, is_text, is_xhtml, reason_attribute, xhtml_texts};
+
+const FALLBACK: &str = "urn:xmpp:fallback:0";
+/// Their elements have positions in the body: references (XEP-0372), markup (XEP-0394) and fallbacks (XEP-0428).
+const WITH_POSITIONS: [&str; 3] = ["urn:xmpp:reference:0", "urn:xmpp:markup:0", FALLBACK];
 
 pub(crate) fn reject(stanza: &Envelope, error: &StanzaError) -> Decision {
     Decision::Stop(stanza.error(error).map(Arc::new))
@@ -17,21 +22,6 @@ pub(crate) fn reject(stanza: &Envelope, error: &StanzaError) -> Decision {
 pub(crate) fn too_large(stanza: &Envelope, limit: usize) -> Decision {
     let text = format!("This server's rules would make the stanza larger than {limit} bytes.");
     reject(stanza, &StanzaError::new(Condition::PolicyViolation).with_text(text))
-}
-
-/// Whether a stanza's child holds text that a person has written.
-pub(crate) fn is_prose(child: &Element) -> bool {
-    child.is(XHTML, "html")
-        || (child.namespace() == ns::CLIENT && ["body", "subject", "status"].contains(&child.name()))
-}
-
-/// The text of an element and its descendants.
-pub(crate) fn all_text(element: &Element) -> String {
-    let text = |node: &Node| match node {
-        Node::Element(child) => all_text(child),
-        Node::Text(text) => text.to_string(),
-    };
-    element.nodes().iter().map(text).collect()
 }
 
 /// The stanza with the children of `replacement`.
@@ -49,17 +39,74 @@ pub(crate) fn with_content(stanza: &Envelope, replacement: &Element) -> Result<E
     Ok(Envelope { attributes, content, payload, flags, ..stanza.clone() })
 }
 
-/// Changes the text of each body, subject and status, or removes it for `None`. XHTML would repeat the old text, and is removed.
+/// What becomes of one visible text.
+pub(crate) enum Change {
+    Keep,
+    Replace(Edited),
+    Remove,
+}
+
+/// Changes the visible texts, in document order. `change` gets a text's element too. XHTML would repeat the old text, and is removed.
 pub(crate) fn with_texts(
     stanza: &Envelope,
-    mut change: impl FnMut(&Element) -> Option<String>,
+    mut change: impl FnMut(&Element, &str) -> Change,
 ) -> Result<Envelope, String> {
-    let original = stanza.to_element().map_err(|error| error.to_string())?;
-    let children = original.children().filter(|child| !child.is(XHTML, "html")).filter_map(|child| {
-        if !is_prose(child) {
-            return Some(child.clone());
+    with_content(stanza, &changed(&stanza.to_element().map_err(|error| error.to_string())?, &mut change))
+}
+
+fn changed(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> Change) -> Element {
+    let (mut nodes, mut first) = (Vec::new(), [("body", None), ("subject", None)]);
+    for node in parent.nodes() {
+        let Node::Element(child) = node else {
+            nodes.push(node.clone());
+            continue;
+        };
+        if is_xhtml(child) {
+            // Its texts have their places in the order.
+            xhtml_texts(child).iter().for_each(|text| drop(change(child, text)));
+        } else if is_text(child) {
+            let edited = match change(child, &all_text(child)) {
+                Change::Keep => None,
+                Change::Replace(edited) => Some(edited),
+                Change::Remove => continue,
+            };
+            nodes.push(Node::Element(
+                edited.as_ref().map_or_else(|| child.clone(), |it| child.without_content().with_text(&it.text)),
+            ));
+            if let Some((_, slot)) = first.iter_mut().find(|(name, _)| child.is(ns::CLIENT, name)) {
+                slot.get_or_insert(edited.unwrap_or_default());
+            }
+        } else {
+            let reason = reason_attribute(child).map(|reason| change(child, reason));
+            let child = changed(child, change);
+            nodes.push(Node::Element(match reason {
+                Some(Change::Replace(edited)) => child.with("reason", edited.text),
+                _ => child,
+            }));
         }
-        Some(child.without_content().with_text(change(child)?))
+    }
+    let [body, subject] = first.map(|(_, edited)| edited.unwrap_or_default());
+    nodes.into_iter().fold(parent.without_content(), |parent, node| match node {
+        Node::Element(child) if WITH_POSITIONS.contains(&child.namespace()) => {
+            parent.with_child(moved(&child, &body, &subject))
+        }
+        Node::Element(child) => parent.with_child(child),
+        Node::Text(text) => parent.with_text(text),
+    })
+}
+
+/// An element with its positions adjusted to the new texts.
+fn moved(element: &Element, body: &Edited, subject: &Edited) -> Element {
+    let edited = if element.is(FALLBACK, "subject") { subject } else { body };
+    let moved_start = ["start", "begin", "end"].into_iter().fold(element.without_content(), |copy, name| {
+        let position = element.attribute(name).and_then(|position| position.parse().ok());
+        copy.with_optional(name, position.map(|position| edited.position(position, name == "end").to_string()))
     });
-    with_content(stanza, &Element::new(ns::CLIENT, "stanza").with_children(children))
+    element.nodes().iter().fold(moved_start, |copy, node| match node {
+        Node::Element(child) if child.namespace() == element.namespace() => {
+            copy.with_child(moved(child, body, subject))
+        }
+        Node::Element(child) => copy.with_child(child.clone()),
+        Node::Text(text) => copy.with_text(&**text),
+    })
 }

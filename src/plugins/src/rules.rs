@@ -1,5 +1,7 @@
 //! The built-in rules.
 
+use std::borrow::Cow;
+use std::ops::Range;
 use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
@@ -8,8 +10,10 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaError, StanzaType, ns};
 
 use crate::config::{Action, Rule};
-use crate::rewrite::{all_text, is_prose, reject, too_large, with_texts};
+use crate::edits::Edited;
+use crate::rewrite::{Change, reject, too_large, with_texts};
 use crate::selector::Selector;
+use crate::visible::{normalized, original_ranges, texts};
 use crate::{Hub, metrics};
 
 /// The most memory of one compiled pattern.
@@ -17,16 +21,19 @@ const PATTERN_BYTES_MAX: usize = 4 << 20;
 /// How much of a message a notification quotes.
 const QUOTED_CHARS_MAX: usize = 500;
 
-/// Replaces each match, and subtracts the result's length from `bytes_left`. It stops, and both become `None`, when that is used up.
-fn mask(pattern: &Regex, text: &str, replacement: &str, bytes_left: &mut Option<usize>) -> Option<String> {
-    let mut masked = String::new();
-    for (at, between) in pattern.split(text).enumerate() {
-        let replacement = if at == 0 { "" } else { replacement };
-        *bytes_left = (*bytes_left)?.checked_sub(replacement.len() + between.len());
-        (*bytes_left)?;
-        masked.extend([replacement, between]);
+/// The ascending, disjoint ranges that match in a text as it is written or as it appears.
+fn matches_in(pattern: &Regex, text: &str) -> Vec<Range<usize>> {
+    let mut ranges: Vec<_> = pattern.find_iter(text).map(|found| found.range()).collect();
+    if let Cow::Owned(normalized) = normalized(text) {
+        ranges.extend(original_ranges(text, pattern.find_iter(&normalized).map(|found| found.range())));
+        ranges.sort_by_key(|range| range.start);
+        ranges.dedup_by(|next, kept| {
+            let overlaps = next.start < kept.end;
+            kept.end = if overlaps { kept.end.max(next.end) } else { kept.end };
+            overlaps
+        });
     }
-    Some(masked)
+    ranges
 }
 
 #[derive(Debug)]
@@ -68,21 +75,28 @@ impl CompiledRule {
         Ok(Self { rule: rule.clone(), selector, pattern, notify })
     }
 
+    /// The first text that the pattern matches, or without a pattern the first body. `None`: the pattern does not match.
+    pub(crate) fn matched_text(&self, stanza: &Envelope) -> Option<String> {
+        let Some(pattern) = &self.pattern else { return Some(body_of(stanza).unwrap_or_default()) };
+        match stanza.to_element() {
+            Ok(element) => {
+                texts(&element).into_iter().find(|text| pattern.is_match(text) || pattern.is_match(&normalized(text)))
+            }
+            // A stanza that cannot be read counts as a match, so that it cannot evade the rule.
+            Err(_) => matches!(self.rule.action, Action::Reject | Action::Drop | Action::Mask).then(String::new),
+        }
+    }
+
     pub(crate) fn matches(&self, stanza: &Envelope, hub: &Hub) -> bool {
-        // A stanza that cannot be read counts as a match, so that it cannot evade the rule.
-        let is_found = |pattern: &Regex| match stanza.to_element() {
-            Ok(element) => element.children().filter(|it| is_prose(it)).any(|it| pattern.is_match(&all_text(it))),
-            Err(_) => matches!(self.rule.action, Action::Reject | Action::Drop | Action::Mask),
-        };
-        self.selector.matches(stanza, hub) && self.pattern.as_ref().is_none_or(is_found)
+        self.selector.matches(stanza, hub) && self.matched_text(stanza).is_some()
     }
 
     /// Counts a match, and tells whom the rule names.
-    pub(crate) fn record(&self, stanza: &Envelope, hub: &Hub) {
+    pub(crate) fn record(&self, stanza: &Envelope, to: &str, matched: &str, hub: &Hub) {
         metrics::rule_matched(&self.rule.name);
         for account in &self.notify {
-            let quoted: String = body_of(stanza).unwrap_or_default().chars().take(QUOTED_CHARS_MAX).collect();
-            let (from, to) = (address(&stanza.from), address(&stanza.to));
+            let quoted: String = matched.chars().take(QUOTED_CHARS_MAX).collect();
+            let from = address(&stanza.from);
             let text = format!("The rule {} has matched a stanza from {from} to {to}: {quoted:?}", self.rule.name);
             let mut message = Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
             message.append(&Element::new(ns::CLIENT, "body").with_text(text));
@@ -100,8 +114,13 @@ impl CompiledRule {
             (Action::Drop, _) => Decision::Stop(None),
             (Action::Mask, Some(pattern)) => {
                 let mut bytes_left = Some(limit);
-                let masked =
-                    with_texts(&stanza, |it| mask(pattern, &all_text(it), text.unwrap_or("***"), &mut bytes_left));
+                let masked = with_texts(&stanza, |_, original| {
+                    let ranges = matches_in(pattern, original);
+                    let Some(left) = bytes_left.filter(|_| !ranges.is_empty()) else { return Change::Keep };
+                    let edited = Edited::replacing(original, &ranges, text.unwrap_or("***"), left);
+                    bytes_left = edited.as_ref().map(|it| left - it.text.len());
+                    edited.map_or(Change::Keep, Change::Replace)
+                });
                 match masked {
                     Ok(masked) if bytes_left.is_some() && masked.size() <= limit => Decision::Pass(masked.into()),
                     Ok(_) => too_large(&stanza, limit),
@@ -133,5 +152,51 @@ mod tests {
         let content = String::from_utf8_lossy(&masked.content).replace('"', "'");
         assert_eq!(content, "<body>$0&lt;</body><body xml:lang='de'>$0&lt;!</body><x xmlns='urn:x'/>");
         assert_eq!(masked.id.as_deref(), Some("1"));
+    }
+
+    /// The content after the manual's rule for card numbers, if it matches.
+    fn masked(children: &str) -> Option<String> {
+        let (pattern, text) = (Some(r"\b(\d[ -]?){15}\d\b".into()), Some("[card]".into()));
+        let rule = CompiledRule::new(&Rule { action: Action::Mask, pattern, text, ..Rule::default() }).unwrap();
+        let stanza =
+            Envelope::read_alone(format!("<message xmlns='jabber:client'>{children}</message>").as_bytes()).unwrap();
+        rule.matched_text(&stanza)?;
+        let Decision::Pass(masked) = rule.apply(stanza.into(), 1_000) else { panic!("stopped") };
+        Some(String::from_utf8_lossy(&masked.content).into())
+    }
+
+    #[test]
+    fn a_number_is_masked_wherever_and_however_it_is_shown() {
+        let places = [
+            "<body>é N!</body>",
+            "<x xmlns='http://jabber.org/protocol/muc#user'><invite to='a@b'><reason>N</reason></invite></x>",
+            "<x xmlns='jabber:x:conference' jid='a@b' reason='N'/>",
+            "<forwarded xmlns='urn:xmpp:forward:0'><message xmlns='jabber:client'><body>N</body></message></forwarded>",
+        ];
+        for separator in [" ", "\u{a0}", "\u{2009}", "\u{200b} ", "\u{2011}"] {
+            let number = ["4111", "１１１１", "1111", "1111"].join(separator);
+            for place in places {
+                assert_eq!(masked(&place.replace('N', &number)), Some(place.replace('N', "[card]")), "{separator:?}");
+            }
+        }
+        for html in
+            ["card<br/>4111 1111<br/>1111 1111", "<p>41<br/>11 1111 1111 1111</p>", "<img alt='4111111111111111'/>"]
+        {
+            let html = format!(
+                "<html xmlns='http://jabber.org/protocol/xhtml-im'><body xmlns='http://www.w3.org/1999/xhtml'>{html}</body></html>"
+            );
+            assert_eq!(masked(&format!("<body>Hi</body>{html}")).as_deref(), Some("<body>Hi</body>"), "{html}");
+        }
+        assert_eq!(masked("<thread>4111111111111111</thread>"), None);
+    }
+
+    #[test]
+    fn a_mask_moves_the_positions_of_a_quotation() {
+        let reply = |number: &str, end| {
+            format!(
+                "<fallback xmlns='urn:xmpp:fallback:0'><body start='0' end='{end}'/></fallback><body>&gt; {number}&#10;Do not</body>"
+            )
+        };
+        assert_eq!(masked(&reply("4111 1111 1111 1111", 22)), Some(reply("[card]", 9)));
     }
 }

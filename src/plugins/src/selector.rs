@@ -82,11 +82,16 @@ impl Selector {
 
     /// A stanza without a recipient meets no condition on the recipient.
     pub(crate) fn matches(&self, stanza: &Envelope, hub: &Hub) -> bool {
-        let admits = |parties: &[Party], jid: &Option<Jid>| {
-            parties.is_empty() || jid.as_ref().is_some_and(|jid| parties.iter().any(|party| party.matches(jid, hub)))
+        self.matches_to(stanza, stanza.to.as_ref(), hub)
+    }
+
+    /// The same with another recipient than the stanza's `to`.
+    pub(crate) fn matches_to(&self, stanza: &Envelope, recipient: Option<&Jid>, hub: &Hub) -> bool {
+        let admits = |parties: &[Party], jid: Option<&Jid>| {
+            parties.is_empty() || jid.is_some_and(|jid| parties.iter().any(|party| party.matches(jid, hub)))
         };
         self.kinds.iter().any(|test| test(stanza.kind))
-            && admits(&self.senders, &stanza.from)
-            && admits(&self.recipients, &stanza.to)
+            && admits(&self.senders, stanza.from.as_ref())
+            && admits(&self.recipients, recipient)
     }
 }

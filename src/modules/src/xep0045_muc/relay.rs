@@ -3,19 +3,42 @@
 //! A request goes on from the asker's occupant JID, under an id that says which of the asker's sessions wants the answer. A ping to one's
 //! own occupant JID is answered by the room (XEP-0410).
 
+use std::sync::Arc;
+
+use vesta_engine::extension::Decision;
+use vesta_engine::hooks::Context;
 use vesta_engine::service::Outgoing;
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::hash::digest128;
+use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
-use vesta_xmpp::{Envelope, IqType, Jid, StanzaError, StanzaType, ns};
+use vesta_xmpp::{Envelope, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
 
-use super::room::{Effects, Occupant, Room};
+use super::room::{Effects, INVITED_MAX, Occupant, Room};
 
 const NOT_JOINED: &str = "You are not in this room.";
 
 /// XEP-0410 §3.2.
 pub(super) fn not_an_occupant() -> StanzaError {
     StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel).with_text(NOT_JOINED)
+}
+
+/// Applies the operator's rules to a stanza for single users, with their real addresses: a private message, a request or an invitation.
+pub(super) fn inspect(context: &Context<'_>, room: &Room, stanza: &Arc<Envelope>) -> Decision {
+    let recipients = match (stanza.kind, stanza.to.as_ref().and_then(Jid::resource)) {
+        (StanzaType::Presence(_) | StanzaType::Message(MessageType::Groupchat | MessageType::Error), _) => Vec::new(),
+        (_, Some(nick)) => Vec::from_iter(room.with_nick(nick).map(|occupant| Jid::from(occupant.jid.clone()))),
+        (StanzaType::Iq(_), None) => Vec::new(),
+        (StanzaType::Message(_), None) => {
+            let user = stanza.to_element().ok().as_ref().and_then(User::of).unwrap_or_default();
+            // A message with more invitations is refused anyway.
+            user.invitations.into_iter().take(INVITED_MAX).chain(user.decline).filter_map(|it| it.to).collect()
+        }
+    };
+    recipients.iter().fold(Decision::Pass(stanza.clone()), |decision, recipient| match decision {
+        Decision::Pass(stanza) => context.inspect_relayed(stanza, recipient),
+        stop => stop,
+    })
 }
 
 /// A request or an answer from one occupant to another.

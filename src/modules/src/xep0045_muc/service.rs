@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_engine::admin_requests;
-use vesta_engine::extension::EventKind;
+use vesta_engine::extension::{Decision, EventKind};
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::log::{LogQuery, View};
 use vesta_engine::service::{Outgoing, Service, is_service_itself};
@@ -104,6 +104,14 @@ impl Rooms {
             context.account.cache(room);
             return Err(no_room(stanza));
         }
+        let stanza = &match relay::inspect(context, &room, stanza) {
+            Decision::Pass(stanza) => stanza,
+            Decision::Stop(response) => {
+                answer(context, stanza, response.map(Arc::unwrap_or_clone));
+                context.account.cache(room);
+                return Ok(());
+            }
+        };
         let decided = match (stanza.kind, nick) {
             (StanzaType::Presence(kind), nick) => present(context, &mut room, from, kind, nick.as_deref(), stanza)
                 .map(|effects| answering(effects, stanza)),

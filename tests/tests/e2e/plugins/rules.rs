@@ -36,6 +36,7 @@ fn rules_reject_mask_report_and_accept() {
             ("x mask", "needs a pattern"),
             ("x drop --pattern (", "unclosed group"),
             ("x drop --kinds mail", "not a kind"),
+            ("x drop --senders group:capulet@vesta.example", "group capulet@"),
             ("X! drop", "lower-case"),
         ] {
             let errors =
@@ -70,5 +71,31 @@ fn rules_reject_mask_report_and_accept() {
             ended = component.run() => panic!("{ended:?}"),
             _ = juliet.expect(&[">foreign ***<"]) => {}
         }
+    });
+}
+
+#[test]
+fn a_rule_between_two_users_also_holds_through_a_room() {
+    run(async {
+        let single = Single::start().await;
+        let [mut romeo, mut tybalt] = online(&single.access, ["romeo", "tybalt"]).await;
+        let room = format!("street@rooms.{DOMAIN}");
+        ctl(&single.access, &format!("room create {room} --owner {}", romeo.bare)).await;
+        ctl(
+            &single.access,
+            &format!("rule add feud reject --senders {} --recipients {} --text Peace!", tybalt.bare, romeo.bare),
+        )
+        .await;
+        for (user, nick) in [(&mut romeo, "R"), (&mut tybalt, "T")] {
+            user.send(format!("<presence to='{room}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
+            user.expect(&["<subject"]).await;
+        }
+        tybalt.chat(&format!("{room}/R"), "villain");
+        tybalt.expect(&["Peace!", "villain"]).await;
+        let invitation = format!("<x xmlns='http://jabber.org/protocol/muc#user'><invite to='{}'/></x>", romeo.bare);
+        tybalt.send(format!("<message to='{room}'>{invitation}</message>"));
+        tybalt.expect(&["Peace!", "<invite"]).await;
+        romeo.chat(&format!("{room}/T"), "cousin");
+        tybalt.expect(&["cousin"]).await;
     });
 }

@@ -7,17 +7,27 @@ use vesta_plugins::config::{Action, Rule};
 use super::{List, add, remove, replace, switch};
 use crate::access::Role::{Administrator, Operator};
 use crate::commands::Nothing;
-use crate::error::Result;
+use crate::error::{Result, missing, optional};
 use crate::registry::{Call, Registry};
 use crate::types::Page;
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("rule.list", "GET /rules", Operator, "Rules", list);
     let text = "Add rule. A stanza must meet all its conditions.";
-    registry.add("rule.add", "POST /rules", Administrator, text, |call, form: Form| add::<Rules>(call, form));
-    registry.add("rule.set", "PUT /rules/{name}", Administrator, "Edit. Replaces all fields.", |call, form: Form| {
-        replace::<Rules>(call, form)
+    registry.add("rule.add", "POST /rules", Administrator, text, async |call, form: Form| {
+        check_groups(&call, &form).await?;
+        add::<Rules>(call, form).await
     });
+    registry.add(
+        "rule.set",
+        "PUT /rules/{name}",
+        Administrator,
+        "Edit. Replaces all fields.",
+        async |call, form: Form| {
+            check_groups(&call, &form).await?;
+            replace::<Rules>(call, form).await
+        },
+    );
     registry.add("rule.enable", "POST /rules/{name}/enable", Administrator, "Enable", switch::<Rules, true>);
     registry.add("rule.disable", "POST /rules/{name}/disable", Administrator, "Disable", switch::<Rules, false>);
     registry.add("rule.remove", "DELETE /rules/{name}", Administrator, "Remove", remove::<Rules>);
@@ -40,7 +50,7 @@ struct Form {
     name: String,
     /// What it does.
     action: Action,
-    /// A regular expression, searched in any letter case in the body, subject and status.
+    /// A regular expression, searched in any letter case in all text that a user can see.
     pattern: Option<String>,
     /// message (the default), chat, groupchat, presence, subscribe or iq.
     kinds: Option<Vec<String>>,
@@ -52,6 +62,17 @@ struct Form {
     text: Option<String>,
     /// Accounts that get a message for each match.
     notify: Option<Vec<String>>,
+}
+
+/// A rule with a mistyped group would silently match nobody.
+async fn check_groups(call: &Call, form: &Form) -> Result<()> {
+    let parties = form.senders.iter().chain(&form.recipients).flatten();
+    for (name, domain) in parties.filter_map(|party| party.trim().strip_prefix("group:")?.rsplit_once('@')) {
+        let input = serde_json::json!({ "domain": domain, "name": name });
+        optional(call.list(&call.caller, "group.show", input, 1).await)?
+            .ok_or_else(|| missing(format!("group {name}@{domain}")))?;
+    }
+    Ok(())
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -1,0 +1,88 @@
+//! Changes to a text, and how they move the positions that other elements refer to.
+
+use std::ops::Range;
+
+/// A changed text, with its changes in ascending order.
+#[derive(Debug, Default)]
+pub(crate) struct Edited {
+    pub(crate) text: String,
+    /// Each change's range before and after, in characters.
+    changes: Vec<[Range<usize>; 2]>,
+}
+
+impl Edited {
+    /// Replaces ascending, disjoint byte ranges. `None`: the result has more than `bytes_max`.
+    pub(crate) fn replacing(
+        original: &str,
+        ranges: &[Range<usize>],
+        replacement: &str,
+        bytes_max: usize,
+    ) -> Option<Self> {
+        let (mut edited, length) = (Self::default(), replacement.chars().count());
+        let (mut copied, mut before, mut after) = (0, 0, 0);
+        for range in ranges {
+            let kept = &original[copied..range.start];
+            let (kept_length, removed) = (kept.chars().count(), original[range.clone()].chars().count());
+            edited.text.extend([kept, replacement]);
+            if edited.text.len() > bytes_max {
+                return None;
+            }
+            let starts = (before + kept_length, after + kept_length);
+            (copied, before, after) = (range.end, starts.0 + removed, starts.1 + length);
+            edited.changes.push([starts.0..before, starts.1..after]);
+        }
+        edited.text.push_str(&original[copied..]);
+        (edited.text.len() <= bytes_max).then_some(edited)
+    }
+
+    /// A new text whose changes are not known. They are guessed line by line, because quotations end with a line.
+    pub(crate) fn comparing(original: &str, text: String) -> Self {
+        let lines =
+            |text: &str| text.split_inclusive('\n').map(|line| line.chars().collect()).collect::<Vec<Vec<char>>>();
+        let (mut old, mut new) = (lines(original), lines(&text));
+        if old.len() != new.len() {
+            (old, new) = (vec![old.concat()], vec![new.concat()]);
+        }
+        let (mut changes, mut before, mut after) = (Vec::new(), 0, 0);
+        for (old, new) in old.iter().zip(&new) {
+            let prefix = old.iter().zip(new).take_while(|(one, other)| one == other).count();
+            let suffix = old[prefix..]
+                .iter()
+                .rev()
+                .zip(new[prefix..].iter().rev())
+                .take_while(|(one, other)| one == other)
+                .count();
+            let starts = (before + prefix, after + prefix);
+            (before, after) = (before + old.len(), after + new.len());
+            changes.extend((old != new).then(|| [starts.0..before - suffix, starts.1..after - suffix]));
+        }
+        Self { text, changes }
+    }
+
+    /// Where a position in the original is now. One inside a change moves to its start, or as the end of a range to its end.
+    pub(crate) fn position(&self, position: usize, is_end: bool) -> usize {
+        let begun = self.changes.partition_point(|[before, _]| before.start < position);
+        match self.changes[..begun].last() {
+            None => position,
+            Some([before, after]) if position >= before.end => after.end.saturating_add(position - before.end),
+            Some([_, after]) if is_end => after.end,
+            Some([_, after]) => after.start,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn known_and_guessed_changes_move_positions_alike() {
+        let original = "> é secret\nno secret";
+        let known = Edited::replacing(original, &[5..11, 15..21], "*", 100).unwrap();
+        assert_eq!(known.text, "> é *\nno *");
+        for edited in [Edited::comparing(original, known.text.clone()), known] {
+            assert_eq!([0, 4, 6, 11, 20].map(|position| edited.position(position, true)), [0, 4, 5, 6, 10]);
+            assert_eq!(edited.position(6, false), 4);
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! The text of a stanza that a user can see. Rules and plug-ins get this and nothing else as its text.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use unicode_normalization::char::decompose_compatible;
+use vesta_xmpp::element::Node;
+use vesta_xmpp::{Element, ns};
+
+const XHTML: &str = "http://jabber.org/protocol/xhtml-im";
+const DIRECT_INVITATION: &str = "jabber:x:conference";
+/// At any depth, so also in forwarded messages. In addition, every `<reason/>` is text.
+const TEXT_ELEMENTS: [(&str, &[&str]); 8] = [
+    (ns::CLIENT, &["body", "subject", "status"]),
+    (ns::DATA_FORMS, &["title", "instructions"]),
+    (ns::REACTIONS, &["reaction"]),
+    ("http://jabber.org/protocol/nick", &["nick"]),
+    ("jabber:x:oob", &["url", "desc"]),
+    ("urn:ietf:params:xml:ns:xmpp-stanzas", &["text"]),
+    ("urn:xmpp:file:metadata:0", &["name", "desc"]),
+    ("urn:xmpp:spoiler:0", &["spoiler"]),
+];
+/// XHTML elements that do not break a word.
+const INLINE: [&str; 12] = ["a", "abbr", "acronym", "b", "cite", "code", "em", "i", "q", "span", "strong", "u"];
+
+pub(crate) fn is_xhtml(element: &Element) -> bool {
+    element.is(XHTML, "html")
+}
+
+/// Whether all of an element's character data is one text.
+pub(crate) fn is_text(element: &Element) -> bool {
+    let is_listed =
+        |(namespace, names): &(&str, &[&str])| element.namespace() == *namespace && names.contains(&element.name());
+    TEXT_ELEMENTS.iter().any(is_listed) || (element.name() == "reason" && !element.text().trim().is_empty())
+}
+
+/// The text in an element's attribute `reason`, if it has such a one.
+pub(crate) fn reason_attribute(element: &Element) -> Option<&str> {
+    element.attribute("reason").filter(|_| element.is(DIRECT_INVITATION, "x"))
+}
+
+/// The character data of an element and its descendants.
+pub(crate) fn all_text(element: &Element) -> String {
+    let text = |node: &Node| match node {
+        Node::Element(child) => all_text(child),
+        Node::Text(text) => text.to_string(),
+    };
+    element.nodes().iter().map(text).collect()
+}
+
+/// XHTML as a browser lays it out, with `separator` for line breaks and between blocks.
+fn rendered(element: &Element, separator: &str, out: &mut String) {
+    let edge = if INLINE.contains(&element.name()) { "" } else { separator };
+    out.push_str(edge);
+    for node in element.nodes() {
+        match node {
+            Node::Element(child) => rendered(child, separator, out),
+            Node::Text(text) => out.push_str(text),
+        }
+    }
+    for text in ["alt", "title", "href"].into_iter().filter_map(|name| element.attribute(name)) {
+        out.extend([separator, text, separator]);
+    }
+    out.push_str(edge);
+}
+
+/// An XHTML body's texts. A line break can separate two words or split one, so there is a text for each reading.
+pub(crate) fn xhtml_texts(html: &Element) -> [String; 2] {
+    [" ", ""].map(|separator| {
+        let mut text = String::new();
+        rendered(html, separator, &mut text);
+        text.split_ascii_whitespace().collect::<Vec<_>>().join(" ")
+    })
+}
+
+/// All visible texts, in document order.
+pub(crate) fn texts(stanza: &Element) -> Vec<String> {
+    let of_child = |child: &Element| match child {
+        _ if is_xhtml(child) => xhtml_texts(child).into(),
+        _ if is_text(child) => vec![all_text(child)],
+        _ => reason_attribute(child).map(str::to_owned).into_iter().chain(texts(child)).collect(),
+    };
+    stanza.children().flat_map(of_child).collect()
+}
+
+/// The character that a reader takes this one for. `None`: it is invisible.
+fn appearance(character: char) -> Option<char> {
+    match character {
+        '\u{ad}'
+        | '\u{34f}'
+        | '\u{180e}'
+        | '\u{200b}'..='\u{200f}'
+        | '\u{202a}'..='\u{202e}'
+        | '\u{2060}'..='\u{206f}' => None,
+        '\u{fe00}'..='\u{fe0f}' | '\u{feff}' | '\u{e0000}'..='\u{e01ef}' => None,
+        '\u{2010}'..='\u{2015}' | '\u{2212}' => Some('-'),
+        '\n' | '\r' => Some(character),
+        _ if character.is_whitespace() => Some(' '),
+        _ => {
+            // Only variants of an ASCII character, such as full-width digits. Accented letters stay.
+            let (mut plain, mut count) = (character, 0);
+            decompose_compatible(character, |part| (plain, count) = (part, count + 1));
+            Some(if count == 1 && plain.is_ascii() { plain } else { character })
+        }
+    }
+}
+
+/// A text with ordinary spaces, hyphens, letters and digits, and without invisible characters.
+pub(crate) fn normalized(text: &str) -> Cow<'_, str> {
+    match text.chars().all(|character| appearance(character) == Some(character)) {
+        true => text.into(),
+        false => text.chars().filter_map(appearance).collect::<String>().into(),
+    }
+}
+
+/// Translates ascending byte ranges in [`normalized`] to those in `text`.
+pub(crate) fn original_ranges(text: &str, ranges: impl Iterator<Item = Range<usize>>) -> Vec<Range<usize>> {
+    // Each visible character's offset in the normalized text, and its bytes in the original.
+    let mut offset = 0;
+    let visible = text.char_indices().filter_map(|(at, character)| {
+        let start = offset;
+        offset += appearance(character)?.len_utf8();
+        Some((start, at..at + character.len_utf8()))
+    });
+    let mut visible = visible.peekable();
+    let translate = |range: Range<usize>| {
+        let first = visible.find(|(start, _)| *start >= range.start)?.1;
+        let last = std::iter::from_fn(|| visible.next_if(|(start, _)| *start < range.end)).last();
+        Some(first.start..last.map_or(first.end, |(_, bytes)| bytes.end))
+    };
+    ranges.filter(|range| !range.is_empty()).filter_map(translate).collect()
+}
