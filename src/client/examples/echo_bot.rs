@@ -1,7 +1,6 @@
 //! Replies to each chat message: `echo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE`.
 
-use vesta_client::message::Message;
-use vesta_client::{Client, Config, Event, Security, Trust};
+use vesta_client::{Client, Config, Security, Trust};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -13,28 +12,19 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .with_server(host, port.parse()?, Security::StartTls)
         .with_trust(Trust::only_pem(&std::fs::read(certificate)?)?);
 
-    let (client, mut events) = Client::connect(config).await?;
+    let (client, events) = Client::connect(config).await?;
+    let events = tokio::spawn(events.discard());
+    let mut messages = client.new_messages();
     client.set_presence(None, None, 0).await?;
 
-    while let Some(event) = events.next().await {
-        match event {
-            Event::Message(stanza) => {
-                if let Some(message) = Message::parse(&stanza)
-                    && let Some(body) = &message.body
-                {
-                    client.send(message.reply(body)).await?;
-                }
-            }
-            // The old session could not be resumed.
-            Event::NewSession { unacknowledged, .. } => {
-                client.set_presence(None, None, 0).await?;
-                for stanza in unacknowledged {
-                    client.send(stanza).await?;
-                }
-            }
-            Event::Ended { reason, .. } => return Err(reason.into()),
-            _ => {}
+    while let Some(message) = messages.next().await {
+        // Sending fails between two sessions, and the bot must outlive that.
+        if let Some(body) = &message.body
+            && let Err(error) = client.send(message.answer(body)).await
+        {
+            eprintln!("cannot answer {}: {error}", message.from);
         }
     }
-    Ok(())
+    events.await?;
+    Err("the client has ended".into())
 }

@@ -83,6 +83,7 @@ impl Client {
             registry: registry.clone(),
             management: Management::new(config.management.clone()),
             pending: Pending::default(),
+            presence: None,
             rooms: Rooms::default(),
             forged: forged.clone(),
             is_first: true,

@@ -73,6 +73,8 @@ pub(crate) struct Connection {
     pub management: Management,
     /// The requests of the session that are not answered.
     pub pending: Pending,
+    /// The last available presence that was broadcast. A new session gets it too.
+    pub presence: Option<Box<Envelope>>,
     /// The rooms that we are in.
     pub rooms: Rooms,
     /// Messages that were made to look like the server's.

@@ -56,8 +56,8 @@ pub enum Event {
     Disconnected(Error),
     /// There is a connection again, and the session goes on: nothing is lost, what was not acknowledged is sent again.
     Resumed,
-    /// There is a connection again, and the session is a new one: presence, roster, carbons have to be asked for again, and what
-    /// was missed is in the archive.
+    /// There is a connection again, and the session is a new one. The client has restored its presence and its rooms. The
+    /// roster and carbons have to be asked for again, and what was missed is in the archive.
     NewSession {
         /// The address that the server has bound.
         jid: FullJid,

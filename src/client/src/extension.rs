@@ -33,15 +33,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
 use futures_util::StreamExt;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use vesta_xmpp::payload::PayloadError;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType};
 
 use crate::{Client, Error, IqRequest};
 
-/// The most unread items of one subscription.
-const QUEUED_MAX: usize = 1_024;
+/// The unread items of one subscription at which the connection is no longer read.
+pub(crate) const QUEUED_MAX: usize = 1_024;
+/// The same while a response is awaited. It may lie behind them, and whoever awaits it may be the one who should read them.
+pub(crate) const QUEUED_AWAITING_MAX: usize = 16 * 1024;
 /// The most requests that one handler works on at a time.
 const HANDLED_MAX: usize = 64;
 
@@ -62,10 +64,14 @@ pub trait Payload: Sized + Send + 'static {
     fn to_element(&self) -> Element;
 }
 
+type Observer = dyn Fn(&Envelope, bool) + Send + Sync;
+
 #[derive(Clone)]
 enum Callback {
-    /// Sees each message and presence.
-    Observe(Arc<dyn Fn(&Envelope) + Send + Sync>),
+    /// Sees each message and presence, and whether it is the echo of an own one.
+    Observe(Arc<Observer>),
+    /// Tells how many items a subscription has not read.
+    Unread(Arc<dyn Fn() -> usize + Send + Sync>),
     /// Takes a request, or gives it back.
     Take(Arc<dyn Fn(IqRequest) -> Option<IqRequest> + Send + Sync>),
 }
@@ -74,6 +80,8 @@ enum Callback {
 #[derive(Default)]
 pub(crate) struct Registry {
     state: Mutex<State>,
+    /// Notified when a full subscription has been read or dropped.
+    pub(crate) drained: Notify,
     pub(crate) discovery: Mutex<crate::disco::State>,
 }
 
@@ -104,12 +112,18 @@ impl Registry {
         Registration(self.clone(), id)
     }
 
-    pub(crate) fn observe(&self, stanza: &Envelope) {
+    pub(crate) fn observe(&self, stanza: &Envelope, is_own: bool) {
         for (_, callback) in self.callbacks().iter().flat_map(|all| all.iter()) {
             if let Callback::Observe(observe) = callback {
-                observe(stanza);
+                observe(stanza, is_own);
             }
         }
+    }
+
+    /// The unread items of the subscription that has most.
+    pub(crate) fn unread(&self) -> usize {
+        let unread = |(_, callback): &(u64, Callback)| if let Callback::Unread(unread) = callback { unread() } else { 0 };
+        self.callbacks().iter().flat_map(|all| all.iter()).map(unread).max().unwrap_or(0)
     }
 
     /// Returns the request unless a callback takes it.
@@ -117,7 +131,7 @@ impl Registry {
         self.callbacks().iter().flat_map(|all| all.iter().rev()).try_fold(request, |request, (_, callback)| {
             match callback {
                 Callback::Take(take) => take(request),
-                Callback::Observe(_) => Some(request),
+                Callback::Observe(_) | Callback::Unread(_) => Some(request),
             }
         })
     }
@@ -140,16 +154,18 @@ impl Drop for Registration {
         // A callback may own registrations, so it is dropped after the lock.
         drop(state);
         drop(before);
+        self.0.drained.notify_one();
     }
 }
 
 /// A stream of selected items. It lasts across reconnections, until it is dropped or the client ends.
 ///
-/// It never holds up the connection: while 1,024 items are unread, further stanzas are [missed](Subscription::missed), and further
-/// requests are refused. The client's [`Events`](crate::Events) must still be read, or [discarded](crate::Events::discard).
+/// While 1,024 items are unread, the client reads and acknowledges no further stanzas, so read each subscription or drop it. The
+/// client's [`Events`](crate::Events) must still be read, or [discarded](crate::Events::discard).
 pub struct Subscription<T> {
     items: mpsc::Receiver<T>,
     missed: Arc<AtomicU64>,
+    registry: Arc<Registry>,
     _registrations: Vec<Registration>,
 }
 
@@ -171,15 +187,23 @@ impl<T: Send + 'static> Subscription<T> {
         observe: Option<impl Fn(&Envelope, &Feed<T>) + Send + Sync + 'static>,
         take: Option<impl Fn(IqRequest, &Feed<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
-        let ((sender, items), missed) = (mpsc::channel(QUEUED_MAX), Arc::<AtomicU64>::default());
+        Self::with_origin(client, observe.map(|observe| move |stanza: &Envelope, _: bool, feed: &Feed<T>| observe(stanza, feed)), take)
+    }
+
+    /// As [`Subscription::new`]. `observe` is also told whether a stanza is the echo of an own one.
+    pub(crate) fn with_origin(
+        client: &Client,
+        observe: Option<impl Fn(&Envelope, bool, &Feed<T>) + Send + Sync + 'static>,
+        take: Option<impl Fn(IqRequest, &Feed<T>) -> Option<IqRequest> + Send + Sync + 'static>,
+    ) -> Self {
+        // One stanza can bring several items.
+        let ((sender, items), missed) = (mpsc::channel(2 * QUEUED_AWAITING_MAX), Arc::<AtomicU64>::default());
         let [first, second] = [(); 2].map(|()| Feed(sender.clone(), missed.clone()));
-        let observe = observe.map(|observe| Callback::Observe(Arc::new(move |stanza| observe(stanza, &first))));
+        let observe = observe.map(|observe| Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &first))));
         let take = take.map(|take| Callback::Take(Arc::new(move |request| take(request, &second))));
-        Self {
-            items,
-            missed,
-            _registrations: observe.into_iter().chain(take).map(|it| client.registry.add(it)).collect(),
-        }
+        let unread = Callback::Unread(Arc::new(move || sender.max_capacity() - sender.capacity()));
+        let callbacks = observe.into_iter().chain(take).chain([unread]);
+        Self { items, missed, registry: client.registry.clone(), _registrations: callbacks.map(|it| client.registry.add(it)).collect() }
     }
 
     pub(crate) fn observing(client: &Client, observe: impl Fn(&Envelope, &Feed<T>) + Send + Sync + 'static) -> Self {
@@ -197,10 +221,18 @@ impl<T: Send + 'static> Subscription<T> {
 impl<T> Subscription<T> {
     /// The next item. `None`: the client has ended. It is cancel safe.
     pub async fn next(&mut self) -> Option<T> {
-        self.items.recv().await
+        std::future::poll_fn(|context| self.poll(context)).await
     }
 
-    /// How many items were lost because too many were unread.
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Option<T>> {
+        let item = self.items.poll_recv(context);
+        if self.items.len() + 1 >= QUEUED_MAX {
+            self.registry.drained.notify_one();
+        }
+        item
+    }
+
+    /// How many items were lost because too many were unread. That can only happen while the client closes.
     pub fn missed(&self) -> u64 {
         self.missed.load(Ordering::Relaxed)
     }
@@ -210,7 +242,7 @@ impl<T> futures_util::Stream for Subscription<T> {
     type Item = T;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<T>> {
-        self.items.poll_recv(context)
+        Subscription::poll(&mut self, context)
     }
 }
 

@@ -12,13 +12,15 @@
 //! # Ok(()) }
 //! ```
 
-use vesta_xmpp::{Element, Envelope, Jid, MessageType, StanzaType, ns};
+use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
-use crate::extension::Subscription;
-use crate::{Client, random, stanza};
+use crate::extension::{Feed, Subscription, message_element};
+use crate::{Client, IqRequest, random, stanza};
 
 const REPLY: &str = "urn:xmpp:reply:0";
 const FALLBACK: &str = "urn:xmpp:fallback:0";
+/// Marks a message that a program has sent in answer to another one.
+const AUTOMATIC: &str = "urn:vesta:automatic";
 const OOB: &str = "jabber:x:oob";
 
 /// The features of this module, for [`Client::advertise`].
@@ -164,6 +166,14 @@ impl Message {
         self.respond(Some(body), Element::new(REPLY, "reply").with("to", self.from.as_str()), None)
     }
 
+    /// A program's reply to this message. [`Client::new_messages`] leaves such replies out, so that two bots cannot answer each other
+    /// for ever.
+    pub fn answer(&self, body: &str) -> Envelope {
+        let mut reply = self.reply(body);
+        reply.append(&Element::new(AUTOMATIC, "automatic"));
+        reply
+    }
+
     /// Sets all own reactions to this message. An empty list removes them.
     pub fn react<T: Into<String>>(&self, reactions: impl IntoIterator<Item = T>) -> Envelope {
         let reactions = reactions.into_iter().map(|it| Element::new(ns::REACTIONS, "reaction").with_text(it));
@@ -177,7 +187,19 @@ impl Message {
 }
 
 impl Client {
-    /// All incoming messages, also those in rooms.
+    /// The messages that a bot should act on. Those are all of [`Client::messages`], except a room's history, the echoes of this
+    /// client's own messages, and other programs' [answers](Message::answer). Offline messages count as new.
+    pub fn new_messages(&self) -> Subscription<Message> {
+        let observe = |stanza: &Envelope, is_own: bool, feed: &Feed<Message>| {
+            let is_history = stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.flags.has(Flags::DELAY);
+            if !is_own && !is_history && message_element(stanza, AUTOMATIC).is_none() {
+                Message::parse(stanza).into_iter().for_each(|it| feed.push(it));
+            }
+        };
+        Subscription::with_origin(self, Some(observe), None::<fn(IqRequest, &Feed<Message>) -> Option<IqRequest>>)
+    }
+
+    /// All incoming messages, also those in rooms, with their history and the echoes of own ones. A bot wants [`Client::new_messages`].
     pub fn messages(&self) -> Subscription<Message> {
         Subscription::observing(self, |stanza, feed| Message::parse(stanza).into_iter().for_each(|it| feed.push(it)))
     }

@@ -134,6 +134,11 @@ impl Rooms {
         }
     }
 
+    /// Whether this is our address in a room.
+    pub(crate) fn is_own(&self, occupant: &Jid) -> bool {
+        self.0.get(occupant.bare_str()).is_some_and(|known| known.address.as_str() == occupant.as_str())
+    }
+
     /// Whether somebody's result of an archive is of what was missed in a room.
     pub(crate) fn collects(&mut self, from: Option<&Jid>, result: &ArchiveResult) -> bool {
         match from.and_then(|room| self.0.get_mut(room.as_str())) {

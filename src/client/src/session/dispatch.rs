@@ -2,7 +2,7 @@
 
 use vesta_xmpp::payload::roster::Roster;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, IqType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{BareJid, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::Session;
 use crate::Error;
@@ -14,7 +14,8 @@ impl Session<'_> {
     /// Tells of a stanza, answers it, or hands it to whoever waits for it.
     pub(super) fn dispatch(&mut self, stanza: Envelope) -> Result<(), Error> {
         if !matches!(stanza.kind, StanzaType::Iq(_)) {
-            self.connection.registry.observe(&stanza);
+            let is_own = |from: &Jid| from.as_str() == self.own.as_str() || self.connection.rooms.is_own(from);
+            self.connection.registry.observe(&stanza, stanza.from.as_ref().is_some_and(is_own));
         }
         match stanza.kind {
             StanzaType::Message(_) => return self.message(stanza),

@@ -10,12 +10,13 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, timeout};
 use vesta_xmpp::management::Notice;
 use vesta_xmpp::payload::ping::Ping;
 use vesta_xmpp::scan::Item;
-use vesta_xmpp::{Element, Envelope, FullJid, IqType, StanzaType, StreamError, ns};
+use vesta_xmpp::{Element, Envelope, FullJid, IqType, PresenceType, StanzaType, StreamError, ns};
 
 use crate::client::SessionInfo;
 use crate::config::Keepalive;
 use crate::connection::{Command, Connection, EVENTS_MAX, Request};
 use crate::event::Event;
+use crate::extension::{QUEUED_AWAITING_MAX, QUEUED_MAX};
 use crate::management::{Input, Output};
 use crate::pending::Pending;
 use crate::stream::{Beginning, Reader, Stream, Writer};
@@ -138,6 +139,7 @@ impl<'a> Session<'a> {
             Some(command) = self.connection.commands.recv(), if has_room => self.obey(*command)?,
             Some(answer) = self.connection.answered.recv(), if has_room => self.send(*answer)?,
             () = Connection::room(&self.connection.events), if undelivered => self.connection.deliver(),
+            () = self.connection.registry.drained.notified(), if !may_read => {}
             () = tick(ticks) => {
                 // After a pause of our own both may be there, a tick and what the server has said: it was not silent.
                 if may_read && let Some(item) = self.reader.next().now_or_never() {
@@ -153,18 +155,23 @@ impl<'a> Session<'a> {
 
     /// Whether there is room for what may come (P7).
     fn may_read(&mut self) -> bool {
-        match self.connection.undelivered.len() {
-            0..EVENTS_MAX => true,
-            EVENTS_MAX..AWAITING_EVENTS_MAX => {
-                self.connection.pending.is_awaited() || !self.connection.management.has_room()
-            }
-            _ => false,
-        }
+        let (events, items) = (self.connection.undelivered.len(), self.connection.registry.unread());
+        (events < EVENTS_MAX && items < QUEUED_MAX)
+            || (events < AWAITING_EVENTS_MAX
+                && items < QUEUED_AWAITING_MAX
+                && (self.connection.pending.is_awaited() || !self.connection.management.has_room()))
     }
 
     fn obey(&mut self, command: Command) -> Result<(), Error> {
         match command {
-            Command::Send(stanza) => self.send(stanza),
+            Command::Send(stanza) => {
+                match (stanza.kind, &stanza.to) {
+                    (StanzaType::Presence(PresenceType::Available), None) => self.connection.presence = Some(Box::new(stanza.clone())),
+                    (StanzaType::Presence(PresenceType::Unavailable), None) => self.connection.presence = None,
+                    _ => {}
+                }
+                self.send(stanza)
+            }
             Command::Enter(entering) => {
                 let presence = self.connection.rooms.enter(entering);
                 self.send(presence)
@@ -182,7 +189,7 @@ impl<'a> Session<'a> {
 
     /// Sends a stanza: all of them go this way, or the counts would be wrong.
     fn send(&mut self, mut stanza: Envelope) -> Result<(), Error> {
-        if stanza.kind == StanzaType::Presence(vesta_xmpp::PresenceType::Available) {
+        if stanza.kind == StanzaType::Presence(PresenceType::Available) {
             crate::extension::lock(&self.connection.registry.discovery).add_caps(&mut stanza);
         }
         self.step_management(Input::Send(stanza))
@@ -199,6 +206,7 @@ impl<'a> Session<'a> {
                 Output::NewSession { .. } if is_first => self.connection.is_first = false,
                 Output::NewSession { unacknowledged, resent } => {
                     self.tell(Event::NewSession { jid: self.own.clone(), unacknowledged, resent });
+                    self.connection.presence.clone().map_or(Ok(()), |presence| self.send(*presence))?;
                     self.enter_rooms_again()?;
                 }
                 Output::Fail(error) => {

@@ -98,3 +98,45 @@ fn the_archive_id_is_that_of_the_own_account() {
     assert_eq!(with("juliet@capulet.example").as_deref(), Some("7"));
     assert_eq!(with("romeo@montague.example"), None);
 }
+
+/// The server's ping comes behind the messages, so its answer shows how far the client has read.
+#[tokio::test(start_paused = true)]
+async fn a_subscription_that_is_behind_holds_the_connection_up_and_misses_nothing() {
+    let (client, events, mut server) = Script::with_client(config()).await;
+    let mut messages = client.messages();
+    let sending = async {
+        server.say(&"<message from='a@b' type='chat'><body>.</body></message>".repeat(3_000)).await;
+        server.say("<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>").await;
+        server.hear("id='p'").await;
+        tokio::time::Instant::now()
+    };
+    let reading = async {
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        let begun = tokio::time::Instant::now();
+        for _ in 0..3_000 {
+            messages.next().await.expect("a message");
+        }
+        begun
+    };
+    tokio::select! {
+        (answered, begun) = async { tokio::join!(sending, reading) } => assert!(answered >= begun),
+        () = events.discard() => panic!("the client has ended"),
+    }
+    assert_eq!(messages.missed(), 0);
+}
+
+#[tokio::test]
+async fn new_messages_are_neither_history_nor_echoes_nor_answers() {
+    let (client, _events, mut server) = Script::with_client(config()).await;
+    let (mut messages, own) = (client.new_messages(), client.jid().expect("a session"));
+    let delay = "<delay xmlns='urn:xmpp:delay' stamp='2002-09-10T23:08:25Z'/>";
+    for (kind, from, more) in [
+        ("groupchat", "room@b/nurse", delay),
+        ("chat", own.as_str(), ""),
+        ("chat", "bot@b/x", "<automatic xmlns='urn:vesta:automatic'/>"),
+        ("chat", "offline@b/x", delay),
+    ] {
+        server.say(&format!("<message type='{kind}' from='{from}'><body>.</body>{more}</message>")).await;
+    }
+    assert_eq!(messages.next().await.expect("a message").from.as_str(), "offline@b/x");
+}

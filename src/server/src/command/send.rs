@@ -8,6 +8,7 @@ use vesta_client::files::{Options, OutgoingFile};
 use vesta_client::{Client, Config, Error, Security, Trust, message, stanza};
 use vesta_xmpp::payload::muc::join::Join;
 use vesta_xmpp::sasl::Mechanism;
+use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Jid, MessageType};
 
 use super::{Failure, runtime};
@@ -127,6 +128,10 @@ impl SendArguments {
             if self.nick.is_some() { MessageType::Groupchat } else { MessageType::Chat },
         );
         if let Some(nick) = &self.nick {
+            // Joining would create a mistyped room. One that only refuses discovery may still let us in.
+            if matches!(client.info(to.to_bare(), None).await, Err(Error::Refused(it)) if it.condition == Condition::ItemNotFound) {
+                return Err(format!("the room {} does not exist", to.to_bare()).into());
+            }
             client.enter(&to.to_bare(), nick, Join::default()).await?;
         }
         if let Some(text) = text {
