@@ -20,6 +20,7 @@ class Probe(plugin_pb2_grpc.PluginServicer):
             "reject": pb.Decision(reject=pb.Error(condition="forbidden", text="No <way>")),
             "drop": pb.Decision(drop=True),
             "rewrite": pb.Decision(xml="<message to='other@example.com' from='a@b'><body>rewritten</body><x xmlns='urn:x'/></message>"),
+            "whom": pb.Decision(body=" ".join(request.real_recipients)),
             "garbage": pb.Decision(xml="<message><body>"),
         }
         return decisions.get(request.body, pb.Decision())

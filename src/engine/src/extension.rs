@@ -98,6 +98,23 @@ impl Context<'_> {
     }
 }
 
+/// The single users to whom a room would pass a stanza on: the occupant JID of a private message or request, or the invitees.
+pub fn relay_targets(stanza: &Envelope) -> Vec<Jid> {
+    use vesta_xmpp::{MessageType, StanzaType};
+    /// A room refuses a message with fewer invitations already.
+    const INVITEES_MAX: usize = 256;
+    match (stanza.kind, &stanza.to) {
+        (StanzaType::Presence(_) | StanzaType::Message(MessageType::Groupchat | MessageType::Error), _) => Vec::new(),
+        (_, Some(to)) if to.is_full() => vec![to.clone()],
+        (StanzaType::Message(_), _) if stanza.flags.has(vesta_xmpp::Flags::MUC_USER) => {
+            let user = stanza.to_element().ok().as_ref().and_then(vesta_xmpp::payload::muc::user::User::of);
+            let user = user.unwrap_or_default();
+            user.invitations.into_iter().take(INVITEES_MAX).chain(user.decline).filter_map(|it| it.to).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
 /// The text of a message's first body.
 pub fn body_of(message: &Envelope) -> Option<String> {
     let element = message.flags.has(vesta_xmpp::Flags::BODY).then(|| message.to_element().ok())??;

@@ -3,16 +3,19 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use vesta_engine::extension::{Decision, EventData, EventKind, Inspector, Observer, PendingDecision, address};
+use vesta_engine::extension::{
+    Decision, EventData, EventKind, Inspector, Observer, PendingDecision, address, relay_targets,
+};
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundSubscription, Order};
 use vesta_engine::login::{Authenticator, Outcome};
 use vesta_engine::module::{Module, Spec};
-use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, Secret, StanzaType};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, Secret, StanzaError, StanzaType};
 
 use crate::Hub;
 use crate::config::{Action, Config};
 use crate::grpc::{Client, PROVIDER};
-use crate::rewrite::too_large;
+use crate::rewrite::{reject, too_large};
 use crate::rules::CompiledRule;
 
 /// See the module's documentation.
@@ -108,14 +111,45 @@ impl Extensions {
         Decision::Pass(stanza)
     }
 
+    /// The users to whom a room may pass a stanza on, if a plug-in may want to know.
+    fn relay_targets(&self, stanza: &Envelope) -> Vec<Jid> {
+        let may_be_room = stanza.to.as_ref().is_some_and(|to| to.local().is_some() && !self.is_host(to.domain()));
+        match may_be_room && self.plugins.iter().any(|it| it.selector.matches_sender(stanza, &self.hub)) {
+            true => relay_targets(stanza),
+            false => Vec::new(),
+        }
+    }
+
+    /// Their real addresses.
+    async fn real_recipients(&self, stanza: &Envelope) -> Result<Vec<Jid>, String> {
+        match (self.relay_targets(stanza), &stanza.to, self.hub.rooms()) {
+            (targets, Some(to), Some(rooms)) if !targets.is_empty() => {
+                rooms.real_addresses(&to.to_bare(), targets).await
+            }
+            _ => Ok(Vec::new()),
+        }
+    }
+
     async fn decide(self: Arc<Self>, stanza: Arc<Envelope>) -> Decision {
         // Another server may send larger stanzas than a client.
         let limit = self.stanza_bytes.max(stanza.size());
         let mut decision = self.apply_rules(stanza, None, limit);
+        let real = match &decision {
+            Decision::Pass(stanza) => match self.real_recipients(stanza).await {
+                Ok(real) => real,
+                // Otherwise the stanza could get past a plug-in.
+                Err(error) => return reject(stanza, &StanzaError::new(Condition::ResourceConstraint).with_text(error)),
+            },
+            Decision::Stop(_) => Vec::new(),
+        };
         for plugin in &self.plugins {
+            let selects = |stanza: &Envelope| {
+                plugin.selector.matches(stanza, &self.hub)
+                    || real.iter().any(|it| plugin.selector.matches_to(stanza, Some(it), &self.hub))
+            };
             decision = match decision {
-                Decision::Pass(stanza) if plugin.selector.matches(&stanza, &self.hub) => {
-                    match Box::pin(plugin.filter(stanza.clone(), self.party(&stanza))).await {
+                Decision::Pass(stanza) if selects(&stanza) => {
+                    match Box::pin(plugin.filter(stanza.clone(), &real, self.party(&stanza))).await {
                         Decision::Pass(changed) if changed.size() > limit => too_large(&stanza, limit),
                         decision => decision,
                     }
@@ -135,7 +169,9 @@ impl Extensions {
 impl Inspector for Extensions {
     fn inspect(self: Arc<Self>, stanza: &Arc<Envelope>) -> Option<PendingDecision> {
         let mut selectors = self.rules.iter().map(|it| &it.selector).chain(self.plugins.iter().map(|it| &it.selector));
-        let is_selected = selectors.any(|it| it.matches(stanza, &self.hub)) || self.responder(stanza).is_some();
+        let is_selected = selectors.any(|it| it.matches(stanza, &self.hub))
+            || self.responder(stanza).is_some()
+            || !self.relay_targets(stanza).is_empty();
         is_selected.then(|| Box::pin(self.clone().decide(stanza.clone())) as _)
     }
 

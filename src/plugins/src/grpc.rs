@@ -14,7 +14,7 @@ use vesta_common::pool::{Budget, Pool};
 use vesta_engine::extension::{Decision, address, body_of};
 use vesta_engine::login::{Identity, Outcome};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, Secret, StanzaError};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, Secret, StanzaError};
 
 use self::proto::plugin_client::PluginClient;
 use crate::config::{OnFailure, Plugin};
@@ -65,6 +65,7 @@ fn to_proto(stanza: &Envelope) -> proto::Stanza {
     proto::Stanza {
         normalized_texts: texts.iter().map(|text| normalized(text).into()).collect(),
         texts,
+        real_recipients: Vec::new(),
         kind: stanza.kind.element().into(),
         r#type: stanza.kind.attribute().unwrap_or_default().into(),
         sender: address(&stanza.from),
@@ -207,9 +208,10 @@ impl Client {
     }
 
     /// A sender over its share is refused whatever `on_failure` says, or a flood would get past the filter.
-    pub(crate) async fn filter(&self, stanza: Arc<Envelope>, party: String) -> Decision {
+    pub(crate) async fn filter(&self, stanza: Arc<Envelope>, real_recipients: &[Jid], party: String) -> Decision {
         let Some(_permit) = self.calls.try_take(Some(party), 1) else { return over_share(&stanza) };
-        let (mut stub, request) = (self.stub(), self.request(to_proto(&stanza)));
+        let real_recipients = real_recipients.iter().map(Jid::to_string).collect();
+        let (mut stub, request) = (self.stub(), self.request(proto::Stanza { real_recipients, ..to_proto(&stanza) }));
         let decision = self.call("filter", stub.filter(request), |decision| decide(&stanza, decision)).await;
         decision.unwrap_or_else(|| match self.config.on_failure {
             OnFailure::Open => Decision::Pass(stanza),
@@ -272,11 +274,14 @@ impl Client {
         // Some servers send their response headers only with the first message.
         self.hub.note(&self.config.name, false, None);
         let ((sender, receiver), queue) = (mpsc::channel(1), self.hub.queue(&self.config.name));
+        let (mut sent, mut is_unread) = (0, false);
         let send = async {
             while let Ok(slot) = sender.reserve().await {
+                is_unread = false;
                 let event = queue.next().await;
                 let data = event.data.into_iter().map(|(name, value)| (name.into(), value)).collect();
                 slot.send(proto::Event { r#type: event.kind.name().into(), time: event.time, data });
+                (sent, is_unread) = (sent + 1, true);
             }
             // The other direction ends with the reason.
             std::future::pending().await
@@ -295,9 +300,14 @@ impl Client {
             }
             Ok(())
         };
-        tokio::select! {
+        let outcome: Result<(), Status> = tokio::select! {
             outcome = send => outcome,
             outcome = receive => outcome,
-        }
+        };
+        // A plug-in that refuses the stream has read none of it.
+        let refusals = [Code::Unimplemented, Code::Unauthenticated, Code::PermissionDenied];
+        let is_refused = outcome.as_ref().is_err_and(|status| refusals.contains(&status.code()));
+        metrics::dropped("event", if is_refused { sent } else { u64::from(is_unread) });
+        outcome
     }
 }

@@ -1,13 +1,13 @@
 //! The state that all engines of a process share, and the queues to the tasks that do the I/O.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, broadcast, mpsc};
 use vesta_engine::extension::{EventData, EventKind};
-use vesta_xmpp::Envelope;
+use vesta_xmpp::{BareJid, Envelope, Jid};
 
 use crate::metrics;
 
@@ -47,6 +47,17 @@ impl Reserve {
     }
 }
 
+/// Asks the cluster's rooms for their occupants.
+#[async_trait::async_trait]
+pub trait Rooms: std::fmt::Debug + Send + Sync {
+    /// The real addresses of a stanza's [targets](vesta_engine::extension::relay_targets). There are none unless `room` is a room of
+    /// this server.
+    ///
+    /// # Errors
+    /// The room cannot be reached.
+    async fn real_addresses(&self, room: &BareJid, targets: Vec<Jid>) -> Result<Vec<Jid>, String>;
+}
+
 /// What one router has seen of a plug-in.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct PluginStatus {
@@ -68,6 +79,7 @@ pub struct Hub {
     outbox: Mutex<Option<mpsc::Receiver<Envelope>>>,
     groups: RwLock<HashMap<String, HashSet<String>>>,
     statuses: Mutex<BTreeMap<String, PluginStatus>>,
+    rooms: OnceLock<Box<dyn Rooms>>,
 }
 
 impl Default for Hub {
@@ -80,6 +92,7 @@ impl Default for Hub {
             queues,
             groups,
             statuses,
+            rooms: OnceLock::new(),
         }
     }
 }
@@ -150,7 +163,9 @@ impl Hub {
 
     /// Drops the waiting events of the plug-ins that `is_enabled` refuses.
     pub fn retain_queues(&self, is_enabled: impl Fn(&str) -> bool) {
-        self.queues.lock().retain(|plugin, _| is_enabled(plugin));
+        for (_, queue) in self.queues.lock().extract_if(|plugin, _| !is_enabled(plugin)) {
+            metrics::dropped("event", queue.events.lock().len() as u64);
+        }
     }
 
     /// Queues an event for the webhooks and for these plug-ins.
@@ -178,6 +193,15 @@ impl Hub {
 
     pub(crate) async fn send_or_wait(&self, stanza: Envelope) -> Result<(), String> {
         self.stanzas.send(stanza).await.map_err(|_| "the router is stopping".into())
+    }
+
+    /// Sets the way to the rooms. Only the first call counts.
+    pub fn set_rooms(&self, rooms: Box<dyn Rooms>) {
+        self.rooms.get_or_init(|| rooms);
+    }
+
+    pub(crate) fn rooms(&self) -> Option<&dyn Rooms> {
+        self.rooms.get().map(Box::as_ref)
     }
 
     /// Replaces the members of the groups that rules name.

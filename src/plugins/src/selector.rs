@@ -50,6 +50,10 @@ impl Party {
     }
 }
 
+fn admits(parties: &[Party], jid: Option<&Jid>, hub: &Hub) -> bool {
+    parties.is_empty() || jid.is_some_and(|jid| parties.iter().any(|party| party.matches(jid, hub)))
+}
+
 #[derive(Debug)]
 pub(crate) struct Selector {
     kinds: Vec<KindTest>,
@@ -85,13 +89,13 @@ impl Selector {
         self.matches_to(stanza, stanza.to.as_ref(), hub)
     }
 
-    /// The same with another recipient than the stanza's `to`.
+    /// Whether it would match with the right recipient.
+    pub(crate) fn matches_sender(&self, stanza: &Envelope, hub: &Hub) -> bool {
+        self.kinds.iter().any(|test| test(stanza.kind)) && admits(&self.senders, stanza.from.as_ref(), hub)
+    }
+
+    /// Whether it matches with another recipient than the stanza's `to`.
     pub(crate) fn matches_to(&self, stanza: &Envelope, recipient: Option<&Jid>, hub: &Hub) -> bool {
-        let admits = |parties: &[Party], jid: Option<&Jid>| {
-            parties.is_empty() || jid.is_some_and(|jid| parties.iter().any(|party| party.matches(jid, hub)))
-        };
-        self.kinds.iter().any(|test| test(stanza.kind))
-            && admits(&self.senders, stanza.from.as_ref())
-            && admits(&self.recipients, recipient)
+        self.matches_sender(stanza, hub) && admits(&self.recipients, recipient, hub)
     }
 }

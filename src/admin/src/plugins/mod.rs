@@ -1,5 +1,6 @@
 //! The tasks behind plug-ins, webhooks and rules. They are restarted when their entries change.
 
+mod rooms;
 pub(crate) mod webhooks;
 
 use std::collections::{HashMap, HashSet};
@@ -23,6 +24,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const GROUPS_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
+    admin.hub.set_rooms(Box::new(rooms::ClusterRooms(Arc::downgrade(admin))));
     admin.router.spawn(follow(admin.clone()));
     admin.router.spawn(route_outbox(admin.clone()));
     admin.router.spawn(webhooks::enqueue(admin.clone(), admin.hub.events()));

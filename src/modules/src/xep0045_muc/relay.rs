@@ -5,16 +5,15 @@
 
 use std::sync::Arc;
 
-use vesta_engine::extension::Decision;
+use vesta_engine::extension::{Decision, relay_targets};
 use vesta_engine::hooks::Context;
 use vesta_engine::service::Outgoing;
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::hash::digest128;
-use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
-use vesta_xmpp::{Envelope, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::room::{Effects, INVITED_MAX, Occupant, Room};
+use super::room::{Effects, Occupant, Room};
 
 const NOT_JOINED: &str = "You are not in this room.";
 
@@ -23,18 +22,17 @@ pub(super) fn not_an_occupant() -> StanzaError {
     StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel).with_text(NOT_JOINED)
 }
 
+/// The real address behind one of the room's occupant JIDs. Any other address stays as it is.
+pub(super) fn real_address(context: &Context<'_>, room: &Room, target: Jid) -> Option<Jid> {
+    match target.resource().filter(|_| target.bare_str() == context.account.jid.as_str()) {
+        Some(nick) => room.with_nick(nick).map(|occupant| occupant.jid.clone().into()),
+        None => Some(target),
+    }
+}
+
 /// Applies the operator's rules to a stanza for single users, with their real addresses: a private message, a request or an invitation.
 pub(super) fn inspect(context: &Context<'_>, room: &Room, stanza: &Arc<Envelope>) -> Decision {
-    let recipients = match (stanza.kind, stanza.to.as_ref().and_then(Jid::resource)) {
-        (StanzaType::Presence(_) | StanzaType::Message(MessageType::Groupchat | MessageType::Error), _) => Vec::new(),
-        (_, Some(nick)) => Vec::from_iter(room.with_nick(nick).map(|occupant| Jid::from(occupant.jid.clone()))),
-        (StanzaType::Iq(_), None) => Vec::new(),
-        (StanzaType::Message(_), None) => {
-            let user = stanza.to_element().ok().as_ref().and_then(User::of).unwrap_or_default();
-            // A message with more invitations is refused anyway.
-            user.invitations.into_iter().take(INVITED_MAX).chain(user.decline).filter_map(|it| it.to).collect()
-        }
-    };
+    let recipients = Vec::from_iter(relay_targets(stanza).into_iter().filter_map(|it| real_address(context, room, it)));
     recipients.iter().fold(Decision::Pass(stanza.clone()), |decision, recipient| match decision {
         Decision::Pass(stanza) => context.inspect_relayed(stanza, recipient),
         stop => stop,

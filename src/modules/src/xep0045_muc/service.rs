@@ -53,8 +53,16 @@ impl Service for Rooms {
             let effects = if is_current { room.forget_account(&account) } else { Effects::default() };
             return follow(context, room, request, effects).await.map(|()| None);
         }
-        let subject =
-            request.to_element().ok().and_then(|iq| Some(iq.child(admin_requests::NAMESPACE, "subject")?.text()));
+        let iq = request.to_element().ok();
+        let payload = |name| iq.as_ref()?.child(admin_requests::NAMESPACE, name);
+        if let Some(asked) = payload("real-addresses") {
+            let targets = asked.children().filter_map(|it| Jid::parse(it.attribute("jid")?).ok());
+            let real = targets.filter_map(|it| super::relay::real_address(context, &room, it));
+            let item = |jid: Jid| Element::new(admin_requests::NAMESPACE, "item").with("jid", jid.as_str());
+            let result = Element::new(admin_requests::NAMESPACE, "real-addresses").with_children(real.map(item));
+            return follow(context, room, request, Effects::default()).await.map(|()| Some(result));
+        }
+        let subject = payload("subject").map(Element::text);
         let decided = match subject {
             Some(text) if request.kind == StanzaType::Iq(IqType::Set) => {
                 room.set_subject(&text, context.now()).map(|it| (it, None))

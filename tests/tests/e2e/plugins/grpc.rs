@@ -115,6 +115,16 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
         }
         romeo.expect(&["id='reject'", "<forbidden", "No &lt;way"]).await;
 
+        // It selects stanzas to Juliet also when a room passes them on.
+        let room = format!("ball@rooms.{DOMAIN}");
+        ctl(access, &format!("room create {room} --owner {juliet_address}")).await;
+        for (user, nick) in [(&mut *juliet, "J"), (&mut *romeo, "R")] {
+            user.send(format!("<presence to='{room}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
+            user.expect(&["<subject"]).await;
+        }
+        romeo.chat(&format!("{room}/J"), "whom");
+        juliet.expect(&[&format!("<body>{}</body>", juliet.bare)]).await;
+
         // A session's end waits for its stanzas.
         let mut brief = Player::logged_in("brief", user(access, "nurse", PASSWORD)).await;
         brief

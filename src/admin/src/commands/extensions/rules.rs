@@ -9,25 +9,13 @@ use crate::access::Role::{Administrator, Operator};
 use crate::commands::Nothing;
 use crate::error::{Result, missing, optional};
 use crate::registry::{Call, Registry};
-use crate::types::Page;
+use crate::types::{Done, Page};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("rule.list", "GET /rules", Operator, "Rules", list);
     let text = "Add rule. A stanza must meet all its conditions.";
-    registry.add("rule.add", "POST /rules", Administrator, text, async |call, form: Form| {
-        check_groups(&call, &form).await?;
-        add::<Rules>(call, form).await
-    });
-    registry.add(
-        "rule.set",
-        "PUT /rules/{name}",
-        Administrator,
-        "Edit. Replaces all fields.",
-        async |call, form: Form| {
-            check_groups(&call, &form).await?;
-            replace::<Rules>(call, form).await
-        },
-    );
+    registry.add("rule.add", "POST /rules", Administrator, text, add_rule);
+    registry.add("rule.set", "PUT /rules/{name}", Administrator, "Edit. Replaces all fields.", replace_rule);
     registry.add("rule.enable", "POST /rules/{name}/enable", Administrator, "Enable", switch::<Rules, true>);
     registry.add("rule.disable", "POST /rules/{name}/disable", Administrator, "Disable", switch::<Rules, false>);
     registry.add("rule.remove", "DELETE /rules/{name}", Administrator, "Remove", remove::<Rules>);
@@ -64,12 +52,24 @@ struct Form {
     notify: Option<Vec<String>>,
 }
 
+async fn add_rule(call: Call, form: Form) -> Result<Done> {
+    check_groups(&call, &form).await?;
+    add::<Rules>(call, form).await
+}
+
+async fn replace_rule(call: Call, form: Form) -> Result<Done> {
+    check_groups(&call, &form).await?;
+    replace::<Rules>(call, form).await
+}
+
 /// A rule with a mistyped group would silently match nobody.
 async fn check_groups(call: &Call, form: &Form) -> Result<()> {
-    let parties = form.senders.iter().chain(&form.recipients).flatten();
-    for (name, domain) in parties.filter_map(|party| party.trim().strip_prefix("group:")?.rsplit_once('@')) {
+    for party in [form.senders.clone().unwrap_or_default(), form.recipients.clone().unwrap_or_default()].concat() {
+        let Some((name, domain)) = party.trim().strip_prefix("group:").and_then(|it| it.rsplit_once('@')) else {
+            continue;
+        };
         let input = serde_json::json!({ "domain": domain, "name": name });
-        optional(call.list(&call.caller, "group.show", input, 1).await)?
+        optional(call.admin.list(&call.caller, "group.show", input, 1).await)?
             .ok_or_else(|| missing(format!("group {name}@{domain}")))?;
     }
     Ok(())

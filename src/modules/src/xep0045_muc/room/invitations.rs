@@ -13,7 +13,7 @@ use super::telling::Telling;
 use super::{Effects, Occupant, Room};
 
 /// How many people one message may invite.
-pub(in super::super) const INVITED_MAX: usize = 20;
+const INVITED_MAX: usize = 20;
 
 impl Room {
     /// A message to the room itself that is not of type `groupchat`.

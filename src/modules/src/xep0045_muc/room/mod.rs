@@ -54,7 +54,6 @@ pub(crate) use config::RoomConfig;
 use hats::Hat;
 pub(super) use history::HISTORY_MAX;
 use history::History;
-pub(super) use invitations::INVITED_MAX;
 pub(super) use moderation::{FASTENING, MODERATION_0, Retraction, TOMBSTONES};
 pub(super) use owning::OWNERS;
 use pace::Paces;
