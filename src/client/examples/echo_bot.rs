@@ -13,18 +13,19 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .with_trust(Trust::only_pem(&std::fs::read(certificate)?)?);
 
     let (client, events) = Client::connect(config).await?;
-    let events = tokio::spawn(events.discard());
     let mut messages = client.new_messages();
     client.set_presence(None, None, 0).await?;
 
-    while let Some(message) = messages.next().await {
-        // Sending fails between two sessions, and the bot must outlive that.
-        if let Some(body) = &message.body
-            && let Err(error) = client.send(message.answer(body)).await
-        {
-            eprintln!("cannot answer {}: {error}", message.from);
+    let answer = async {
+        while let Some(message) = messages.next().await {
+            // Sending fails between two sessions, and the bot must outlive that.
+            if let Some(body) = &message.body
+                && let Err(error) = client.send(message.answer(body)).await
+            {
+                eprintln!("cannot answer {}: {error}", message.from);
+            }
         }
-    }
-    events.await?;
+    };
+    tokio::join!(events.discard(), answer);
     Err("the client has ended".into())
 }

@@ -2,7 +2,6 @@
 
 mod common;
 
-use vesta_client::message::Message;
 use vesta_client::xmpp::BareJid;
 use vesta_client::xmpp::payload::muc::join::Join;
 use vesta_client::{Client, Event, RoomEvent};
@@ -10,19 +9,26 @@ use vesta_client::{Client, Event, RoomEvent};
 #[tokio::main]
 async fn main() -> common::Result<()> {
     let (client, mut events) = Client::connect(common::config()?).await?;
+    let mut messages = client.new_messages();
     let room = client.enter(&BareJid::parse(&common::argument(1, "ROOM")?)?, "Bot", Join::default()).await?;
-    while let Some(event) = events.next().await {
-        match event {
-            Event::Room { event: RoomEvent::Entered { is_new: true, .. }, .. } => room.set_options(&[]).await?,
-            // A message with a time is from the history.
-            Event::Room { event: RoomEvent::Message { message, said_at: None, .. }, .. } => {
-                if let Some(message) = Message::parse(&message).filter(|it| it.body.as_deref() == Some("!ping")) {
-                    client.send(message.react(["🏓"])).await?;
-                    client.send(message.reply("pong")).await?;
-                }
+    let unlock = async {
+        while let Some(event) = events.next().await {
+            if let Event::Room { event: RoomEvent::Entered { is_new: true, .. }, .. } = event {
+                room.set_options(&[]).await?;
             }
-            _ => {}
         }
-    }
-    Ok(())
+        common::Result::Ok(())
+    };
+    let answer = async {
+        while let Some(message) = messages.next().await {
+            // Sending fails between two sessions, and the bot must outlive that.
+            if message.body.as_deref() == Some("!ping")
+                && let Err(error) = client.send(message.answer("pong")).await
+            {
+                eprintln!("cannot answer {}: {error}", message.from);
+            }
+        }
+        Ok(())
+    };
+    tokio::try_join!(unlock, answer).map(drop)
 }

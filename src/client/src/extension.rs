@@ -122,7 +122,8 @@ impl Registry {
 
     /// The unread items of the subscription that has most.
     pub(crate) fn unread(&self) -> usize {
-        let unread = |(_, callback): &(u64, Callback)| if let Callback::Unread(unread) = callback { unread() } else { 0 };
+        let unread =
+            |(_, callback): &(u64, Callback)| if let Callback::Unread(unread) = callback { unread() } else { 0 };
         self.callbacks().iter().flat_map(|all| all.iter()).map(unread).max().unwrap_or(0)
     }
 
@@ -187,7 +188,11 @@ impl<T: Send + 'static> Subscription<T> {
         observe: Option<impl Fn(&Envelope, &Feed<T>) + Send + Sync + 'static>,
         take: Option<impl Fn(IqRequest, &Feed<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
-        Self::with_origin(client, observe.map(|observe| move |stanza: &Envelope, _: bool, feed: &Feed<T>| observe(stanza, feed)), take)
+        Self::with_origin(
+            client,
+            observe.map(|observe| move |stanza: &Envelope, _: bool, feed: &Feed<T>| observe(stanza, feed)),
+            take,
+        )
     }
 
     /// As [`Subscription::new`]. `observe` is also told whether a stanza is the echo of an own one.
@@ -199,11 +204,17 @@ impl<T: Send + 'static> Subscription<T> {
         // One stanza can bring several items.
         let ((sender, items), missed) = (mpsc::channel(2 * QUEUED_AWAITING_MAX), Arc::<AtomicU64>::default());
         let [first, second] = [(); 2].map(|()| Feed(sender.clone(), missed.clone()));
-        let observe = observe.map(|observe| Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &first))));
+        let observe =
+            observe.map(|observe| Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &first))));
         let take = take.map(|take| Callback::Take(Arc::new(move |request| take(request, &second))));
         let unread = Callback::Unread(Arc::new(move || sender.max_capacity() - sender.capacity()));
         let callbacks = observe.into_iter().chain(take).chain([unread]);
-        Self { items, missed, registry: client.registry.clone(), _registrations: callbacks.map(|it| client.registry.add(it)).collect() }
+        Self {
+            items,
+            missed,
+            registry: client.registry.clone(),
+            _registrations: callbacks.map(|it| client.registry.add(it)).collect(),
+        }
     }
 
     pub(crate) fn observing(client: &Client, observe: impl Fn(&Envelope, &Feed<T>) + Send + Sync + 'static) -> Self {

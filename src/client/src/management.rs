@@ -60,7 +60,7 @@ pub(crate) enum Output {
     NewSession {
         /// Messages and presence of the earlier session that may have arrived or not.
         unacknowledged: Vec<Envelope>,
-        /// Messages of the earlier session that are sent again.
+        /// Messages of the earlier session that must be sent again, once its presence and rooms are restored.
         resent: Vec<Envelope>,
     },
     /// End the stream with an error.
@@ -206,14 +206,13 @@ impl Management {
         let resends = self.policy.as_ref().is_some_and(|policy| policy.resend);
         let is_resent = |stanza: &Envelope| resends && matches!(stanza.kind, StanzaType::Message(_));
         let (resent, unacknowledged): (Vec<_>, _) = earlier.into_iter().partition(is_resent);
-        let mut outputs = vec![Output::NewSession { unacknowledged, resent: resent.clone() }];
+        let mut outputs = Vec::new();
         if let Some(policy) = self.policy.as_ref().filter(|_| offered) {
             self.state = State::Enabling;
             outputs.push(Output::Write(Command::Enable { resume: policy.resume, max: None }.to_element()));
         }
-        for stanza in resent {
-            outputs.extend(self.send(stanza));
-        }
+        // Last, because the stanzas that it causes are counted, and so must follow `<enable/>`.
+        outputs.push(Output::NewSession { unacknowledged, resent });
         outputs
     }
 

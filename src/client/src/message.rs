@@ -191,7 +191,8 @@ impl Client {
     /// client's own messages, and other programs' [answers](Message::answer). Offline messages count as new.
     pub fn new_messages(&self) -> Subscription<Message> {
         let observe = |stanza: &Envelope, is_own: bool, feed: &Feed<Message>| {
-            let is_history = stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.flags.has(Flags::DELAY);
+            let is_history =
+                stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.flags.has(Flags::DELAY);
             if !is_own && !is_history && message_element(stanza, AUTOMATIC).is_none() {
                 Message::parse(stanza).into_iter().for_each(|it| feed.push(it));
             }

@@ -53,7 +53,7 @@ impl Transcript {
     /// A machine whose stream is managed and can be resumed by the id `one`.
     fn managed(policy: config::Management) -> Self {
         let mut transcript = Self::new(policy);
-        transcript.on(Input::Bound { offered: true }, "new session, open [] resent [], <enable>");
+        transcript.on(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
         transcript.enabled("one");
         transcript
     }
@@ -127,7 +127,7 @@ fn a_client_that_never_pauses_asks_after_a_while() {
 #[test]
 fn a_question_is_answered_with_what_came() {
     let mut it = Transcript::new(policy());
-    it.on(Input::Bound { offered: true }, "new session, open [] resent [], <enable>");
+    it.on(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
     it.on(Input::Received, "");
     it.enabled("one");
     it.on(Input::Heard(Notice::Request), "<a 0>");
@@ -167,7 +167,7 @@ fn a_session_that_is_not_resumed_gives_back_what_may_be_lost() {
     it.on(Input::Send(Envelope::iq(vesta_xmpp::IqType::Get, "q", None)), "send q");
     it.on(Input::Lost, "");
     it.on(Input::NotResumed(failed(Some(1))), "acknowledged a");
-    it.on(Input::Bound { offered: true }, "new session, open [b,presence] resent [], <enable>");
+    it.on(Input::Bound { offered: true }, "<enable>, new session, open [b,presence] resent []");
     assert!(it.0.is_settled());
     it.enabled("two");
     assert_eq!(it.resumption(), Some(("two".into(), 0)));
@@ -180,7 +180,8 @@ fn by_policy_messages_are_sent_again_before_anything_else() {
     it.on(Input::Send(presence()), "send presence");
     it.on(Input::Lost, "");
     it.on(Input::NotResumed(failed(None)), "");
-    it.on(Input::Bound { offered: true }, "new session, open [presence] resent [a,b], <enable>, send a, send b");
+    it.on(Input::Bound { offered: true }, "<enable>, new session, open [presence] resent [a,b]");
+    it.sends(&["a", "b"]);
     it.enabled("two");
     it.on(Input::Paused, "<r>");
     it.answered(2, "acknowledged a, acknowledged b");
@@ -193,19 +194,19 @@ fn a_refusal_with_an_impossible_count_acknowledges_nothing() {
     it.sends(&["a"]);
     it.on(Input::Lost, "");
     it.on(Input::NotResumed(failed(Some(9))), "");
-    it.on(Input::Bound { offered: true }, "new session, open [a] resent [], <enable>");
+    it.on(Input::Bound { offered: true }, "<enable>, new session, open [a] resent []");
 }
 
 /// §3: a stream whose `<enable/>` was not answered can't be resumed.
 #[test]
 fn a_stream_lost_before_it_was_managed_gives_back_what_was_sent() {
     let mut it = Transcript::new(policy());
-    it.on(Input::Bound { offered: true }, "new session, open [] resent [], <enable>");
+    it.on(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
     it.sends(&["a"]);
     it.on(Input::Paused, "");
     it.on(Input::Lost, "");
     assert_eq!(it.resumption(), None);
-    it.on(Input::Bound { offered: true }, "new session, open [a] resent [], <enable>");
+    it.on(Input::Bound { offered: true }, "<enable>, new session, open [a] resent []");
 }
 
 #[test]
@@ -227,7 +228,7 @@ fn where_streams_are_not_managed_nothing_is_counted_or_kept() {
 #[test]
 fn a_server_that_refuses_to_count_is_not_waited_for() {
     let mut it = Transcript::new(policy());
-    it.on(Input::Bound { offered: true }, "new session, open [] resent [], <enable>");
+    it.on(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
     it.sends(&["a"]);
     it.on(Input::Heard(Notice::Failed(failed(None))), "");
     assert!(it.0.is_settled());
@@ -243,7 +244,7 @@ fn a_count_too_high_ends_the_stream_and_the_session() {
     it.answered(2, "fail: the peer acknowledged 2 stanzas, of 1 sent");
     it.on(Input::Lost, "");
     assert_eq!(it.resumption(), None);
-    it.on(Input::Bound { offered: true }, "new session, open [a] resent [], <enable>");
+    it.on(Input::Bound { offered: true }, "<enable>, new session, open [a] resent []");
 
     let mut it = Transcript::managed(policy());
     it.on(Input::Lost, "");

@@ -166,7 +166,9 @@ impl<'a> Session<'a> {
         match command {
             Command::Send(stanza) => {
                 match (stanza.kind, &stanza.to) {
-                    (StanzaType::Presence(PresenceType::Available), None) => self.connection.presence = Some(Box::new(stanza.clone())),
+                    (StanzaType::Presence(PresenceType::Available), None) => {
+                        self.connection.presence = Some(Box::new(stanza.clone()))
+                    }
                     (StanzaType::Presence(PresenceType::Unavailable), None) => self.connection.presence = None,
                     _ => {}
                 }
@@ -205,9 +207,10 @@ impl<'a> Session<'a> {
                 Output::Acknowledged(stanza) => self.tell(Event::Acknowledged(stanza)),
                 Output::NewSession { .. } if is_first => self.connection.is_first = false,
                 Output::NewSession { unacknowledged, resent } => {
-                    self.tell(Event::NewSession { jid: self.own.clone(), unacknowledged, resent });
+                    self.tell(Event::NewSession { jid: self.own.clone(), unacknowledged, resent: resent.clone() });
                     self.connection.presence.clone().map_or(Ok(()), |presence| self.send(*presence))?;
                     self.enter_rooms_again()?;
+                    resent.into_iter().try_for_each(|stanza| self.send(stanza))?;
                 }
                 Output::Fail(error) => {
                     let mut out = Vec::new();

@@ -129,7 +129,8 @@ impl SendArguments {
         );
         if let Some(nick) = &self.nick {
             // Joining would create a mistyped room. One that only refuses discovery may still let us in.
-            if matches!(client.info(to.to_bare(), None).await, Err(Error::Refused(it)) if it.condition == Condition::ItemNotFound) {
+            if matches!(client.info(to.to_bare(), None).await, Err(Error::Refused(it)) if it.condition == Condition::ItemNotFound)
+            {
                 return Err(format!("the room {} does not exist", to.to_bare()).into());
             }
             client.enter(&to.to_bare(), nick, Join::default()).await?;

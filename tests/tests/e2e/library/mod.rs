@@ -3,6 +3,7 @@
 mod apis;
 mod call;
 mod files;
+mod manual;
 mod peers;
 mod programs;
 mod server;

@@ -162,11 +162,13 @@ fn vesta_send_delivers_or_says_why_not() {
         room.set_options(&[]).await.unwrap();
         send(PASSWORD, &[room.jid().as_str(), "--nick", "Cron", "Done"], "").await.success();
         while next(&mut messages).await.body.as_deref() != Some("Done") {}
-        let failures: [(&str, &[&str], &str); 4] = [
+        let mistyped = server.jid("gardne@rooms.");
+        let failures: [(&str, &[&str], &str); 5] = [
             ("wrong", &[to, "Hello"], "not-authorized"),
             (PASSWORD, &[to], "the text is empty"),
             (PASSWORD, &[to, "--file", "missing.txt"], "missing.txt"),
             (PASSWORD, &[room.jid().as_str(), "Hello", "--nick", "Romeo"], "conflict"),
+            (PASSWORD, &[mistyped.as_str(), "Hello", "--nick", "Cron"], "does not exist"),
         ];
         for (password, arguments, cause) in failures {
             let output = send(password, arguments, "").await;
@@ -221,5 +223,40 @@ fn vesta_send_uploads_a_file_for_an_account() {
             .await
             .unwrap();
         assert_eq!(received, b"Dear Romeo");
+    }));
+}
+
+/// Only the ports differ from a first run.
+#[test]
+fn files_go_over_https_with_the_ca_that_a_first_run_names() {
+    run(Box::pin(async {
+        let directory = tempfile::tempdir().unwrap();
+        let [starttls, http, https, console, health] = [(); 5].map(|()| free_address(None));
+        let settings = format!(
+            "clients = {{ starttls = ['{starttls}'], direct_tls = [] }}\nweb = {{ http = ['{http}'], https = ['{https}'] }}\n\
+             console.http = '{console}'\nadministration.http = '{health}'"
+        );
+        let (config, data) = (write(directory.path(), "vesta.toml", &settings), directory.path().join("data"));
+        let (data, log) = (data.to_str().unwrap(), directory.path().join("log"));
+        let mut server =
+            Process::start("vesta", &["serve", "--data", data, "--config", &config], &log, &Place::default());
+        server.logs("Add a user").await;
+        let ca = format!("{data}/certificates/localhost.ca.pem");
+        assert!(server.log().contains(&format!("    {ca}\n")), "{}", server.log());
+        vesta_with(&[], &["ctl", "--data", data, "user", "add", "romeo@localhost"], &format!("{PASSWORD}\n"))
+            .await
+            .success();
+
+        let trust = vesta_client::Trust::only_pem(&std::fs::read(&ca).unwrap()).unwrap();
+        let config = vesta_client::Config::new("romeo@localhost", PASSWORD).unwrap().with_trust(trust);
+        let romeo =
+            User::online(config.with_server("127.0.0.1", starttls.port(), vesta_client::Security::StartTls)).await;
+        let (mut messages, letter, at) =
+            (romeo.messages(), write(directory.path(), "letter", "Dear"), starttls.to_string());
+        let send =
+            ["send", "--from", "romeo@localhost", "--server", &at, "--ca", &ca, "romeo@localhost", "--file", &letter];
+        vesta_with(&[("XMPP_PASSWORD", PASSWORD)], &send, "").await.success();
+        let link = next(&mut messages).await.body.unwrap();
+        assert!(link.starts_with(&format!("https://localhost:{}/upload/", https.port())), "{link}");
     }));
 }

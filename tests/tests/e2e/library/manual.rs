@@ -1,0 +1,67 @@
+//! The code on the manual's page about the library.
+
+use vesta_client::xmpp::payload::muc::join::Join;
+use vesta_tests::{run, within};
+
+use super::next;
+use super::server::Server;
+use crate::bridges::write;
+
+#[path = "../../../../docs/developers/client/archive.rs"]
+mod archive;
+#[path = "../../../../docs/developers/client/files.rs"]
+mod files;
+#[path = "../../../../docs/developers/client/react.rs"]
+mod react;
+#[path = "../../../../docs/developers/client/room.rs"]
+mod room;
+
+#[test]
+fn the_manuals_bot_handles_more_offline_messages_than_a_subscription_holds() {
+    run(Box::pin(async {
+        const COUNT: usize = 1_500;
+        let server = Server::vesta("modules.offline.messages_max = 2000").await;
+        let (romeo, juliet) = server.romeo_and_juliet().await;
+        juliet.close().await;
+        let mut reactions = romeo.stanzas(|it| it.payload.as_ref().is_some_and(|it| &*it.name == "reactions"));
+        for number in 0..COUNT {
+            romeo.chat(server.jid("juliet@"), &number.to_string()).await.unwrap();
+        }
+        romeo.ping(None).await.unwrap();
+        let (bot, events) = vesta_client::Client::connect(server.config("juliet")).await.unwrap();
+        let all_come = async {
+            for _ in 0..COUNT {
+                next(&mut reactions).await;
+            }
+        };
+        tokio::select! {
+            ended = react::react(&bot) => panic!("the bot has ended: {ended:?}"),
+            () = events.discard() => panic!("the client has ended"),
+            () = all_come => {}
+        }
+    }));
+}
+
+#[test]
+fn the_manuals_functions_for_files_rooms_and_the_archive_work() {
+    run(Box::pin(async {
+        let server = Server::vesta("").await;
+        let ((romeo, juliet), downloads) = (server.romeo_and_juliet().await, tempfile::tempdir().unwrap());
+        let (letter, mut messages) = (write(server.single().directory(), "letter", "Dear Romeo"), romeo.messages());
+        Box::pin(files::share(&juliet, romeo.account.clone(), letter.as_ref())).await.unwrap();
+        let link = next(&mut messages).await.body.unwrap();
+        assert_eq!(archive::missed_texts(&romeo, None).await.unwrap(), [link]);
+
+        let sent = async {
+            romeo.announce().await;
+            files::send(&juliet, romeo.jid.clone(), letter.as_ref()).await.unwrap();
+        };
+        let both = Box::pin(async { tokio::join!(files::receive(&romeo, downloads.path()), sent) });
+        assert_eq!(std::fs::read(within("the transfer", both).await.0.unwrap()).unwrap(), b"Dear Romeo");
+
+        let address = server.jid("garden@rooms.").to_bare();
+        romeo.enter(&address, "Romeo", Join::default()).await.unwrap().set_options(&[]).await.unwrap();
+        room::greet(&juliet, &address).await.unwrap();
+        while next(&mut messages).await.body.as_deref() != Some("Hello") {}
+    }));
+}
