@@ -24,7 +24,7 @@ def free_ports(count):
 class Server:
     def __init__(self, directory, settings=""):
         self.data, self.log = directory / "data", directory / "log"
-        web, console, self.starttls = free_ports(3)
+        web, https, console, self.starttls = free_ports(4)
         self.console = f"http://localhost:{console}"
         self.web = f"http://localhost:{web}"
         (directory / "secret").write_text(SECRET)
@@ -33,7 +33,9 @@ class Server:
             clients = {{ starttls = ["127.0.0.1:{self.starttls}"], direct_tls = [] }}
             administration = {{ http = "127.0.0.1:0" }}
             console = {{ http = "127.0.0.1:{console}", openfire_secret_file = "{directory / "secret"}" }}
-            web = {{ http = ["127.0.0.1:{web}"], chat_directory = "{os.environ["CHAT_PAGE"]}" }}
+            web.http = ["127.0.0.1:{web}"]
+            web.https = ["127.0.0.1:{https}"]
+            web.chat_directory = "{os.environ["CHAT_PAGE"]}"
             {settings}
             """
         )

@@ -29,6 +29,9 @@ def test_two_users_chat_join_a_room_and_send_a_picture(server, new_page, screens
     url = f"{server.web}/?transport={transport}"
     romeo, juliet, sockets = new_page(), new_page(), []
     romeo.on("websocket", lambda socket: sockets.append(socket.url))
+    requested, failed = [], []
+    romeo.on("request", lambda request: requested.append(request.url))
+    romeo.on("response", lambda response: response.status >= 400 and failed.append(response.url))
     for page, name in [(romeo, "romeo"), (juliet, "juliet")]:
         server.add_user(f"{name}@localhost")
         log_in(page, url, name)
@@ -48,4 +51,7 @@ def test_two_users_chat_join_a_room_and_send_a_picture(server, new_page, screens
     romeo.locator("converse-muc input[type=file]").set_input_files(picture)
     image = juliet.locator("converse-muc img.chat-image")
     expect(image).to_have_js_property("naturalWidth", romeo.viewport_size["width"])
+    assert any(url.endswith(".wasm") for url in requested), "OMEMO has started"
+    assert [url for url in requested if url.startswith("http") and not url.startswith(server.web)] == []
+    assert failed == []
     juliet.screenshot(path=screenshots / f"chat-{transport}.png")

@@ -51,3 +51,4 @@ pub use tls::TlsError;
 pub use tls::certificates::check_certificate;
 pub use tls::client_certificates::ClientCa;
 pub use tls::https::{HttpsCertificates, certificate_name};
+pub use tls::self_signed::local_ca_file;

@@ -18,7 +18,7 @@ pub(super) fn register(registry: &mut Registry) {
         "domain.add",
         "POST /domains",
         Administrator,
-        "Add domain. All nodes serve it within seconds, with a self-signed or ACME certificate.",
+        "Add domain. All nodes serve it within seconds, with a certificate from a local CA or by ACME.",
         add,
     );
     registry.add(

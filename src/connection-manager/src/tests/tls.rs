@@ -119,6 +119,21 @@ fn a_made_key_is_nobody_else_s_to_read_and_is_made_once() {
 }
 
 #[test]
+fn the_local_ca_vouches_only_for_its_host() {
+    use x509_parser::prelude::*;
+    let data = tempfile::tempdir().expect("a directory");
+    let files = crate::tls::self_signed::ensure(data.path(), "example.com").expect("a certificate");
+    let ca = std::fs::read_to_string(crate::local_ca_file(data.path(), "example.com")).expect("the CA");
+    assert!(std::fs::read_to_string(files.certificate).expect("the chain").ends_with(&ca));
+    let (_, ca) = parse_x509_pem(ca.as_bytes()).expect("PEM");
+    let ca = ca.parse_x509().expect("a certificate");
+    let constraints = ca.name_constraints().expect("valid").expect("present");
+    let permitted: Vec<_> = constraints.value.permitted_subtrees.iter().flatten().map(|it| &it.base).collect();
+    assert_eq!((constraints.critical, permitted), (true, vec![&GeneralName::DNSName("example.com")]));
+    assert_eq!(std::fs::read_dir(data.path()).expect("a directory").count(), 3, "the CA's key is not kept");
+}
+
+#[test]
 fn a_bad_file_at_the_start_is_named_in_the_error() {
     let data = tempfile::tempdir().expect("a directory");
     let made = crate::tls::self_signed::ensure(data.path(), HOSTS[0]).expect("a certificate");

@@ -76,7 +76,7 @@ impl Entry {
         };
         let seen = Mutex::new(fingerprint(&files));
         let loaded = ArcSwap::from_pointee(match in_memory {
-            Some((certificate, key)) => parse(provider, &files, certificate.as_bytes(), key.as_bytes())?,
+            Some(issued) => parse(provider, &files, issued.chain.as_bytes(), issued.key.as_bytes())?,
             None => read(provider, &files)?,
         });
         Ok(Arc::new(Self { files, loaded, seen }))

@@ -1,17 +1,28 @@
-//! A self-signed certificate for a virtual host that was given none: so that a first start needs no set-up. Clients warn
-//! of it, as they should.
+//! A certificate for a virtual host that was given none, so that a first start needs no set-up.
+//!
+//! Some clients cannot accept a self-signed certificate, but can trust a CA. So each host gets a CA of its own. Trusting it is safe: it
+//! is name-constrained to that host, and its key is discarded once it has signed the certificate.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
+use std::net::IpAddr;
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use rcgen::{CertificateParams, DnType, KeyPair, PKCS_ECDSA_P256_SHA256};
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, CidrSubnet, DistinguishedName, DnType,
+    ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, KeyPair, KeyUsagePurpose, NameConstraints, PKCS_ECDSA_P256_SHA256,
+};
 
 use super::TlsError;
 use crate::config::HostCertificate;
 
-/// The files of `host`'s self-signed certificate under `data`, made if they are not there.
+/// The file of the CA that has issued `host`'s certificate under `data`. A certificate from release 0.1.1 has none.
+pub fn local_ca_file(data: &Path, host: &str) -> PathBuf {
+    data.join(format!("{}.ca.pem", file_name(host)))
+}
+
+/// The files of `host`'s certificate under `data`, made if they are not there.
 ///
 /// # Errors
 /// The directory can't be written, or the host's name is none that a certificate can carry.
@@ -24,12 +35,13 @@ pub(crate) fn ensure(data: &Path, host: &str) -> Result<HostCertificate, TlsErro
     if files.certificate.exists() && files.key.exists() {
         return Ok(files);
     }
-    let (certificate, key) = generate(host)?;
+    let (Issued { chain, key, ca }, ca_file) = (generate(host)?, local_ca_file(data, host));
     fs::create_dir_all(data).map_err(|source| TlsError::File { path: data.to_owned(), source })?;
     // The key first: a certificate without its key would be taken for complete by nobody.
     write(&files.key, &key, 0o600)?;
-    write(&files.certificate, &certificate, 0o644)?;
-    tracing::warn!(host, certificate = %files.certificate.display(), "no certificate is configured; created a self-signed one. Set hosts.certificate for production");
+    write(&ca_file, &ca, 0o644)?;
+    write(&files.certificate, &chain, 0o644)?;
+    tracing::warn!(host, certificate = %files.certificate.display(), ca = %ca_file.display(), "no certificate is configured; issued one from a local CA. Set hosts.certificate for production");
     Ok(files)
 }
 
@@ -42,17 +54,60 @@ pub(super) fn replace(files: &HostCertificate, certificate: &str, key: &str) -> 
     })
 }
 
-/// Certificate and key as PEM: ECDSA P-256, the host as its only name.
-pub(super) fn generate(host: &str) -> Result<(String, String), TlsError> {
+/// In PEM.
+pub(super) struct Issued {
+    /// The certificate and then the CA's, so that a program can also be given this as the certificates to trust.
+    pub(super) chain: String,
+    pub(super) key: String,
+    ca: String,
+}
+
+/// The keys are ECDSA P-256, and the host is the certificate's only name.
+pub(super) fn generate(host: &str) -> Result<Issued, TlsError> {
     let failed =
         |error: &dyn std::fmt::Display| TlsError::SelfSigned { host: host.to_owned(), reason: error.to_string() };
     let name = idna::domain_to_ascii(host).map_err(|error| failed(&error))?;
-    let mut params = CertificateParams::new([name.clone()]).map_err(|error| failed(&error))?;
-    params.distinguished_name = rcgen::DistinguishedName::new();
-    params.distinguished_name.push(DnType::CommonName, name);
-    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(|error| failed(&error))?;
-    let certificate = params.self_signed(&key).map_err(|error| failed(&error))?;
-    Ok((certificate.pem(), key.serialize_pem()))
+    issue(&name).map_err(|error| failed(&error))
+}
+
+fn issue(name: &str) -> Result<Issued, rcgen::Error> {
+    let subject = |common_name: &str| {
+        let mut subject = DistinguishedName::new();
+        subject.push(DnType::CommonName, common_name);
+        subject
+    };
+    let mut ca = CertificateParams::default();
+    ca.distinguished_name = subject(&format!("Vesta local CA for {name}"));
+    ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    ca.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    ca.name_constraints = Some(constraints(name));
+    let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?)?;
+
+    let mut params = CertificateParams::new([name.to_owned()])?;
+    params.distinguished_name = subject(name);
+    params.use_authority_key_identifier_extension = true;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+    Ok(Issued { chain: params.signed_by(&key, &ca)?.pem() + &ca.pem(), key: key.serialize_pem(), ca: ca.pem() })
+}
+
+/// A type of name without a constraint would be unrestricted (RFC 5280 §4.2.1.10).
+fn constraints(name: &str) -> NameConstraints {
+    let subnet = |address, prefix| GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(address, prefix));
+    match name.parse::<IpAddr>() {
+        Ok(address) => NameConstraints {
+            permitted_subtrees: vec![
+                subnet(address, if address.is_ipv4() { 32 } else { 128 }),
+                GeneralSubtree::DnsName(name.to_owned()),
+            ],
+            excluded_subtrees: Vec::new(),
+        },
+        Err(_) => NameConstraints {
+            permitted_subtrees: vec![GeneralSubtree::DnsName(name.to_owned())],
+            excluded_subtrees: vec![subnet([0u8; 4].into(), 0), subnet([0u8; 16].into(), 0)],
+        },
+    }
 }
 
 /// A prepared domainpart holds no `/`; IPv6 literals hold `:` and brackets, which some file systems dislike.

@@ -11,6 +11,7 @@
 //! | the owner | `<get id='' name=''/>` | `<file size='' type='' until=''/>` |
 //! | the owner | `<list/>` | a `<file id=''/>` for each file whose bytes must be kept |
 
+mod plain;
 pub(crate) mod records;
 mod service;
 #[cfg(test)]
@@ -48,6 +49,9 @@ pub struct Config {
     pub enabled: bool,
     /// The URL at which clients reach the web listener for files, such as `https://files.example.com`. Default: `web.public_url`.
     pub url: String,
+    /// Replaces `url` for sessions from the HTTP listener. The server sets it with the default `url` of `localhost`.
+    #[serde(skip)]
+    pub plain_url: Option<String>,
     /// Largest file.
     pub file_bytes_max: u64,
     /// Total size of one account's files and unused slots.
@@ -63,6 +67,7 @@ impl Default for Config {
         Self {
             enabled: true,
             url: String::new(),
+            plain_url: None,
             file_bytes_max: 100 << 20,
             account_bytes_max: 1 << 30,
             keep_seconds: 30 * 24 * 3600,
@@ -97,6 +102,10 @@ impl Module for Upload {
         let service = address(None, SUBDOMAIN, &hooks.host().domain);
         let Some(service) = service.filter(|_| !self.config.url.is_empty()) else { return };
         hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("File upload".into()) });
+        if let Some(plain_url) = self.config.plain_url.clone() {
+            let (service, url) = (service.clone(), self.config.url.clone());
+            hooks.interceptors.push(Arc::new(plain::PlainSlots { service, url, plain_url }));
+        }
         hooks.service(service.domain().to_owned(), self);
     }
 }

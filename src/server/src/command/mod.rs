@@ -90,7 +90,7 @@ enum Action {
 /// The options of the commands that run a server.
 #[derive(Debug, Args)]
 pub struct RunArguments {
-    /// Data directory, for the SQLite database, self-signed certificates and Raft logs.
+    /// Data directory, for the SQLite database, generated certificates and Raft logs.
     #[arg(long, default_value = DEFAULT_DATA, value_name = "DIR")]
     pub data: PathBuf,
     /// Configuration file. Without one, the defaults and VESTA_… variables apply.

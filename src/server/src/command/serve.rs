@@ -127,8 +127,16 @@ fn first_steps(settings: &Settings, arguments: &RunArguments) -> String {
     let domain = &settings.hosts[0].domain;
     let option =
         if data == std::path::Path::new(DEFAULT_DATA) { String::new() } else { format!(" --data {}", data.display()) };
+    let ca = vesta_connection_manager::local_ca_file(&data.join(crate::compose::CERTIFICATES), domain);
+    let certificate = match ca.exists() {
+        true => format!(
+            " and a certificate for {domain}.\nClients can trust its CA, which is valid only for {domain}:\n    {}",
+            ca.display()
+        ),
+        false => ".".to_owned(),
+    };
     format!(
-        "Made the data directory {} with a database and a self-signed certificate for {domain}.\n\
+        "Made the data directory {} with a database{certificate}\n\
          Add a user in a second shell:\n    vesta ctl{option} user add romeo@{domain}\n\
          (from a checkout: cargo run --release -- ctl{option} user add romeo@{domain})\n",
         data.display()

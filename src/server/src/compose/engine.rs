@@ -52,6 +52,7 @@ impl EngineBuilder {
             let mut config = load::modules_of(&settings.modules, host)?;
             if config.upload.url.is_empty() {
                 config.upload.url = super::web::upload_url(settings, self.roles, &host.domain).unwrap_or_default();
+                config.upload.plain_url = super::web::plain_upload_url(settings, self.roles, &host.domain);
             }
             if self.roles != Roles::ConnectionManager {
                 secrets::complete_modules(&mut config)?;

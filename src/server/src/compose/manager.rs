@@ -14,8 +14,8 @@ use super::{ComposeError, RedisReputation, node_name, open_files};
 use crate::config::Settings;
 use crate::config::secrets::Credentials;
 
-/// The directory in the data directory that holds self-signed certificates.
-const CERTIFICATES: &str = "certificates";
+/// The directory in the data directory that holds the certificates that Vesta has issued.
+pub const CERTIFICATES: &str = "certificates";
 
 /// Everything but where the routers are.
 pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Config, ComposeError> {

@@ -28,7 +28,7 @@ pub use console_tls::check_console_certificate;
 pub use engine::{check_addresses, plugins};
 pub use expiry::CertificateExpiry;
 pub use identity::{node_name, node_tls_files};
-pub use manager::host_certificates;
+pub use manager::{CERTIFICATES, host_certificates};
 pub use metrics::{MetricSources, queues};
 pub use node::{Node, SOCKET};
 pub use peers::trust;

@@ -89,16 +89,21 @@ fn public_url(settings: &Settings) -> Option<Url> {
 
 /// The default of `modules.upload.url`. `None` if clients of this domain could not reach it, or if files cannot be stored.
 pub fn upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
-    let (http, https, _) = listeners(settings, roles);
-    let public = https.iter().find(|address| !address.ip().is_loopback());
-    match (&settings.web.public_url, public, http.first()) {
+    let (_, https, _) = listeners(settings, roles);
+    let reachable = https.iter().find(|address| domain == "localhost" || !address.ip().is_loopback());
+    match (&settings.web.public_url, reachable) {
         _ if !has_storage(settings, roles) => None,
-        (Some(url), ..) => Some(url.clone()),
+        (Some(url), _) => Some(url.clone()),
         _ if roles != Roles::All => None,
-        (None, Some(https), _) => Url::parse(&format!("https://{domain}:{}", https.port())).ok().map(Into::into),
-        (None, None, Some(http)) if domain == "localhost" => Some(format!("http://localhost:{}", http.port())),
-        _ => None,
+        (None, Some(https)) => Url::parse(&format!("https://{domain}:{}", https.port())).ok().map(Into::into),
+        (None, None) => plain_upload_url(settings, roles, domain),
     }
+}
+
+/// The URL for files in sessions from the HTTP listener, if that is on the user's own machine.
+pub fn plain_upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
+    let is_local = roles == Roles::All && domain == "localhost" && settings.web.public_url.is_none();
+    listeners(settings, roles).0.first().filter(|_| is_local).map(|http| format!("http://localhost:{}/", http.port()))
 }
 
 /// The DNS name in `web.public_url`, if it is not a virtual host's domain.
@@ -143,7 +148,8 @@ mod tests {
     fn uploads_are_offered_only_with_a_reachable_url_and_a_storage() {
         let url =
             |toml: &str, roles, domain| upload_url(&toml::from_str(toml).unwrap(), roles, domain).unwrap_or_default();
-        assert_eq!(url("", Roles::All, "localhost"), "http://localhost:7070");
+        assert_eq!(url("", Roles::All, "localhost"), "https://localhost:7443/");
+        assert_eq!(url("web.http = ['127.0.0.1:80']", Roles::All, "localhost"), "http://localhost:80/");
         assert_eq!(url("", Roles::All, "example.com"), "");
         assert_eq!(url("web.https = [':443']", Roles::All, "example.com"), "https://example.com/");
         let public = "web.public_url = 'https://chat.example.com/'\n";

@@ -132,6 +132,12 @@ impl Negotiation {
             () = stop.cancelled() => Err(Over::Failed(StreamCondition::SystemShutdown.into())),
         };
         self.trace_outcome(&outcome);
+        // Port scanners send nothing, and are not worth a line.
+        if self.has_entered && matches!(&outcome, Err(Over::Failed(error)) if *error == too_late()) {
+            tracing::info!(
+                "login timed out; the client may have asked its user for a password or about the certificate. See limits.login_timeout"
+            );
+        }
         match outcome {
             Ok(()) => return self.establish(),
             Err(Over::Lost) => return None,
@@ -378,8 +384,14 @@ impl Negotiation {
 
     async fn accept(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, Over> {
         let client_ca = self.client_ca(hello.client_hello().server_name());
-        let (stream, bindings) =
-            in_time(&self.shared, tls::accept(&self.shared.certificates, hello, client_ca.is_some())).await?;
+        let (begun, limit) = (Instant::now(), self.shared.limits.handshake_timeout);
+        let accepted = in_time(&self.shared, tls::accept(&self.shared.certificates, hello, client_ca.is_some())).await;
+        if accepted.is_err() && begun.elapsed() >= limit {
+            tracing::info!(
+                "TLS handshake timed out after the certificate was sent; the client may have asked its user about it. See limits.handshake_timeout"
+            );
+        }
+        let (stream, bindings) = accepted?;
         self.shared.metrics.handshake(ResultLabel::Success);
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let certified = client_ca.map(|(host, ca)| ca.accounts(chain, &host)).unwrap_or_default();

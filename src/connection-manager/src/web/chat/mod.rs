@@ -39,6 +39,9 @@ pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response,
         }
         "/chat/start.js" => Ok(([(header::CONTENT_TYPE, "text/javascript")], include_str!("start.js")).into_response()),
         path => {
+            // The OMEMO library looks for this file beside the page.
+            let path =
+                if path == "/chat/curve25519_compiled.wasm" { "/chat/dist/curve25519_compiled.wasm" } else { path };
             *request.uri_mut() = path["/chat".len()..].parse().map_err(|_| Failure::not_found())?;
             let file = ServeDir::new(&chat.directory).append_index_html_on_directories(false).try_call(request).await;
             Ok(file.map_err(|_| Failure::not_found())?.map(Body::new))

@@ -5,6 +5,13 @@ const { domain, registration } = document.documentElement.dataset;
 const url = (path) => new URL(path, location.href).href;
 const useBosh = new URLSearchParams(location.search).get("transport") === "bosh";
 
+// The login page's footer loads its sponsors' images from another site.
+converse.plugins.add("no-footer", {
+    initialize() {
+        this._converse.api.elements.define("converse-footer", class extends HTMLElement {});
+    },
+});
+
 converse.initialize({
     ...(useBosh ? { bosh_service_url: url("../http-bind") } : { websocket_url: url("../ws").replace(/^http/, "ws") }),
     allow_registration: registration === "true",
@@ -17,4 +24,5 @@ converse.initialize({
     registration_domain: domain,
     sounds_path: url("dist/sounds/"),
     view_mode: "fullscreen",
+    whitelisted_plugins: ["no-footer"],
 });
