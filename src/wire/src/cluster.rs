@@ -8,7 +8,7 @@ use vesta_xmpp::Secret;
 use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome};
 use crate::attach::{Leader, RouterInfo};
 use crate::link::LinkError;
-use crate::{NodeId, ShardId};
+use crate::{NodeId, ShardId, Term};
 
 /// A cluster, drawn at random when it was founded. Keeps nodes of different clusters apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -77,6 +77,30 @@ pub struct ShardChange {
     pub leader: Option<NodeId>,
 }
 
+/// Some of the resumable sessions of a leadership that has ended with a transfer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SessionHandOver {
+    /// The shard.
+    pub shard: ShardId,
+    /// The term that has ended. Only the leader of the next term may use the sessions.
+    pub term: Term,
+    /// The sessions.
+    pub sessions: Vec<HandedOverSession>,
+}
+
+/// What a leader held of one session in memory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HandedOverSession {
+    /// The session's number.
+    pub number: u64,
+    /// Its announcement, its unacked stanzas and its client's unfinished frames, as [`ToRouter::to_bytes`] writes them.
+    ///
+    /// [`ToRouter::to_bytes`]: crate::attach::ToRouter::to_bytes
+    pub frames: Vec<bytes::Bytes>,
+    /// How many of the unacked stanzas, counted from the newest, were never sent to a connection manager.
+    pub unsent: u32,
+}
+
 /// Calls another router.
 #[async_trait]
 pub trait ClusterDialer: Send + Sync + 'static {
@@ -114,6 +138,15 @@ pub trait ClusterDialer: Send + Sync + 'static {
         limit: u32,
     ) -> Result<Vec<crate::administration::SessionRecord>, LinkError>;
 
+    /// Gives sessions to their shard's next leader.
+    async fn hand_over(
+        &self,
+        address: &str,
+        _sessions: SessionHandOver,
+    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+        Err(LinkError::Refused { address: address.to_owned(), reason: "this transport has no hand-over".into() })
+    }
+
     /// Asks another router for its part of an administrative command.
     async fn call_peer(&self, address: &str, _request: bytes::Bytes) -> Result<bytes::Bytes, LinkError> {
         Err(LinkError::Refused { address: address.to_owned(), reason: "this transport has no calls".into() })
@@ -137,6 +170,11 @@ pub trait ClusterAcceptor: Send + Sync + 'static {
     async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError>;
     /// The sessions in the shards that this node leads.
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Vec<crate::administration::SessionRecord>;
+
+    /// Takes sessions from their shard's previous leader, if this node leads it.
+    async fn hand_over(&self, _sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
+        Err(AdministrationError::NoLeader)
+    }
 
     /// Answers [`ClusterDialer::call_peer`].
     async fn call(&self, _request: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {

@@ -5,7 +5,7 @@ use vesta_xmpp::Secret;
 
 use super::Malformed;
 use crate::attach::Leader;
-use crate::cluster::{Admission, AdmitRequest, ClusterId, Identity, ShardChange};
+use crate::cluster::{Admission, AdmitRequest, ClusterId, HandedOverSession, Identity, SessionHandOver, ShardChange};
 use crate::proto::{admission, identity};
 use crate::{NodeId, ShardId, proto};
 
@@ -129,5 +129,21 @@ impl From<proto::ShardChange> for ShardChange {
             voters: change.voters.into_iter().map(Into::into).collect(),
             leader: change.leader.map(NodeId),
         }
+    }
+}
+
+impl From<SessionHandOver> for proto::SessionHandOver {
+    fn from(SessionHandOver { shard, term, sessions }: SessionHandOver) -> Self {
+        let session =
+            |HandedOverSession { number, frames, unsent }| proto::HandedOverSession { number, frames, unsent };
+        Self { shard: shard.0, term: term.0, sessions: sessions.into_iter().map(session).collect() }
+    }
+}
+
+impl From<proto::SessionHandOver> for SessionHandOver {
+    fn from(proto::SessionHandOver { shard, term, sessions }: proto::SessionHandOver) -> Self {
+        let session =
+            |proto::HandedOverSession { number, frames, unsent }| HandedOverSession { number, frames, unsent };
+        Self { shard: ShardId(shard), term: crate::Term(term), sessions: sessions.into_iter().map(session).collect() }
     }
 }

@@ -13,7 +13,7 @@ use super::dialer::{GrpcDialer, within};
 use super::{ADMINISTRATION_TIMEOUT, CALL_TIMEOUT, CHANGE_TIMEOUT, MESSAGE_BYTES_MAX};
 use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome, SessionRecord};
 use crate::attach::Leader;
-use crate::cluster::{Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, Identity, ShardChange};
+use crate::cluster::{Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, Identity, SessionHandOver, ShardChange};
 use crate::convert::session_records;
 use crate::link::LinkError;
 use crate::proto;
@@ -48,6 +48,10 @@ impl Cluster for ClusterService {
 
     async fn change_shard(&self, request: Request<proto::ShardChange>) -> Result<Response<proto::Outcome>, Status> {
         Ok(Response::new(self.acceptor.change_shard(request.into_inner().into()).await?.into()))
+    }
+
+    async fn hand_over(&self, request: Request<proto::SessionHandOver>) -> Result<Response<proto::Outcome>, Status> {
+        Ok(Response::new(self.acceptor.hand_over(request.into_inner().into()).await?.into()))
     }
 
     async fn call(&self, request: Request<proto::Json>) -> Result<Response<proto::Json>, Status> {
@@ -123,6 +127,15 @@ impl ClusterDialer for GrpcDialer {
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
         outcome(address, within(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await)
+    }
+
+    async fn hand_over(
+        &self,
+        address: &str,
+        sessions: SessionHandOver,
+    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+        let mut client = cluster_client(self, address)?;
+        outcome(address, within(CALL_TIMEOUT, client.hand_over(proto::SessionHandOver::from(sessions))).await)
     }
 
     async fn call_peer(&self, address: &str, text: bytes::Bytes) -> Result<bytes::Bytes, LinkError> {
