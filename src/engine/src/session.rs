@@ -78,6 +78,8 @@ pub struct Slot(pub u16);
 impl Slot {
     /// How the session has logged in: see [`SessionLogin`](crate::login::SessionLogin).
     pub const LOGIN: Slot = Slot(388);
+    /// Set, with any value, if the session's client can be woken. The session then stays resumable for days.
+    pub const HIBERNATES: Slot = Slot(198);
     /// The largest value. Every router of the shard holds it for as long as the session lasts.
     pub const BYTES_MAX: usize = 256;
 }

@@ -57,7 +57,8 @@ fn every_module_has_a_key_of_its_name_that_can_switch_it_off() {
         let table = table.unwrap_or_else(|| panic!("no key modules.{}", module.name()));
         assert!(table.insert("enabled".into(), false.into()).is_some(), "modules.{}.enabled", module.name());
     }
-    let config: Config = values.try_into().expect("still the configuration");
+    let mut config: Config = values.try_into().expect("still the configuration");
+    config.registration.password_change = false;
     assert!(crate::all(&config, Timestamp::default()).is_empty());
 }
 

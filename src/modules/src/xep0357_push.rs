@@ -3,6 +3,8 @@
 //! A registration belongs to the resource that made it. It is notified of a message unless that resource has an active session. That
 //! includes room messages, call proposals (XEP-0353), and messages that were unacknowledged when the connection was lost.
 //!
+//! A session whose resource has a registration may hibernate, so a sleeping phone stays in its rooms.
+//!
 //! A notification is best effort. Many permanent errors in a row from the app server remove the registration. So does the end
 //! of the access that made it: a new credential generation, or the revocation of its device.
 
@@ -12,7 +14,6 @@ use std::time::Duration;
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::StoreError;
 use vesta_engine::extension::body_of;
 use vesta_engine::hooks::{
     AccessEnded, Activity, Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, IqResponse, Order, Scope,
@@ -21,6 +22,7 @@ use vesta_engine::hooks::{
 use vesta_engine::login::{Generation, SessionLogin};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
+use vesta_engine::{Session, Slot, StoreError};
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
@@ -193,10 +195,22 @@ async fn save(context: &mut Context<'_>, all: Registrations) -> Result<(), Store
     context
         .write(vec![if all.0.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }])
         .await?;
+    for session in context.sessions() {
+        allow_hibernation(context, &session, &all).await;
+    }
     if !all.0.is_empty() {
         context.account.cache(all);
     }
     context.reload_filters().await
+}
+
+/// Lets a session hibernate if its resource has a registration. A guest's may not, because anybody can be one.
+async fn allow_hibernation(context: &Context<'_>, session: &Session, all: &Registrations) {
+    let may = all.0.iter().any(|it| it.resource == session.jid.resource()) && !context.is_guest(&session.jid);
+    // It fails only when the leadership ends, and is repeated when the session is detached.
+    if let Err(error) = context.set_slot(session, Slot::HIBERNATES, may.then(Default::default)).await {
+        tracing::debug!(session = %session.jid, ?error, "cannot mark a session with push notifications");
+    }
 }
 
 #[async_trait]
@@ -218,6 +232,9 @@ impl IqHandler for Push {
         } else if request.stanza.size() > REGISTRATION_BYTES_MAX {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("A push registration can have 4 KiB."));
         } else if all.0.last().is_some_and(|it| it.to_element() == asked.to_element()) {
+            if let Some(session) = context.session {
+                allow_hibernation(context, session, &all).await;
+            }
             return Ok(None);
         } else {
             all.0.retain(|it| it.target != asked.target);
@@ -371,11 +388,14 @@ impl Watcher for Push {
 #[async_trait]
 impl Hook<SessionActivity> for Push {
     fn applies(&self, event: &SessionActivity) -> bool {
-        event.activity == Activity::Detached
+        matches!(event.activity, Activity::Detached | Activity::Inactive)
     }
 
-    async fn on(&self, context: &mut Context<'_>, SessionActivity { session, .. }: &mut SessionActivity) -> Flow {
-        if context.account.cached::<Registrations>().is_some()
+    async fn on(&self, context: &mut Context<'_>, SessionActivity { session, activity }: &mut SessionActivity) -> Flow {
+        let Some(all) = context.account.cached::<Registrations>().cloned() else { return Flow::Continue };
+        // Some clients register only once, and not in each session.
+        allow_hibernation(context, session, &all).await;
+        if *activity == Activity::Detached
             && let Some(stanza) = context.unacked(session).into_iter().rfind(|stanza| is_important(context, stanza))
         {
             self.notify(context, &stanza, |it| it.resource == session.jid.resource()).await;

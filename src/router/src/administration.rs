@@ -14,7 +14,7 @@ use vesta_wire::administration::{
     GroupStatus, ManagerStatus, Outcome, RouterStatus, SessionRecord, UserRecord,
 };
 use vesta_wire::attach::{Leader, RouterInfo, ToManager};
-use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor, Identity, ShardChange};
+use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor, Identity, SessionHandOver, ShardChange};
 use vesta_wire::ids::shard_of;
 use vesta_wire::{ShardId, Term};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
@@ -365,6 +365,10 @@ impl ClusterAcceptor for Acceptor {
 
     async fn change_shard(&self, change: ShardChange) -> Result<Outcome, AdministrationError> {
         meta::shards::change(&self.0, change).await
+    }
+
+    async fn hand_over(&self, sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
+        crate::shard::failover::accept_hand_over(&self.0, sessions)
     }
 
     async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {

@@ -21,6 +21,8 @@ pub struct RouterConfig {
     pub log: LogPlace,
     /// How long a connection manager may be away before its sessions end.
     pub manager_grace: Duration,
+    /// How long a session with [`Slot::HIBERNATES`](vesta_engine::Slot::HIBERNATES) may stay detached.
+    pub hibernation_timeout: Duration,
     /// How long a shard may be without a leader before it begins anew.
     pub reopen_after: Duration,
 }

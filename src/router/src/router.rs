@@ -469,6 +469,18 @@ impl Router {
         Level::of(ASKED_MAX - self.asked.available_permits(), ASKED_MAX)
     }
 
+    /// Stores the messages that wait for detached sessions as offline messages, if those sessions end with this process.
+    pub async fn store_queued_messages(&self) {
+        const TIMEOUT: Duration = Duration::from_secs(10);
+        let shards = if self.config.is_alone() { self.led_shards() } else { Vec::new() };
+        let ended = futures_util::future::join_all(shards.iter().map(ShardLeader::end_detached_sessions));
+        if tokio::time::timeout(TIMEOUT, ended).await.is_err() {
+            tracing::warn!(
+                "stopping before all messages for detached sessions were stored as offline messages; check the database"
+            );
+        }
+    }
+
     /// Stops: what is on its way to other routers goes there, leaderships end, links close, tasks are waited for.
     pub async fn stop(&self) {
         // What is left then is a client's, whose manager sends it again, or it is presence.

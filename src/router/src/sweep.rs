@@ -16,11 +16,12 @@ pub async fn run(router: Arc<Router>) {
         tick.tick().await;
         let now = clock::instant();
         let is_thorough = round.is_multiple_of(THOROUGHLY_EVERY);
-        let (mut sessions, mut detached) = (0, 0);
+        let (mut sessions, mut detached, mut hibernating) = (0, 0, 0);
         for leading in router.led_shards() {
             sessions += leading.state.read(|state| state.len());
             if is_thorough {
                 detached += leading.state.read(|state| state.all().filter(|it| it.detached().is_some()).count());
+                hibernating += leading.delivery.hibernating();
             }
             leading.failover.sweep(now, is_thorough);
             leading.settle_departed();
@@ -29,6 +30,7 @@ pub async fn run(router: Arc<Router>) {
         router.metrics.sessions.set(sessions as i64);
         if is_thorough {
             router.metrics.detached.set(detached as i64);
+            router.metrics.hibernating.set(hibernating as i64);
         }
         router.metrics.managers.set(router.managers.links().len() as i64);
     }

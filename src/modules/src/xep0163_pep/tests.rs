@@ -138,7 +138,11 @@ fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
         ]
     };
     let answers = |to: &str, node| {
-        requests(node).map(|(kind, request)| asks(&stranger, kind, to, &request, "'error'").replace(to, ""))
+        requests(node).map(|(kind, request)| {
+            // XEP-0030 §8 asks for an empty list.
+            let pattern = if request.contains(ns::DISCO_ITEMS) { "'result' !jid=" } else { "'error'" };
+            asks(&stranger, kind, to, &request, pattern).replace(to, "")
+        })
     };
     for node in [NICK, "private", "absent"] {
         assert_eq!(answers(JULIET, node), answers("nobody@example.com", node));

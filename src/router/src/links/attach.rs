@@ -6,21 +6,18 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tracing::Instrument;
 use vesta_engine::SessionKey;
-use vesta_engine::extension::Decision;
 use vesta_engine::hooks::Activity;
-use vesta_telemetry::Trace;
 use vesta_wire::attach::{Announced, Inbound, OLDEST, Relay, RelayKind, RequestId, ToManager, ToRouter, VERSION};
-use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::RouterLink;
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::client_state::ClientState;
-use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, StanzaType};
+use vesta_xmpp::{BareJid, FullJid};
 
 use super::managers::{ManagerHandle, Next};
 use crate::clock;
 use crate::router::Router;
-use crate::shard::delivery::{AckGuard, Announcement, Arrival, Progress};
+use crate::shard::delivery::{Announcement, Arrival, Progress};
 use crate::shard::failover::{Event, Resume};
 use crate::shard::leader::peers::Caller;
 use crate::shard::leader::{ShardLeader, Work};
@@ -263,7 +260,8 @@ fn inbound(
         }
         return;
     };
-    let arrived = leading.delivery.arrive(session.number, epoch, sequence);
+    let kept = Some(&event).filter(|_| !router.config.is_alone());
+    let arrived = leading.delivery.arrive(session.number, epoch, sequence, kept);
     let is_end = matches!(event, Inbound::Ended(_));
     if is_end {
         // The manager takes nothing more for the session.
@@ -274,53 +272,12 @@ fn inbound(
         // A resumption is in progress. If it fails, the session is detached.
         return detached(router, session, epoch);
     }
-    // A manager that never learned of a session ends it with frame 1.
-    let is_disowned = is_end_unheard && sequence == Sequence(1);
+    // A manager that never learned of a session ends it with frame 1. So does one that has dropped a hibernating session.
+    let is_disowned = is_end_unheard && sequence == Sequence(1) && !leading.delivery.is_hibernating(key);
     if !matches!(arrived, Some(Arrival::Next | Arrival::Repeated)) && !is_disowned {
         return;
     }
-    let ingress = IngressId { session, epoch, sequence, part: 0 };
-    let guard = || AckGuard::of_session(&leading, ingress, Trace::NONE);
-    let work = match event {
-        Inbound::Stanza(mut stanza, trace) => {
-            if arrived == Some(Arrival::Repeated) {
-                Arc::make_mut(&mut stanza).flags.set(Flags::REPEATED);
-            }
-            let guard = AckGuard::of_session(&leading, ingress, trace);
-            return leading.inspect(&sender.jid, stanza, move |leading, sender, decision| {
-                let work = match decision {
-                    Decision::Pass(stanza) => {
-                        Work::Outbound { ingress, stanza: postmarked(&leading.router, stanza, ingress), guard }
-                    }
-                    Decision::Stop(answer) => Work::Rejected { session: key, answer, guard },
-                };
-                leading.submit_or_refuse(sender, work);
-            });
-        }
-        Inbound::Rejected(answer) => Work::Rejected { session: key, answer, guard: guard() },
-        Inbound::Resumable(resumable) => {
-            Work::MakeResumable { session: key, place: sequence, resumable, guard: guard() }
-        }
-        Inbound::Ended(reason) => {
-            let said_by = Some((handle.clone(), sequence));
-            return leading
-                .submit_last(&sender.jid, Work::StreamEnded { session: session.number, epoch, reason, said_by });
-        }
-    };
-    leading.submit_or_refuse(&sender.jid, work);
-}
-
-/// Gives a deduplication key to the stanzas that a client would act on twice (P2).
-pub(crate) fn postmarked(router: &Router, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
-    let comes_once = match stanza.kind {
-        StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_fleeting(),
-        StanzaType::Iq(IqType::Get | IqType::Set) => stanza.to.as_ref().is_some_and(Jid::is_full),
-        _ => false,
-    };
-    if comes_once && let Some(postmark) = router.postmark(ingress) {
-        Arc::make_mut(&mut stanza).postmark = postmark;
-    }
-    stanza
+    leading.take_frame(&sender, sequence, event, arrived == Some(Arrival::Repeated), Some(handle));
 }
 
 fn detached(router: &Router, session: SessionId, epoch: Epoch) {
@@ -355,6 +312,9 @@ fn announce(
     if !is_known {
         let Some(session) = leading.failover.lost_session(key, jid) else { return answer(Announced::Unknown) };
         return leading.submit_or_refuse(jid, Work::Unknown { session, manager: handle.clone() });
+    }
+    if leading.failover.release_manager(key, handle) {
+        return;
     }
     match leading.delivery.announced(key, handle.clone(), progress) {
         Some(Announcement { accepted, lacks }) => {

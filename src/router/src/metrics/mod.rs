@@ -11,8 +11,8 @@ pub mod queues;
 pub(crate) mod raft;
 pub mod sampler;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock};
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -21,6 +21,9 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use vesta_telemetry::Histogram;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
+
+/// Stanzas dropped from hibernating sessions.
+pub(crate) static THINNED: LazyLock<Counter> = LazyLock::new(Counter::default);
 
 /// Why something was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -107,6 +110,8 @@ pub struct RouterMetrics {
     pub sessions: Gauge<i64, AtomicI64>,
     /// Those of them that wait for their client to resume them.
     pub detached: Gauge<i64, AtomicI64>,
+    /// Those of them that hibernate.
+    pub hibernating: Gauge<i64, AtomicI64>,
     /// Connection managers attached.
     pub managers: Gauge<i64, AtomicI64>,
     /// Stanzas that wait for the leader of another shard, or are on their way to it.
@@ -138,6 +143,11 @@ impl RouterMetrics {
             ("stanzas_bounced", "Stanzas returned with an error because they could not be routed", &self.bounced),
             ("stanzas_dropped", "Best-effort stanzas dropped under load", &self.dropped),
             ("outbox_overflows", "Sessions ended because their client read too slowly", &self.overflowed),
+            (
+                "stanzas_thinned",
+                "Superseded presence and old room messages dropped from hibernating sessions",
+                &*THINNED,
+            ),
             ("stanzas_recognised", "Duplicate stanzas dropped", &self.recognised),
             ("leaderships", "Times that this router became a shard's leader", &self.leaderships),
             ("shards_moved", "Shards that this router has moved to other voters", &self.moved),
@@ -162,6 +172,11 @@ impl RouterMetrics {
             ("led_shards", "Shards that this router leads", &self.led_shards),
             ("sessions", "Sessions in the shards that this router leads", &self.sessions),
             ("sessions_detached", "Sessions awaiting resumption in the shards that this router leads", &self.detached),
+            (
+                "sessions_hibernating",
+                "Those of the detached sessions that are kept for push notifications",
+                &self.hibernating,
+            ),
             ("managers", "Connection managers linked to this router", &self.managers),
             ("forward_queue", "Stanzas queued for, or in flight to, shard leaders", &self.forward_queue),
         ];

@@ -362,6 +362,9 @@ impl Node {
 
     /// Shuts down gracefully: drains clients, hands over shards, closes links and the database.
     pub async fn stop(mut self) {
+        if let Some(parts) = &self.router {
+            parts.router.store_queued_messages().await;
+        }
         if let Some(handle) = self.manager.take() {
             match self.router {
                 // No other node could take the clients.

@@ -124,6 +124,7 @@ pub fn alone(settings: &Settings) -> RouterConfig {
         shards: shards_alone(),
         log: LogPlace::Memory,
         manager_grace: settings.cluster.manager_timeout.0,
+        hibernation_timeout: settings.clients.push_resume_timeout.0,
         reopen_after: settings.cluster.shard_recovery_timeout.0,
     }
 }
@@ -150,6 +151,7 @@ pub async fn of_cluster(settings: &Settings, data: &Path) -> Result<RouterConfig
         shards: cluster.shards,
         log: LogPlace::Disk(data.join(RAFT)),
         manager_grace: cluster.manager_timeout.0,
+        hibernation_timeout: settings.clients.push_resume_timeout.0,
         reopen_after: cluster.shard_recovery_timeout.0,
     })
 }

@@ -110,7 +110,7 @@ impl Default for Settings {
 pub struct Host {
     /// The domain in the users' addresses.
     pub domain: String,
-    /// PEM file with the domain's certificate, followed by its chain. Reloaded when it changes. Default: a self-signed certificate.
+    /// PEM file with the domain's certificate, followed by its chain. Reloaded when it changes. Default: a certificate from a local CA.
     pub certificate: Option<PathBuf>,
     /// PEM file with the certificate's private key.
     pub key: Option<PathBuf>,
@@ -205,6 +205,8 @@ pub struct Clients {
     /// How long a disconnected client can resume its session (XEP-0198), at any connection manager. Until then it stays online for
     /// its contacts, and its stanzas are queued in memory. `"0s"` disables resumption.
     pub resume_timeout: Period,
+    /// The same for a session with push notifications, which stays in its rooms meanwhile. Routers read this key.
+    pub push_resume_timeout: Period,
     /// The `host:port` at which clients are told to resume. Default: none, so they reconnect as usual.
     pub resume_location: Option<String>,
     /// How long a connection manager may be without a link to a shard's leader before it asks that shard's clients to reconnect
@@ -231,6 +233,7 @@ impl Default for Clients {
             tcp_user_timeout: Period::seconds(60),
             idle_timeout: Some(Period::seconds(3600)),
             resume_timeout: Period::seconds(300),
+            push_resume_timeout: Period::seconds(72 * 3_600),
             resume_location: None,
             leader_timeout: Period::seconds(15),
             drain_timeout: Period::seconds(20),
@@ -251,7 +254,8 @@ pub struct Limits {
     pub stanza: Size,
     /// Time allowed from connecting to binding a resource. Time spent waiting for the server does not count.
     pub login_timeout: Period,
-    /// Time allowed for each half of a TLS handshake, and for a PROXY protocol header.
+    /// Time allowed for each half of a TLS handshake, and for a PROXY protocol header. Some clients ask their user about the
+    /// certificate during this time.
     pub handshake_timeout: Period,
     /// Logins that one connection manager processes at a time. Further logins queue, and resumptions go first.
     pub concurrent_logins: usize,
@@ -296,8 +300,8 @@ impl Default for Limits {
             exempt: Vec::new(),
             stanza_before_login: Size(10_000),
             stanza: Size(256 * 1024),
-            login_timeout: Period::seconds(30),
-            handshake_timeout: Period::seconds(10),
+            login_timeout: Period::seconds(90),
+            handshake_timeout: Period::seconds(60),
             concurrent_logins: 256,
             login_queue_timeout: Period::seconds(10),
             logins_per_second: 2_000.0,

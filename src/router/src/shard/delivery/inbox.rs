@@ -3,7 +3,10 @@
 //! Frames arrive in order and without gaps, but finish in any order. The manager is told the longest finished prefix,
 //! and keeps the rest to retransmit if this router is lost.
 
+use std::collections::VecDeque;
+
 use vesta_wire::Sequence;
+use vesta_wire::attach::Inbound;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arrival {
@@ -26,12 +29,14 @@ pub struct Inbox {
     inherited: u64,
     /// Finished frames after `accepted`, sorted. Bounded by the manager's window.
     finished: Vec<u64>,
+    /// All frames after `accepted`, for a hand-over. Empty in a single process.
+    frames: VecDeque<Inbound>,
 }
 
 impl Inbox {
     /// An inbox taken over from an earlier leader, which was `sent` some frames and `accepted` a prefix.
     pub fn inherited(accepted: Sequence, sent: Sequence) -> Self {
-        Self { received: accepted.0, accepted: accepted.0, inherited: sent.0, finished: Vec::new() }
+        Self { received: accepted.0, accepted: accepted.0, inherited: sent.0, ..Self::default() }
     }
 
     pub fn arrive(&mut self, sequence: Sequence) -> Arrival {
@@ -45,8 +50,27 @@ impl Inbox {
         if sequence.0 <= self.inherited { Arrival::Repeated } else { Arrival::Next }
     }
 
+    /// Like [`Inbox::arrive`], and keeps a new frame until it is accepted.
+    pub fn arrive_and_keep(&mut self, sequence: Sequence, frame: &Inbound) -> Arrival {
+        let arrival = self.arrive(sequence);
+        if matches!(arrival, Arrival::Next | Arrival::Repeated) {
+            self.frames.push_back(frame.clone());
+        }
+        arrival
+    }
+
     /// Marks a frame as done. Returns the new end of the prefix, if it grew.
     pub fn finish(&mut self, sequence: Sequence) -> Option<Sequence> {
+        let accepted = self.advance(sequence)?;
+        if self.is_settled() {
+            self.frames = VecDeque::new();
+        } else {
+            self.frames.drain(..self.frames.len().saturating_sub(self.received.saturating_sub(self.accepted) as usize));
+        }
+        Some(accepted)
+    }
+
+    fn advance(&mut self, sequence: Sequence) -> Option<Sequence> {
         if sequence.0 <= self.accepted {
             return None;
         }
@@ -78,6 +102,20 @@ impl Inbox {
     pub fn accepted(&self) -> Sequence {
         Sequence(self.accepted)
     }
+
+    pub fn received(&self) -> Sequence {
+        Sequence(self.received)
+    }
+
+    /// The last frame that this or an earlier leader may have processed.
+    pub fn seen(&self) -> Sequence {
+        Sequence(self.received.max(self.inherited))
+    }
+
+    /// The kept frames, which follow the accepted ones.
+    pub fn unfinished(&self) -> impl Iterator<Item = &Inbound> {
+        self.frames.iter()
+    }
 }
 
 #[cfg(test)]
@@ -104,6 +142,19 @@ mod tests {
         assert_eq!(inbox.finish(Sequence(3)), None);
         assert_eq!(inbox.finish(Sequence(1)), Some(Sequence(3)));
         assert_eq!(inbox.finish(Sequence(1)), None);
+    }
+
+    #[test]
+    fn frames_are_kept_until_they_are_accepted() {
+        let mut inbox = Inbox::default();
+        for sequence in [1, 2, 2, 3, 5] {
+            inbox.arrive_and_keep(Sequence(sequence), &Inbound::Rejected(None));
+        }
+        let kept = [2, 1, 3].map(|sequence| {
+            inbox.finish(Sequence(sequence));
+            inbox.unfinished().count()
+        });
+        assert_eq!(kept, [3, 1, 0]);
     }
 
     #[test]

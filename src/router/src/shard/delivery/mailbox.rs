@@ -6,13 +6,14 @@ use tokio::sync::Notify;
 use vesta_engine::SessionKey;
 use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
 use vesta_wire::{Epoch, Sequence, SessionId};
-use vesta_xmpp::{Envelope, Flags};
+use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
 use super::csi::CsiBuffer;
+use super::hibernation::Hibernation;
 use super::inbox::Inbox;
 use super::outbox::{Outbox, Released};
 use super::shares::SlowReader;
-use super::{AckGuard, Left, Unconfirmed};
+use super::{AckGuard, Left, Progress, Unconfirmed};
 use crate::links::managers::ManagerHandle;
 
 /// Whether the shard holds a stream management checkpoint of the session.
@@ -41,6 +42,7 @@ pub(super) struct Mailbox {
     pub(super) slow_reader: Option<SlowReader>,
     /// Whether the session is detached or being resumed, until its manager announces it.
     pub(super) is_away: bool,
+    pub(super) hibernation: Option<Hibernation>,
     /// The stored messages that the manager had when it first announced the session here.
     pub(super) announced: Entries,
     /// The high-water mark of each broadcast source.
@@ -73,12 +75,29 @@ impl Mailbox {
         self.outbox.release_unowed()
     }
 
-    /// Leaves out the stanzas that a connected manager already has.
-    pub(super) fn into_left(self, number: u64) -> Left {
-        let (sent, mut stanzas) = match (self.link, self.checkpoint) {
-            (None, CheckpointState::None) => (self.outbox.sent().count(), self.outbox.into_unconfirmed()),
+    /// The counts with which a manager would announce the session, if it had the stanzas up to `last`.
+    pub(super) fn progress(&self, inbox: &Inbox, last: Sequence, confirmed: Sequence) -> Progress {
+        Progress {
+            received: last,
+            delivered: confirmed,
+            accepted: inbox.accepted(),
+            sent: inbox.seen(),
+            entries: self.outbox.got(last),
+            heard: self.heard_up_to(last),
+        }
+    }
+
+    /// Leaves out the stanzas that a connected manager already has, and those of a hibernating session that are in its snapshot or may
+    /// be dropped.
+    pub(super) fn into_left(self, number: u64, has_snapshot: bool) -> Left {
+        let (sent, mut stanzas) = match (self.link, self.checkpoint, self.hibernation) {
+            (None, CheckpointState::None, None) => (self.outbox.sent().count(), self.outbox.into_unconfirmed()),
             _ => (0, self.outbox.into_untaken()),
         };
+        if self.hibernation.is_some() {
+            let is_groupchat = |it: &Unconfirmed| it.stanza.kind == StanzaType::Message(MessageType::Groupchat);
+            stanzas.retain(|it| it.guard.is_awaited() || !(has_snapshot || is_groupchat(it)));
+        }
         let csi_buffer = self.csi_buffer.map(|mut csi_buffer| csi_buffer.take()).unwrap_or_default();
         stanzas.extend(csi_buffer.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), others: 1 }));
         Left { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent }
@@ -173,6 +192,9 @@ impl Mailbox {
     /// Adds a stanza that `others` sessions also get. `false`: the outbox overflowed and the session must end. Further
     /// stanzas are kept for rerouting, up to a hard limit.
     pub(super) fn take(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
+        if let Some(hibernation) = &mut self.hibernation {
+            hibernation.make_room(&mut self.outbox, stanza);
+        }
         if !self.overflowing && self.outbox.push(stanza.clone(), others).is_ok() {
             return true;
         }

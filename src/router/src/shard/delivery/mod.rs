@@ -7,11 +7,13 @@
 //! | `shares` | one sender's share of an outbox, and one account's of the memory |
 //! | `message_id`, `fan_out` | a message's deduplication id; a stanza for many sessions |
 //! | `sending`, `receipts` | frames to managers, and their confirmation |
-//! | `resumption` | the mailbox's part in a resumption |
+//! | `resumption`, `hand_over`, `hibernation` | the mailbox's part in each of these |
 
 mod ack_guard;
 mod csi;
 mod fan_out;
+mod hand_over;
+mod hibernation;
 mod inbox;
 mod mailbox;
 mod message_id;
@@ -30,7 +32,7 @@ use smallvec::SmallVec;
 use vesta_engine::SessionKey;
 use vesta_engine::recent::Recent;
 use vesta_telemetry::Level;
-use vesta_wire::attach::Target;
+use vesta_wire::attach::{Inbound, Target};
 use vesta_wire::heard::{Entries, Heard};
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
@@ -46,6 +48,7 @@ use crate::links::managers::{ManagerHandle, OnItsWay};
 
 pub use ack_guard::{AckGuard, Arrived, FrameOwner};
 pub use fan_out::Broadcast;
+pub use hand_over::Snapshot;
 pub use inbox::Arrival;
 pub use message_id::MessageId;
 pub use outbox::{STANZAS_MAX, Unconfirmed, again, outlives_session};
@@ -116,6 +119,8 @@ pub struct Behind {
     pub overflowing: SmallVec<[SessionKey; 1]>,
     /// They must be checked with [`Delivery::overflows_account`].
     pub with_backlog: SmallVec<[SessionKey; 1]>,
+    /// They hibernate, so the sender waits until the message or its id is replicated.
+    pub hibernating: SmallVec<[SessionKey; 1]>,
 }
 
 impl Delivery {
@@ -204,6 +209,9 @@ impl Delivery {
         mailbox.lagging = link.is_some() && mailbox.outbox.has_unsent() && !mailbox.overflowing;
         if let Some(link) = link.as_ref().filter(|_| mailbox.lagging && !is_queued) {
             link.lag(self.id(key.number));
+        }
+        if link.is_some() {
+            mailbox.hibernation = None;
         }
         // `link_lost` is not called again for a link that is already gone.
         mailbox.link = link.filter(|link| !link.is_gone());
@@ -322,16 +330,16 @@ impl Delivery {
         self.ended(key, &[]).undelivered.into_iter().for_each(|it| it.guard.done());
     }
 
-    /// Ends the leadership, and returns the stanzas that no manager has.
-    pub fn close(&self) -> Vec<Left> {
-        let sessions = self.sessions.lock().take().unwrap_or_default();
-        let left = sessions.into_iter().map(|(number, mailbox)| mailbox.into_left(number));
-        left.filter(|left| !left.stanzas.is_empty()).collect()
-    }
-
-    /// Registers an inbound frame. `None`: the session is unknown in this epoch, not yet announced, or being resumed.
-    pub fn arrive(&self, number: u64, epoch: Epoch, sequence: Sequence) -> Option<Arrival> {
-        self.with(number, epoch, |it| Some(it.inbox.as_mut().filter(|_| it.fence.is_none())?.arrive(sequence)))?
+    /// Registers an inbound frame, and keeps `frame` for a hand-over. `None`: the session is unknown in this epoch, is not yet announced,
+    /// is being resumed or hibernates.
+    pub fn arrive(&self, number: u64, epoch: Epoch, sequence: Sequence, frame: Option<&Inbound>) -> Option<Arrival> {
+        self.with(number, epoch, |it| {
+            let inbox = it.inbox.as_mut().filter(|_| it.fence.is_none() && it.hibernation.is_none())?;
+            Some(match frame {
+                Some(frame) => inbox.arrive_and_keep(sequence, frame),
+                None => inbox.arrive(sequence),
+            })
+        })?
     }
 
     /// Marks an inbound frame as done, and tells the manager if the finished prefix has grown.

@@ -7,6 +7,7 @@
 
 #[cfg(test)]
 mod tests;
+mod thinning;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use vesta_wire::Sequence;
 use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
 use vesta_xmpp::{Envelope, Flags, MessageType, Postmark, StanzaType};
 
+use self::thinning::is_placeholder;
 use super::{AckGuard, MessageId};
 
 /// The limit (P7). A client that is further behind loses its session, and its stanzas are rerouted.
@@ -74,10 +76,15 @@ struct Load {
     bytes: usize,
     bulk: usize,
     bulk_bytes: usize,
+    /// These count towards no limit but the hard one.
+    placeholders: usize,
 }
 
 impl Load {
     fn add(&mut self, stanza: &Envelope) {
+        if is_placeholder(stanza) {
+            return self.placeholders += 1;
+        }
         let weight = stanza.weight();
         self.bytes += weight;
         if comes_in_bulk(stanza) {
@@ -87,6 +94,9 @@ impl Load {
     }
 
     fn remove(&mut self, stanza: &Envelope) {
+        if is_placeholder(stanza) {
+            return self.placeholders -= 1;
+        }
         let weight = stanza.weight();
         self.bytes -= weight;
         if comes_in_bulk(stanza) {
@@ -117,7 +127,7 @@ pub struct Outbox {
 
 impl Outbox {
     pub fn level(&self) -> vesta_telemetry::Level {
-        vesta_telemetry::Level::of(self.stanzas.len(), STANZAS_MAX)
+        vesta_telemetry::Level::of(self.stanzas.len() - self.load.placeholders, STANZAS_MAX)
     }
 
     /// The outbox of a new session.
@@ -140,9 +150,9 @@ impl Outbox {
         Ok(())
     }
 
-    fn is_full_for(&self, stanza: &Envelope) -> bool {
-        let Load { bulk, bulk_bytes, .. } = self.load;
-        let (stanzas, bytes) = (self.stanzas.len(), self.load.bytes + stanza.weight());
+    pub fn is_full_for(&self, stanza: &Envelope) -> bool {
+        let Load { bulk, bulk_bytes, placeholders, .. } = self.load;
+        let (stanzas, bytes) = (self.stanzas.len() - placeholders, self.load.bytes + stanza.weight());
         // One stanza fits whatever its size, or the largest that an operator can allow would end every session.
         let is_full_without_bulk =
             stanzas - bulk >= STANZAS_MAX || (bytes - bulk_bytes > BYTES_MAX && !self.has_few_bytes());
@@ -308,6 +318,7 @@ impl Outbox {
         self.sent = usize::try_from(kept).unwrap_or(usize::MAX).min(self.sent);
         let come = self.stanzas.iter_mut().take(self.sent).map(|come| std::mem::take(&mut come.guard));
         released.extend(come.filter(AckGuard::is_awaited));
+        self.remove_unsent_placeholders();
         released
     }
 
@@ -381,6 +392,15 @@ impl Outbox {
         // Their other recipients are unknown, so each session is responsible for them. Duplicates are skipped later.
         let restored = stanzas.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), others: 0 });
         restored.rev().for_each(|stanza| self.stanzas.push_front(stanza));
+    }
+
+    /// Like [`Outbox::restore`], but the stanzas may overlap with those that are here.
+    pub fn restore_missing(&mut self, last: Sequence, mut stanzas: Vec<Arc<Envelope>>) {
+        let Some(first) = self.first.filter(|_| self.lacks()) else { return };
+        let Some(overlap) = last.0.saturating_add(1).checked_sub(first) else { return };
+        stanzas.truncate(stanzas.len().saturating_sub(overlap as usize));
+        stanzas.drain(..stanzas.len().saturating_sub((first - 1 - self.delivered) as usize));
+        self.restore(Sequence(first - 1), stanzas);
     }
 
     /// The last stanza sent and the last one confirmed. `None`: the numbers are unknown, or unacked stanzas are

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use vesta_engine::SessionKey;
+use vesta_wire::Sequence;
 
-use super::Delivery;
+use super::{Delivery, outlives_session};
 use crate::links::managers::ManagerHandle;
 
 impl Delivery {
@@ -39,9 +40,22 @@ impl Delivery {
 
     /// Waits until a session's manager has all its stanzas. `false`: some are only here.
     pub async fn has_taken(&self, key: SessionKey) -> (SessionKey, bool) {
-        let Some(link) = self.link_of(key) else { return (key, false) };
-        // A manager reports a session's end before it refuses the session's stanzas.
-        (key, link.all_taken().await && self.link_of(key).is_some())
+        let is_taken = match self.link_of(key) {
+            // A manager reports a session's end before it refuses the session's stanzas.
+            Some(link) => link.all_taken().await && self.link_of(key).is_some(),
+            None => false,
+        };
+        (key, is_taken || self.has_left_with_all(key))
+    }
+
+    /// Whether a session's client has confirmed all messages, and has closed its stream since.
+    fn has_left_with_all(&self, key: SessionKey) -> bool {
+        self.read(key, |mailbox| {
+            let is_known = mailbox.inbox.is_some() && !mailbox.is_away && !mailbox.outbox.lacks();
+            is_known
+                && mailbox.link.is_none()
+                && !mailbox.outbox.behind(Sequence(0)).any(|stanza| outlives_session(stanza))
+        })
     }
 
     /// A session's link, if the outbox has been sent completely.

@@ -108,7 +108,7 @@ impl Delivery {
         mailbox.fence = None;
         mailbox.link = None;
         mailbox.lagging = false;
-        let missed = mailbox.take_held_back();
+        let missed = mailbox.take_held_back() || mailbox.hibernation.is_some_and(|it| it.is_inherited);
         let progress =
             Progress { received: delivered, delivered, entries: mailbox.announced.clone(), ..Progress::default() };
         mailbox.checkpoint = CheckpointState::None;
@@ -126,15 +126,7 @@ impl Delivery {
             sessions.as_ref()?.get(&key.number).filter(|mailbox| mailbox.link.is_none() && mailbox.fence.is_none())?;
         let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.is_settled())?;
         let (sent, confirmed) = mailbox.outbox.progress()?;
-        let progress = Progress {
-            received: sent,
-            delivered: confirmed,
-            accepted: inbox.accepted(),
-            sent: inbox.accepted(),
-            entries: mailbox.outbox.got(sent),
-            heard: mailbox.heard_up_to(sent),
-        };
-        Some((progress, mailbox.outbox.sent().cloned().collect()))
+        Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.sent().cloned().collect()))
     }
 
     /// Notes that the session's checkpoint is saved. `false`: the manager is back, so it is out of date.

@@ -61,6 +61,9 @@ impl Delivery {
                 }
                 continue;
             }
+            if mailbox.hibernation.is_some() && guard.is_awaited() && MessageId::to_account(stanza).is_some() {
+                behind.hibernating.push(*key);
+            }
             if let Some((link, target)) = place(key.number, mailbox, outgoing) {
                 match frames.iter_mut().find(|(it, _)| Arc::ptr_eq(it, link)) {
                     Some((_, targets)) => targets.push(target),

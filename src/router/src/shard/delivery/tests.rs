@@ -81,14 +81,14 @@ fn a_session_of_an_earlier_leader_gets_its_stanzas_once_it_is_announced() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
-    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1)), None);
+    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1), None), None);
     let progress =
         Progress { received: Sequence(9), delivered: Sequence(9), accepted: Sequence(4), ..Progress::default() };
     let announcement = delivery.announced(KEY, link.clone(), progress);
     assert_eq!(announcement.map(|it| it.accepted), Some(Sequence(4)));
     let Some(ToManager::Deliver { targets, .. }) = next(&delivery, &link) else { panic!("nothing") };
     assert_eq!(targets[0].sequence, Sequence(10));
-    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(5)), Some(Arrival::Next));
+    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(5), None), Some(Arrival::Next));
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn an_old_epoch_is_not_heard_and_what_was_meant_for_it_is_for_the_new_one() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.bound(SessionKey { number: 1, epoch: 2 }, link);
-    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1)), None);
+    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1), None), None);
     delivery.confirm(1, Epoch(1), Sequence(1));
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 1, "a".into())]);
@@ -109,10 +109,10 @@ fn who_waits_for_an_epoch_that_is_over_keeps_nobody_from_being_heard() {
     let (link, _receiver) = link(8);
     delivery.bound(KEY, link.clone());
     assert!(delivery.fence(KEY).is_some());
-    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1)), None, "the old stream is fenced");
+    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1), None), None, "the old stream is fenced");
     delivery.resumed(SessionKey { epoch: 2, ..KEY }, link, 2, Sequence(0));
     assert!(delivery.fence(KEY).is_none());
-    assert_eq!(delivery.arrive(1, Epoch(2), Sequence(1)), Some(Arrival::Next));
+    assert_eq!(delivery.arrive(1, Epoch(2), Sequence(1), None), Some(Arrival::Next));
 }
 
 #[test]
@@ -203,6 +203,8 @@ fn a_message_is_not_taken_while_all_lag_or_have_just_left_that_were_handed_it() 
     assert_eq!(are_taken(&one_for_each), Some(true));
     delivery.left(other);
     assert_eq!(are_taken(&one_for_each), Some(false), "what it has not got is here alone");
+    delivery.confirm(other.number, Epoch(1), Sequence(1));
+    assert_eq!(are_taken(&one_for_each), Some(true), "its client got the message before it left");
     delivery.detached(other);
     assert_eq!(are_taken(&one_for_each), Some(true), "its client may be away for long");
     // Its client is about to go on over another stream, and closes this one.
@@ -227,7 +229,7 @@ fn a_stream_that_asks_to_be_bound_again_over_a_new_link_gets_everything_there() 
     assert!(next(&delivery, &second).is_none());
     delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 2, "b".into())]);
-    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1)), Some(Arrival::Next));
+    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1), None), Some(Arrival::Next));
 }
 
 #[test]
@@ -283,7 +285,7 @@ fn after_the_end_nothing_is_delivered_and_what_was_not_sent_is_given_back() {
     delivery.bound(KEY, link);
     delivery.deliver(&[KEY], &message("sent"), &AckGuard::none());
     delivery.deliver(&[KEY], &message("not sent"), &AckGuard::none());
-    let Left { key, stanzas, .. } = delivery.close().pop().expect("something was not sent");
+    let Left { key, stanzas, .. } = delivery.close(|_| false).0.pop().expect("something was not sent");
     assert_eq!((key, left(stanzas)), (KEY, vec![message("not sent")]));
     assert!(delivery.deliver(&[KEY], &message("late"), &AckGuard::none()).is_none());
     delivery.finish(1, Epoch(1), Sequence(1));

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use vesta_engine::SessionKey;
 use vesta_wire::attach::ToRouter;
 use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, StreamId};
+use vesta_xmpp::Envelope;
 
 use super::{Event, Failover};
 use crate::shard::delivery::Progress;
@@ -59,17 +60,31 @@ impl Failover {
     fn checkpoint_of(&self, key: SessionKey) -> Option<Checkpoint> {
         let is_open = |record: &&Record| record.resumption.as_deref().is_some_and(|it| it.checkpoint.is_empty());
         let record = self.state.read(|state| state.record(key).filter(is_open).cloned())?;
+        if self.delivery.is_hibernating(key) {
+            return None;
+        }
         let (progress, unacknowledged) = self.delivery.last_of(key)?;
         if unacknowledged.iter().map(|stanza| stanza.weight()).sum::<usize>() > BYTES_MAX {
             return None;
         }
+        Some(Checkpoint { key, frames: self.checkpoint_frames(&record, progress, unacknowledged) })
+    }
+
+    /// The frames in which a manager would announce a session and restore its unacked `stanzas`.
+    pub(super) fn checkpoint_frames(
+        &self,
+        record: &Record,
+        progress: Progress,
+        stanzas: Vec<Arc<Envelope>>,
+    ) -> Vec<Bytes> {
+        let key = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number: key.number }, Epoch(key.epoch));
         let last = progress.received;
-        let mut frames = vec![self.announcement(&record, progress)];
-        if !unacknowledged.is_empty() {
-            frames.push(ToRouter::Restore { session, epoch, last, stanzas: unacknowledged }.to_bytes());
+        let mut frames = vec![self.announcement(record, progress)];
+        if !stanzas.is_empty() {
+            frames.push(ToRouter::Restore { session, epoch, last, stanzas }.to_bytes());
         }
-        Some(Checkpoint { key, frames })
+        frames
     }
 
     fn announcement(&self, record: &Record, progress: Progress) -> Bytes {
@@ -105,7 +120,9 @@ impl Failover {
         else {
             return false;
         };
-        self.router.managers.link(&manager).is_none() && self.replay(key, resumption.checkpoint)
+        // A manager that is linked has dropped its hibernating sessions.
+        let is_dropped = self.delivery.is_hibernating(key) || self.router.managers.link(&manager).is_none();
+        is_dropped && self.replay(key, resumption.checkpoint)
     }
 
     fn replay(&self, key: SessionKey, frames: impl IntoIterator<Item = Bytes>) -> bool {

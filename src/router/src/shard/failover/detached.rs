@@ -26,15 +26,19 @@ const ANNOUNCE_WITHIN: Duration = Duration::from_secs(30);
 pub enum Fate {
     Ends,
     Detaches,
+    /// It ends if it cannot hibernate.
+    Hibernates,
 }
 
-/// This leader's view of the detached sessions. Both sets are bounded by the replicated state.
+/// This leader's view of the detached sessions. All sets are bounded by the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct Detached {
     /// When each expires, by session number.
     deadlines: Mutex<HashMap<u64, Instant>>,
     /// Those that no manager holds.
     abandoned: Mutex<BTreeSet<SessionKey>>,
+    /// The lost managers that have only hibernating sessions left. Only thorough sweeps look at those.
+    dormant: Mutex<Vec<ManagerName>>,
 }
 
 impl Failover {
@@ -62,25 +66,39 @@ impl Failover {
             let keys = |records: &mut dyn Iterator<Item = &Record>| {
                 records.filter(has_fate).map(|record| record.session.key).take(AT_ONCE).collect()
             };
-            match lost.is_empty() && !is_thorough {
+            match self.are_dormant(&lost) && !is_thorough {
                 true => keys(&mut self.overdue(now).into_iter().filter_map(|number| state.of_number(number))),
                 false => keys(&mut state.all()),
             }
         })
     }
 
+    fn are_dormant(&self, lost: &[ManagerName]) -> bool {
+        let dormant = self.detached.dormant.lock();
+        lost.iter().all(|name| dormant.contains(name))
+    }
+
     /// Replicates the stanzas of detached sessions without a manager, so that their senders can be released.
     pub(super) fn secure_abandoned(self: &Arc<Self>, now: Instant, is_thorough: bool) {
         let known = std::mem::take(&mut *self.detached.abandoned.lock());
         let abandoned: Vec<SessionKey> = self.state.read(|state| {
-            let lost: Vec<_> = state.managers().map(|(name, _)| name).filter(|it| self.is_lost(it, now)).collect();
+            let lost = state.managers().map(|(name, _)| name).filter(|it| self.is_lost(it, now));
+            let lost: Vec<_> = lost.cloned().collect();
+            let is_awake = |record: &Record| !self.delivery.is_hibernating(record.session.key);
+            if is_thorough {
+                let mut dormant = lost.clone();
+                state.all().for_each(|record| dormant.retain(|name| *name != record.manager || !is_awake(record)));
+                *self.detached.dormant.lock() = dormant;
+            }
             let is_here_alone = |record: &&Record| {
-                record.detached().is_some() && self.is_abandoned(record, lost.contains(&&record.manager), now)
+                record.detached().is_some()
+                    && self.is_abandoned(record, lost.contains(&record.manager), now)
+                    && is_awake(record)
             };
             let keys = |records: &mut dyn Iterator<Item = &Record>| {
                 records.filter(is_here_alone).map(|record| record.session.key).collect()
             };
-            match lost.is_empty() && !is_thorough {
+            match self.are_dormant(&lost) && !is_thorough {
                 true => keys(&mut known.iter().filter_map(|key| state.record(*key))),
                 false => keys(&mut state.all()),
             }
@@ -110,7 +128,12 @@ impl Failover {
     fn fate_of(&self, record: &Record, is_lost: bool, now: Instant) -> Option<Fate> {
         let key = record.session.key;
         if let Some(resumption) = record.detached() {
-            return (self.waits_until(key, resumption, now) <= now).then_some(Fate::Ends);
+            if self.delivery.is_hibernating(key) {
+                self.detached.deadlines.lock().remove(&key.number);
+                return (!self.may_hibernate(record)).then_some(Fate::Ends);
+            }
+            let fate = if self.may_hibernate(record) { Fate::Hibernates } else { Fate::Ends };
+            return (self.waits_until(key, resumption, now) <= now).then_some(fate);
         }
         let fate = if record.resumption.is_some() { Fate::Detaches } else { Fate::Ends };
         self.is_abandoned(record, is_lost, now).then_some(fate)
@@ -144,6 +167,13 @@ impl Failover {
     }
 
     pub async fn detach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
+        if !self.try_detach(account, key).await {
+            self.enqueue_later(account, Event::Detach(key));
+        }
+    }
+
+    /// `false`: the proposal has failed.
+    pub(super) async fn try_detach(self: &Arc<Self>, account: &BareJid, key: SessionKey) -> bool {
         match self.state.propose(Command::Detach { key, at: clock::now() }).await {
             // It has ended or was resumed.
             Ok(Outcome::Unknown) => {}
@@ -160,15 +190,17 @@ impl Failover {
                 self.report_activity(key, Activity::Detached);
                 tracing::debug!(%account, session = key.number, "session detached");
             }
-            Err(_) => self.enqueue_later(account, Event::Detach(key)),
+            Err(_) => return false,
         }
+        true
     }
 
     /// A manager that was presumed lost has announced a session again. If the client has gone, the manager reports that
     /// next.
     pub async fn attach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
         let lost = self.state.read(|state| state.record(key).and_then(Record::lost).cloned());
-        let Some(lost) = lost else { return };
+        // It may have begun to hibernate since.
+        let Some(lost) = lost.filter(|_| !self.delivery.is_hibernating(key)) else { return };
         let resumption = Resumption { detached_at: None, checkpoint: Vec::new(), ..lost };
         match self.state.propose(Command::MakeResumable { key, resumption }).await {
             Ok(_) => {

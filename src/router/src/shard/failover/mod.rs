@@ -5,6 +5,8 @@
 //! | `detached` | sessions that have lost their connection or their manager, and their expiry |
 //! | `resumption` | XEP-0198 resumption, also after a leader change |
 //! | `checkpoint` | stream management counts, replicated while no manager knows them |
+//! | `hand_over` | what a leader gives to the next one in a transfer |
+//! | `hibernation` | sessions that stay resumable for days |
 //! | `redelivery` | stanzas that only the leader holds |
 //! | `deduplication` | how far back a new leader recognises retransmitted stanzas |
 //! | [`quorum_recovery`] | a shard that has lost its majority permanently |
@@ -12,6 +14,8 @@
 mod checkpoint;
 mod deduplication;
 mod detached;
+mod hand_over;
+mod hibernation;
 pub mod quorum_recovery;
 mod redelivery;
 mod resumption;
@@ -24,6 +28,8 @@ use futures_util::future::BoxFuture;
 use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
 use vesta_engine::recent::Recent;
+use vesta_wire::Sequence;
+use vesta_wire::attach::Inbound;
 use vesta_xmpp::{BareJid, Envelope, StanzaError, StreamError};
 
 use crate::clock;
@@ -32,6 +38,7 @@ use crate::shard::delivery::Delivery;
 use crate::shard::state::{Replicated, ShardState};
 
 pub use detached::Fate;
+pub use hand_over::accept_hand_over;
 pub use resumption::{Resume, made_resumable};
 
 /// Failover work that has to be ordered with the other events of an account.
@@ -43,6 +50,8 @@ pub enum Event {
     Detach(SessionKey),
     /// A session's manager, presumed lost, has announced it again.
     Attach(SessionKey),
+    /// A session has begun to hibernate, and needs a checkpoint.
+    Hibernate(SessionKey),
     /// The session with this number needs the stored messages that an earlier leader held for it.
     Redeliver(u64),
     /// A session's client has missed presence.
@@ -63,6 +72,8 @@ pub trait Leader: Send + Sync {
     fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>);
     /// Puts a stanza into a session's outbox.
     fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>);
+    /// Processes a client's frame that an earlier leader did not finish.
+    fn replay(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: Inbound);
     /// One of the account's sessions is no longer detached.
     fn session_returned(self: Arc<Self>, account: &BareJid);
     /// Whether a stream that has authenticated in this credential generation may resume a session.
@@ -82,6 +93,8 @@ pub struct Failover {
     delivery: Arc<Delivery>,
     leader: Weak<dyn Leader>,
     detached: detached::Detached,
+    handed_over: hand_over::HandedOver,
+    hibernating: hibernation::Hibernating,
     resumptions: resumption::Resumptions,
     unacked: redelivery::UnackedSessions,
     pub window: deduplication::Window,
@@ -96,12 +109,13 @@ impl Failover {
         leader: Weak<dyn Leader>,
     ) -> Self {
         let window = deduplication::Window::new(state.read(ShardState::window_start), recent);
-        let (detached, resumptions, unacked) = Default::default();
-        Self { router, state, delivery, leader, detached, resumptions, unacked, window }
+        let (detached, handed_over, hibernating, resumptions, unacked) = Default::default();
+        Self { router, state, delivery, leader, detached, handed_over, hibernating, resumptions, unacked, window }
     }
 
     /// The periodic work. A thorough sweep looks at every session, and not only at those known to need it.
     pub fn sweep(self: &Arc<Self>, now: Instant, is_thorough: bool) {
+        self.sweep_handed_over(now);
         for key in self.expired(now, is_thorough) {
             self.state.account_of(key).inspect(|account| self.end_session(account, key, None));
         }

@@ -8,8 +8,8 @@
 //! in it.
 //!
 //! The newest request wins: an earlier stream is closed with `conflict`, and a delayed earlier request is refused. If
-//! the old manager and the leader are lost together without a [checkpoint](super::checkpoint), the session ends and its
-//! client binds again.
+//! the old manager and the leader are lost together without a [checkpoint](super::checkpoint) or a
+//! [hand-over](super::hand_over), the session ends and its client binds again.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -229,16 +229,19 @@ impl Failover {
             let Some(step) = self.state.session(key).and_then(|_| self.delivery.fence(key)) else { return true };
             let mut next = std::pin::pin!(step.notified());
             next.as_mut().enable();
+            self.restore_handed_over(key);
             if self.delivery.settled(key).is_some() {
                 return true;
             }
             // Releases senders now, or two sessions that are being resumed could wait for each other.
             self.secure_unacked(&[key]).await;
             if !self.delivery.is_whole(key) {
-                if self.restore_checkpoint(key) {
+                // The previous leader has the stanzas that came after a hibernating session's checkpoint.
+                let is_early = self.expects_hand_over(clock::instant());
+                if !(is_early && self.delivery.is_hibernating(key)) && self.restore_checkpoint(key) {
                     continue;
                 }
-                if self.is_without_manager(key) {
+                if !is_early && self.is_without_manager(key) {
                     return false;
                 }
             }
@@ -312,7 +315,11 @@ impl Failover {
         let Some(jid) = self.state.session(key).map(|session| session.jid.clone()) else { return };
         let now = clock::instant();
         let left = self.waits_until(key, resumption, now).saturating_duration_since(now);
-        self.router.metrics.detached_for.observe(Duration::from_secs(resumption.seconds.into()).saturating_sub(left));
+        let age = match resumption.detached_at.filter(|_| self.delivery.is_hibernating(key)) {
+            Some(since) => Duration::from_millis(clock::now().0.saturating_sub(since.0)),
+            None => Duration::from_secs(resumption.seconds.into()).saturating_sub(left),
+        };
+        self.router.metrics.detached_for.observe(age);
         self.attached_again(&jid.to_bare(), key);
         self.unacked.note(key);
         self.router.metrics.resumed();

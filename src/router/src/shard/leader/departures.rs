@@ -1,15 +1,17 @@
 //! Sessions that have ended. Each stays in the replicated state until its contacts have been told.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use vesta_engine::SessionKey;
+use vesta_wire::Epoch;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, StreamError};
 
 use super::{ShardLeader, Work};
-use crate::shard::delivery::Remains;
+use crate::shard::delivery::{Remains, outlives_session};
 use crate::shard::state::{Command, Departed};
 
 /// The departed sessions in progress, and whether their contacts have been told. Bounded by the replicated state.
@@ -36,6 +38,24 @@ impl ShardLeader {
             link.close(self.shard, key, error);
         }
         self.submit_or_refuse(&account, Work::Ended { session: record.session, undelivered });
+    }
+
+    /// Ends the detached sessions that have queued messages, and waits until those are stored as offline messages.
+    pub async fn end_detached_sessions(self: &Arc<Self>) {
+        let mut sessions: Vec<_> = self.state.read(|state| {
+            let detached = state.all().filter(|record| record.detached().is_some());
+            detached.map(|record| (record.session.jid.to_bare(), record.session.key)).collect()
+        });
+        sessions.retain(|(_, key)| self.delivery.unacked(*key).iter().any(|stanza| outlives_session(stanza)));
+        for (account, key) in &sessions {
+            let error = StreamError::new(StreamCondition::SystemShutdown);
+            self.submit_or_refuse(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
+        }
+        for (account, key) in sessions {
+            while self.state.session(key).is_some() || !self.queues.may_bypass(account.as_str(), |_| true) {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        }
     }
 
     /// Takes what a departed session's mailbox holds.

@@ -7,9 +7,9 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use vesta_engine::{Account, SessionKey};
 use vesta_telemetry::Trace;
-use vesta_wire::Epoch;
-use vesta_wire::attach::EndReason;
+use vesta_wire::attach::{EndReason, Inbound};
 use vesta_wire::forward::IngressId;
+use vesta_wire::{Epoch, Sequence};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType, StreamError};
@@ -76,7 +76,7 @@ impl ShardLeader {
         });
     }
 
-    /// Delivers a stanza, and closes the sessions that overflow. `false`: the leadership has ended.
+    /// Delivers a stanza, and closes the sessions that overflow and cannot hibernate. `false`: the leadership has ended.
     pub fn deliver(self: &Arc<Self>, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> bool {
         let Some(behind) = self.delivery.deliver(targets, stanza, guard) else { return false };
         if self.router.inspection.tap.is_active() {
@@ -84,8 +84,12 @@ impl ShardLeader {
                 self.router.inspection.tap.record(&session.jid, false, stanza);
             }
         }
+        if !behind.hibernating.is_empty() {
+            self.failover.secure_hibernating(&behind.hibernating);
+        }
         let over_share = behind.with_backlog.into_iter().filter(|key| self.overflows_account(*key));
-        for key in behind.overflowing.into_iter().chain(over_share) {
+        for key in behind.overflowing.into_iter().chain(over_share).filter(|key| !self.failover.begin_hibernation(*key))
+        {
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
             self.router.metrics.overflowed();
             // The session may have ended meanwhile.
@@ -184,6 +188,12 @@ impl failover::Leader for ShardLeader {
 
     fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>) {
         self.deliver(&[key], stanza, &AckGuard::none());
+    }
+
+    fn replay(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: Inbound) {
+        if let Some(sender) = self.state.session(key) {
+            self.take_frame(&sender, sequence, frame, true, None);
+        }
     }
 
     fn session_returned(self: Arc<Self>, account: &BareJid) {

@@ -5,6 +5,7 @@
 //!
 //! | file | subject |
 //! |---|---|
+//! | `frames` | a client's frames as events |
 //! | `work`, `queues`, `events` | an account's events, their queue, and the loop that runs them |
 //! | `process`, `ports` | what each event does, and the engine's view of the cluster |
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
@@ -18,6 +19,7 @@ mod departures;
 mod events;
 mod fan_out;
 mod forwarding;
+mod frames;
 mod held;
 mod offline;
 pub mod peers;
@@ -33,6 +35,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -86,6 +89,8 @@ struct Lifecycle {
     cancel: CancellationToken,
     /// Cancelled when the leadership has ended and its events have been forwarded.
     handed_on: CancellationToken,
+    /// Cancelled when the next leader has the sessions.
+    handed_over: CancellationToken,
 }
 
 impl ShardLeader {
@@ -95,11 +100,11 @@ impl ShardLeader {
         let life = router.meta().map_or(fence.generation, |meta| meta.read(|meta| meta.0.founded_in()));
         let state = Arc::new(Replicated { shard, fence, life, group, over: CancellationToken::new() });
         let delivery = Arc::new(Delivery::new(shard, state.term(), recent.clone()));
-        let (hands_over, tasks, handed_on) = Default::default();
+        let (hands_over, tasks, handed_on, handed_over) = Default::default();
         let (since, cancel) = (Mutex::new(clock::instant()), router.cancel.child_token());
         let leader = Arc::new_cyclic(|leader: &std::sync::Weak<Self>| Self {
             failover: Arc::new(Failover::new(router.clone(), state.clone(), delivery.clone(), recent, leader.clone())),
-            lifecycle: Lifecycle { since, hands_over, tasks, cancel, handed_on },
+            lifecycle: Lifecycle { since, hands_over, tasks, cancel, handed_on, handed_over },
             queues: Queues::default(),
             departures: Default::default(),
             held: Default::default(),
@@ -111,6 +116,7 @@ impl ShardLeader {
             state,
             delivery,
         });
+        leader.failover.inherit_hibernating();
         leader.failover.redeliver_all();
         leader.flush_all_offline();
         leader.recover_peer_queues();
@@ -156,8 +162,20 @@ impl ShardLeader {
     /// and their writes are fenced.
     pub async fn end(self: &Arc<Self>) {
         let was_in_doubt = self.is_in_doubt();
+        let is_transfer = self.lifecycle.hands_over.load(Ordering::Relaxed);
+        if is_transfer {
+            self.failover.restore_inherited();
+        }
         self.state.over.cancel();
-        for mut left in self.delivery.close() {
+        let is_resumable = |key| self.state.read(|state| state.record(key).is_some_and(|it| it.resumption.is_some()));
+        let (all_left, snapshots) = self.delivery.close(|key| is_transfer && is_resumable(key));
+        // In a task of the router, which goes on to learn who leads next.
+        let (failover, handed_over) = (self.failover.clone(), self.lifecycle.handed_over.clone());
+        self.router.spawn(async move {
+            failover.hand_over(snapshots).await;
+            handed_over.cancel();
+        });
+        for mut left in all_left {
             if was_in_doubt {
                 self.failover.set_aside_reordered(&mut left);
             }
@@ -172,9 +190,10 @@ impl ShardLeader {
         self.lifecycle.handed_on.cancel();
     }
 
-    /// Waits until the leadership has ended and its events have been forwarded.
+    /// Waits until the leadership has ended, and its events and sessions have been forwarded.
     pub async fn handed_on(&self) {
-        let _ = tokio::time::timeout(END_TIMEOUT, self.lifecycle.handed_on.cancelled()).await;
+        let Lifecycle { handed_on, handed_over, .. } = &self.lifecycle;
+        let _ = tokio::time::timeout(END_TIMEOUT, join(handed_on.cancelled(), handed_over.cancelled())).await;
     }
 
     fn enter(self: &Arc<Self>, phase: Phase) {

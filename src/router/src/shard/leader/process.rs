@@ -101,7 +101,9 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
             let key = SessionKey { number: session, epoch: epoch.0 };
             // The sweep may have looked while the session was being bound or resumed.
             match said_by.is_some().then_some(Fate::Ends).or_else(|| leader.failover.fate(key)) {
-                Some(Fate::Ends) => stream_ended(leader, &account.jid, key, reason, said_by).await,
+                Some(Fate::Hibernates)
+                    if leader.failover.begin_hibernation(key) || leader.delivery.is_hibernating(key) => {}
+                Some(Fate::Ends | Fate::Hibernates) => stream_ended(leader, &account.jid, key, reason, said_by).await,
                 Some(Fate::Detaches) => leader.failover.detach(&account.jid, key).await,
                 None => {}
             }
@@ -135,6 +137,7 @@ async fn failover(leader: &Arc<ShardLeader>, account: &mut Account, event: Event
         Event::Resume { key, resume } => failover.resume(&account.jid, key, resume).await,
         Event::Detach(key) => failover.detach(&account.jid, key).await,
         Event::Attach(key) => failover.attach(&account.jid, key).await,
+        Event::Hibernate(key) => failover.hibernate(&account.jid, key).await,
         Event::Refresh(key) => {
             if let Some(session) = leader.state.session(key) {
                 engine.refresh(account, &session, &ShardPorts::new(leader)).await;

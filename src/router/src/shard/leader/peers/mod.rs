@@ -33,8 +33,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Jid};
 
 use self::task::Event;
+use super::frames::postmarked;
 use super::{ShardLeader, Work, overloaded};
-use crate::links::attach::postmarked;
 use crate::links::managers::ManagerHandle;
 use crate::shard::delivery::{AckGuard, Arrived};
 

@@ -1,0 +1,108 @@
+//! The mailbox of a hibernating session. It has no link, ignores the old stream's frames, and thins its outbox instead of overflowing.
+
+use std::sync::Arc;
+
+use vesta_engine::SessionKey;
+use vesta_engine::log::LogId;
+use vesta_wire::Epoch;
+use vesta_xmpp::Envelope;
+
+use super::mailbox::{CheckpointState, Mailbox};
+use super::outbox::Outbox;
+use super::{Delivery, Progress, end_all};
+use crate::metrics::THINNED;
+
+/// The limit for the stanzas in a checkpoint. A session with more does not hibernate.
+const CHECKPOINT_BYTES_MAX: usize = 256 * 1024;
+/// The outbox is thinned after this many stanzas. A large one counts once for each [`UNIT_BYTES`].
+const THIN_EVERY: usize = 128;
+const UNIT_BYTES: usize = 4 * 1024;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Hibernation {
+    /// What was added since the outbox was thinned.
+    added: u8,
+    /// Whether it began under an earlier leader, whose queue may be lost.
+    pub(super) is_inherited: bool,
+}
+
+impl Hibernation {
+    pub(super) fn make_room(&mut self, outbox: &mut Outbox, stanza: &Envelope) {
+        let added = usize::from(self.added) + 1 + stanza.weight() / UNIT_BYTES;
+        if added < THIN_EVERY && !outbox.is_full_for(stanza) {
+            self.added = added as u8;
+        } else {
+            self.added = 0;
+            THINNED.inc_by(outbox.thin() as u64);
+        }
+    }
+}
+
+impl Delivery {
+    /// Unlinks a session from its manager. `false`: it hibernates already, its counts are unknown, or it has too many unacked stanzas
+    /// that cannot be dropped.
+    pub fn hibernate(&self, key: SessionKey) -> bool {
+        let released = self.with(key.number, Epoch(key.epoch), |mailbox| {
+            let is_whole = mailbox.inbox.is_some() && !mailbox.outbox.lacks();
+            if mailbox.hibernation.is_some() || !is_whole || mailbox.outbox.essential_bytes() > CHECKPOINT_BYTES_MAX {
+                return None;
+            }
+            mailbox.leave_manager(self.id(key.number));
+            mailbox.hibernation = Some(Hibernation::default());
+            (mailbox.overflowing, mailbox.slow_reader) = (false, None);
+            let released = mailbox.go_away();
+            THINNED.inc_by(mailbox.outbox.thin() as u64);
+            Some(released)
+        });
+        released.flatten().map(end_all).is_some()
+    }
+
+    /// A session hibernated under an earlier leader, so nobody must wait for its manager.
+    pub fn inherit_hibernating(&self, key: SessionKey) {
+        if let Some(sessions) = self.sessions.lock().as_mut() {
+            let hibernation = Some(Hibernation { is_inherited: true, ..Hibernation::default() });
+            let checkpoint = CheckpointState::Saved;
+            sessions.insert(key.number, Mailbox { hibernation, checkpoint, is_away: true, ..Mailbox::inherited(key) });
+        }
+    }
+
+    pub fn is_hibernating(&self, key: SessionKey) -> bool {
+        self.read(key, |mailbox| mailbox.hibernation.is_some())
+    }
+
+    /// The number of hibernating sessions.
+    pub fn hibernating(&self) -> usize {
+        self.sessions.lock().iter().flat_map(|all| all.values()).filter(|it| it.hibernation.is_some()).count()
+    }
+
+    /// Whether the session's manager must drop it. If an earlier leader's checkpoint is all that is here, the manager may know more.
+    pub fn has_replaced_manager(&self, key: SessionKey) -> bool {
+        let is_exact = |mailbox: &Mailbox| mailbox.checkpoint != CheckpointState::Heard;
+        self.read(key, |mailbox| mailbox.hibernation.is_some_and(|it| !it.is_inherited) && is_exact(mailbox))
+    }
+
+    pub fn has_checkpoint(&self, key: SessionKey) -> bool {
+        self.read(key, |mailbox| mailbox.checkpoint != CheckpointState::None)
+    }
+
+    /// The counts and stanzas for a hibernating session's checkpoint. `None`: frames are in progress.
+    pub fn hibernation_checkpoint(&self, key: SessionKey) -> Option<(Progress, Vec<Arc<Envelope>>)> {
+        self.read(key, |mailbox| {
+            let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.is_settled())?;
+            let (sent, confirmed) = mailbox.outbox.progress()?;
+            Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.sent_essentials().cloned().collect()))
+        })
+    }
+
+    /// The ids of the stored messages that no manager was sent.
+    pub fn unsent_entries(&self, key: SessionKey) -> Vec<LogId> {
+        let entries =
+            |mailbox: &Mailbox| mailbox.outbox.progress().map(|(sent, _)| mailbox.outbox.open(sent).collect());
+        self.read(key, entries).unwrap_or_default()
+    }
+
+    /// Whether a sender waits for one of the session's stanzas.
+    pub fn is_awaited(&self, key: SessionKey) -> bool {
+        self.change(key.number, |mailbox| mailbox.outbox.last_guard().is_some())
+    }
+}

@@ -1,0 +1,170 @@
+//! Gives the resumable sessions to the next leader after a transfer.
+//!
+//! A session's counts and unacked stanzas are at its manager and at the shard's leader. A new leader learns them from the manager, so
+//! a manager that dies during a transfer would take the only copy with it (P4). The old leader therefore sends its copy, in the frames
+//! that the manager would send. The new leader keeps it for a few seconds, and uses it only for sessions that no manager announces.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use vesta_engine::SessionKey;
+use vesta_wire::administration::{AdministrationError, Outcome};
+use vesta_wire::attach::ToRouter;
+use vesta_wire::cluster::{HandedOverSession, SessionHandOver};
+use vesta_wire::{Epoch, Sequence, SessionId, Term};
+
+use super::Failover;
+use crate::router::Router;
+use crate::shard::delivery::{Progress, Snapshot};
+
+/// How long the old leader keeps sending. A router that stops waits for that.
+const SEND_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// The pause before it asks again whether the next leader is ready.
+const RETRY_AFTER: Duration = Duration::from_millis(10);
+/// How long a new leader expects sessions to be handed over or announced.
+const EXPECT_FOR: Duration = Duration::from_secs(2);
+/// Roughly how much one call carries.
+const CALL_BYTES: usize = 1024 * 1024;
+
+/// The sessions from the previous leader that are not restored yet, by number. Bounded by that leader's mailboxes.
+#[derive(Debug, Default)]
+pub(super) struct HandedOver(Mutex<BTreeMap<u64, HandedOverSession>>);
+
+/// Takes sessions from a shard's previous leader.
+///
+/// # Errors
+/// [`AdministrationError::NoLeader`]: this router does not lead the shard in the next term, or not yet.
+pub fn accept_hand_over(router: &Router, hand_over: SessionHandOver) -> Result<Outcome, AdministrationError> {
+    // A leader in between would have made the sessions' counts obsolete.
+    let leader = router.holding(hand_over.shard).filter(|it| it.state.term() == next_term(hand_over.term));
+    let leader = leader.ok_or(AdministrationError::NoLeader)?;
+    leader.failover.handed_over.0.lock().extend(hand_over.sessions.into_iter().map(|it| (it.number, it)));
+    Ok(Outcome::Done)
+}
+
+fn next_term(term: Term) -> Term {
+    Term(term.0.saturating_add(1))
+}
+
+/// The old leader's side.
+impl Failover {
+    /// Sends the mailboxes of the ended leadership to the next one.
+    pub async fn hand_over(&self, snapshots: Vec<Snapshot>) {
+        let mut sessions = snapshots.into_iter().filter_map(|snapshot| self.encode(snapshot)).peekable();
+        let send_all = async {
+            while sessions.peek().is_some() {
+                let (mut some, mut bytes) = (Vec::new(), 0);
+                while let Some(session) = sessions.next_if(|it| some.is_empty() || bytes + size(it) <= CALL_BYTES) {
+                    bytes += size(&session);
+                    some.push(session);
+                }
+                self.send(SessionHandOver { shard: self.state.shard, term: self.state.term(), sessions: some }).await?;
+            }
+            Ok(())
+        };
+        let sent = tokio::time::timeout(SEND_TIMEOUT, send_all).await;
+        if let Err(reason) = sent.unwrap_or_else(|_| Err("timed out".to_owned())) {
+            tracing::info!(shard = %self.state.shard, reason, "the shard's next leader did not take its sessions; it learns them from the connection managers");
+        }
+    }
+
+    /// Retries until the next leader has begun.
+    async fn send(&self, hand_over: SessionHandOver) -> Result<(), String> {
+        let (router, term) = (&self.router, next_term(hand_over.term));
+        loop {
+            let leader = router.leader(hand_over.shard);
+            if leader.term > term {
+                return Err("another election has begun".to_owned());
+            }
+            let answer = match leader.node.filter(|_| leader.term == term).and_then(|node| router.router(node)) {
+                Some(next) if next.node == router.node() => accept_hand_over(router, hand_over.clone()),
+                Some(next) => {
+                    let call = router.dialers.cluster.hand_over(&next.address, hand_over.clone());
+                    call.await.map_err(|error| error.to_string())?
+                }
+                None => Err(AdministrationError::NoLeader),
+            };
+            match answer {
+                Ok(_) => return Ok(()),
+                Err(AdministrationError::NoLeader) => tokio::time::sleep(RETRY_AFTER).await,
+                Err(error) => return Err(error.to_string()),
+            }
+        }
+    }
+
+    fn encode(&self, Snapshot { key, progress, stanzas, unsent, frames }: Snapshot) -> Option<HandedOverSession> {
+        let record = self.state.read(|state| state.record(key).cloned())?;
+        let (session, epoch) = (SessionId { shard: self.state.shard, number: key.number }, Epoch(key.epoch));
+        let sequences = (progress.accepted.0 + 1..).map(Sequence);
+        let mut encoded = self.checkpoint_frames(&record, progress, stanzas);
+        let inbound =
+            sequences.zip(frames).map(|(sequence, event)| ToRouter::Inbound { session, epoch, sequence, event });
+        encoded.extend(inbound.map(ToRouter::to_bytes));
+        Some(HandedOverSession { number: key.number, frames: encoded, unsent })
+    }
+}
+
+fn size(session: &HandedOverSession) -> usize {
+    session.frames.iter().map(Bytes::len).sum()
+}
+
+fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Option<Snapshot> {
+    let mut frames = frames.into_iter().map(ToRouter::from_bytes);
+    let ToRouter::Announce { epoch, received, delivered, accepted, sent, entries, heard, .. } = frames.next()?? else {
+        return None;
+    };
+    let (key, progress) =
+        (SessionKey { number, epoch: epoch.0 }, Progress { received, delivered, accepted, sent, entries, heard });
+    let mut snapshot = Snapshot { key, progress, stanzas: Vec::new(), unsent, frames: Vec::new() };
+    for frame in frames {
+        match frame? {
+            ToRouter::Restore { stanzas, .. } => snapshot.stanzas = stanzas,
+            ToRouter::Inbound { event, .. } => snapshot.frames.push(event),
+            _ => {}
+        }
+    }
+    Some(snapshot)
+}
+
+/// The new leader's side.
+impl Failover {
+    /// Whether the previous leader may still hand sessions over.
+    pub(super) fn expects_hand_over(&self, now: Instant) -> bool {
+        now.saturating_duration_since(self.active_since()) < EXPECT_FOR
+    }
+
+    /// Restores what the previous leader has handed over of a session, unless its manager has supplied that.
+    pub(super) fn restore_handed_over(&self, key: SessionKey) {
+        let session = self.handed_over.0.lock().remove(&key.number);
+        let Some(session) = session.filter(|_| !self.delivery.is_up_to_date(key)) else { return };
+        let Some(snapshot) = decode(session) else {
+            return tracing::error!(shard = %self.state.shard, session = key.number, "cannot decode a session from the shard's previous leader; report this bug");
+        };
+        if snapshot.key == key {
+            for (sequence, frame) in self.delivery.restore_snapshot(snapshot) {
+                self.with_leader(|leader| leader.replay(key, sequence, frame));
+            }
+        }
+    }
+
+    /// Restores all inherited sessions once the managers have had their time.
+    pub(super) fn sweep_handed_over(&self, now: Instant) {
+        if !self.expects_hand_over(now) {
+            self.restore_inherited();
+        }
+    }
+
+    /// Restores the sessions that no manager has announced from the previous leader, or else from their checkpoints.
+    pub fn restore_inherited(&self) {
+        let numbers: Vec<_> = self.handed_over.0.lock().keys().copied().collect();
+        for number in numbers {
+            match self.state.read(|state| state.of_number(number).map(|record| record.session.key)) {
+                Some(key) => self.restore_handed_over(key),
+                None => drop(self.handed_over.0.lock().remove(&number)),
+            }
+        }
+        self.restore_hibernating();
+    }
+}

@@ -1,0 +1,162 @@
+//! Sessions that stay resumable for days, because a module has set [`Slot::HIBERNATES`].
+//!
+//! Such a session hibernates when an ordinary one would end: when its resumption time is over, or when its outbox is full. The shard
+//! then replicates its [checkpoint](super::checkpoint), and its manager drops it. So it costs no periodic work, and outlives any
+//! number of managers and leaders. New stanzas queue at the leader, and messages to the account are
+//! [replicated](super::redelivery) as they come.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use vesta_engine::{SessionKey, Slot};
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, StreamError};
+
+use super::{Event, Failover};
+use crate::clock;
+use crate::links::managers::ManagerHandle;
+use crate::shard::state::{Checkpoint, Command, Record, Redelivery};
+
+/// The pause before messages whose proposal has failed are replicated again.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// Both sets are bounded by the replicated state.
+#[derive(Debug, Default)]
+pub(super) struct Hibernating {
+    /// Those from earlier leaders whose checkpoints are not restored yet.
+    inherited: Mutex<Vec<SessionKey>>,
+    /// Those with messages to replicate. `Some` while a task does that.
+    unsecured: Mutex<Option<BTreeSet<SessionKey>>>,
+}
+
+/// How long a session has been detached by the wall clock, which is the only one that all leaders share.
+fn detached_for(record: &Record) -> Duration {
+    let since = record.detached().and_then(|it| it.detached_at);
+    Duration::from_millis(since.map_or(0, |since| clock::now().0.saturating_sub(since.0)))
+}
+
+impl Failover {
+    /// Whether a session may begin or continue to hibernate.
+    pub(super) fn may_hibernate(&self, record: &Record) -> bool {
+        record.resumption.is_some()
+            && record.session.slots.get(Slot::HIBERNATES).is_some()
+            && detached_for(record) < self.router.config.hibernation_timeout
+    }
+
+    /// Lets a session hibernate instead of ending. `false`: it may not or cannot.
+    pub fn begin_hibernation(&self, key: SessionKey) -> bool {
+        let account = self.state.read(|state| {
+            state.record(key).filter(|record| self.may_hibernate(record)).map(|record| record.session.jid.to_bare())
+        });
+        let Some(account) = account else { return false };
+        if !self.delivery.is_whole(key) {
+            self.restore_checkpoint(key);
+        }
+        let has_begun = self.delivery.hibernate(key);
+        if has_begun {
+            self.enqueue(&account, Event::Hibernate(key));
+        }
+        has_begun
+    }
+
+    /// Replicates a hibernating session, and then has its manager drop it.
+    pub async fn hibernate(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
+        let Some(record) = self.state.read(|state| state.record(key).cloned()) else { return };
+        if !self.delivery.is_hibernating(key) {
+            return;
+        }
+        if !self.replicate_hibernating(account, &record).await {
+            return self.enqueue_later(account, Event::Hibernate(key));
+        }
+        tracing::debug!(%account, session = key.number, "session hibernates");
+        if let Some(link) = self.router.managers.link(&record.manager) {
+            self.release_manager(key, &link);
+        }
+    }
+
+    /// `false`: a proposal has failed, or the old stream's frames are still in progress.
+    async fn replicate_hibernating(self: &Arc<Self>, account: &BareJid, record: &Record) -> bool {
+        let key = record.session.key;
+        if record.detached().is_none() && !self.try_detach(account, key).await {
+            return false;
+        }
+        self.secure_unacked(&[key]).await;
+        // Nobody waits for the message that made the outbox overflow.
+        let more = self.delivery.unsent_entries(key);
+        let redeliveries = (!more.is_empty()).then(|| vec![Redelivery { key, more, got: Vec::new() }]);
+        if let Some(redeliveries) = redeliveries
+            && self.state.propose(Command::TrackRedeliveries { redeliveries }).await.is_err()
+        {
+            return false;
+        }
+        if self.delivery.has_checkpoint(key) || !self.delivery.is_hibernating(key) {
+            return true;
+        }
+        let Some((progress, stanzas)) = self.delivery.hibernation_checkpoint(key) else { return false };
+        let checkpoints = vec![Checkpoint { key, frames: self.checkpoint_frames(record, progress, stanzas) }];
+        self.state.propose(Command::Checkpoints { checkpoints }).await.is_ok() && self.delivery.note_checkpoint(key)
+    }
+
+    /// Has a manager drop a session that hibernates. Returns whether it does.
+    pub fn release_manager(&self, key: SessionKey, link: &ManagerHandle) -> bool {
+        let is_replaced = self.delivery.has_replaced_manager(key);
+        if is_replaced {
+            let error = StreamError::new(StreamCondition::ConnectionTimeout)
+                .with_text("The client has stopped acknowledging stanzas. It can resume the session.");
+            link.close(self.state.shard, key, error);
+        }
+        is_replaced
+    }
+
+    /// Takes over the earlier leaders' hibernating sessions when a leadership begins.
+    pub fn inherit_hibernating(&self) {
+        let is_replicated = |record: &&Record| record.detached().is_some_and(|it| !it.checkpoint.is_empty());
+        let keys: Vec<_> = self.state.read(|state| {
+            let records = state.all().filter(is_replicated).filter(|record| self.may_hibernate(record));
+            records.map(|record| record.session.key).collect()
+        });
+        keys.iter().for_each(|key| self.delivery.inherit_hibernating(*key));
+        *self.hibernating.inherited.lock() = keys;
+    }
+
+    pub(super) fn restore_hibernating(&self) {
+        for key in std::mem::take(&mut *self.hibernating.inherited.lock()) {
+            if !self.delivery.is_whole(key) {
+                self.restore_checkpoint(key);
+            }
+        }
+    }
+
+    /// Replicates these hibernating sessions' new messages, so that their senders are released.
+    pub fn secure_hibernating(self: &Arc<Self>, keys: &[SessionKey]) {
+        let mut unsecured = self.hibernating.unsecured.lock();
+        let is_running = unsecured.is_some();
+        unsecured.get_or_insert_default().extend(keys);
+        drop(unsecured);
+        if is_running {
+            return;
+        }
+        let this = self.clone();
+        self.spawn(async move {
+            while let Some(mut keys) = this.take_unsecured().filter(|_| !this.state.over.is_cancelled()) {
+                this.secure_unacked(&keys).await;
+                keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.is_awaited(*key));
+                // A session that is listed already has a newer message. The proposal has failed for the others.
+                keys.retain(|key| this.hibernating.unsecured.lock().get_or_insert_default().insert(*key));
+                if !keys.is_empty() {
+                    tokio::time::sleep(RETRY_AFTER).await;
+                }
+            }
+        });
+    }
+
+    /// `None` ends the task.
+    fn take_unsecured(&self) -> Option<Vec<SessionKey>> {
+        let mut unsecured = self.hibernating.unsecured.lock();
+        let keys = unsecured.take().filter(|keys| !keys.is_empty())?;
+        *unsecured = Some(BTreeSet::new());
+        Some(keys.into_iter().collect())
+    }
+}
