@@ -31,7 +31,9 @@ pub async fn database() -> String {
 async fn create(server: &str, name: &str) -> String {
     let (base, _) = server.rsplit_once('/').expect("a URL with a database");
     let made = Command::new("psql")
-        .args(["--quiet", "--no-psqlrc", "-c", &format!("CREATE DATABASE {name}"), server])
+        // A server that outlives a run can have one from an earlier process with the same id.
+        .args(["--quiet", "--no-psqlrc", "-c", &format!("DROP DATABASE IF EXISTS {name}")])
+        .args(["-c", &format!("CREATE DATABASE {name}"), server])
         .output()
         .await
         .expect("psql is installed (Debian: postgresql-client)");

@@ -24,6 +24,7 @@ mod messenger;
 mod monitoring;
 mod operations;
 mod peers;
+mod phones;
 mod plugins;
 mod recovery;
 mod released;

@@ -319,10 +319,15 @@ impl Manager {
     /// Has a session's client become able to resume it, and waits until the router knows. From now on it acknowledges by
     /// [`Manager::acknowledges`] alone.
     pub(super) async fn counts(&mut self, id: SessionId, digest: Digest) {
+        self.counts_with_timeout(id, digest, 300).await;
+    }
+
+    /// The same with another resumption time.
+    pub(super) async fn counts_with_timeout(&mut self, id: SessionId, digest: Digest, seconds: u32) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.twin = Some(VecDeque::new());
         let sent_before = Sequence(session.received);
-        self.submit(id, Inbound::Resumable(Resumable { digest, seconds: 300, sent_before }));
+        self.submit(id, Inbound::Resumable(Resumable { digest, seconds, sent_before }));
         self.all_accepted(id).await;
     }
 
@@ -338,6 +343,11 @@ impl Manager {
     pub(super) fn acknowledges_all(&mut self, id: SessionId) {
         let count = self.sessions[&id].twin.as_ref().map_or(0, VecDeque::len);
         self.acknowledges(id, count);
+    }
+
+    /// Drops a session that its router has closed, as a real manager does, and returns the stream error.
+    pub(super) fn drops(&mut self, id: SessionId) -> Option<StreamCondition> {
+        self.sessions.remove(&id)?.closed
     }
 
     /// The connection of a session that can be resumed is lost.

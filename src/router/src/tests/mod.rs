@@ -10,6 +10,7 @@
 //! | `sessions` | logging in, binding, conflicts, sessions that end in whatever way |
 //! | `delivery` | stanzas between accounts of different routers |
 //! | `resumption` | sessions that go on at whatever manager |
+//! | `hibernation` | sessions with push notifications, which stay for days |
 //! | `absence` | what devices have that are away, and others may need |
 //! | `failover` | leaders that are killed, hand over, or are left without a majority |
 //! | `scaling` | routers that join, leave, lose their disks, and shards that lose their voters |
@@ -30,6 +31,7 @@ mod cast;
 mod delivery;
 mod failover;
 mod forwarding;
+mod hibernation;
 mod logging;
 mod manager;
 mod module;

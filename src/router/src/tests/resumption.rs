@@ -269,19 +269,29 @@ fn refusals(world: &World, reason: &str) -> u64 {
     text.lines().filter_map(|line| line.strip_prefix(&series)?.parse::<u64>().ok()).sum()
 }
 
-/// A restarted router gets shards handed back. A manager that dies before it has announced its sessions to the new leader takes their
-/// counts with it: the old leader saw a linked manager, and so replicated none.
+/// P4: the manager dies before it has announced its sessions to the next leader, so only the old leader has their state.
 #[tokio::test(start_paused = true)]
-async fn resumption_is_refused_if_the_manager_dies_during_a_handover() {
-    let mut it = Verona::new().await;
-    let router = it.world.router(NAMES[0]);
-    let leading = router.leading(shard(&it.juliet)).expect("the leader");
-    it.second.while_waiting("the shard is handed over", hand_over_one(router.node(), &leading)).await;
-    drop(it.first);
-    it.second.leader_but(shard(&it.juliet), NAMES[0]).await;
-    let (juliet, number) = (it.juliet.clone(), it.session.number);
-    assert_eq!(it.second.resumes(&juliet, number, DIGEST, 0).await.err(), Some(NOT_FOUND));
-    assert_eq!(refusals(&it.world, "state_lost"), 1);
+async fn session_resumes_if_its_manager_dies_during_one_or_two_handovers() {
+    for handovers in 1..=2 {
+        let mut it = Verona::in_the_middle().await;
+        let shard = shard(&it.juliet);
+        // The leader cannot finish this frame, because no manager confirms its delivery.
+        it.first.says(it.session, &chat(&it.juliet, "unfinished"));
+        for _ in 0..handovers {
+            let name = it.world.leader(shard).expect("a leader");
+            let leading = it.world.router(name).leading(shard).expect("the leader");
+            it.second.while_waiting("the shard is handed over", hand_over_one(leading.router.node(), &leading)).await;
+            it.second.leader_but(shard, name).await;
+        }
+        drop(it.first);
+        let (juliet, number) = (it.juliet.clone(), it.session.number);
+        let (session, handled) = it.second.resumes(&juliet, number, DIGEST, 2).await.expect("the session is there");
+        assert_eq!(handled, 2);
+        assert_eq!(it.second.next_ids(session, 3).await, ["3", "to herself", "unfinished"]);
+        it.second.nothing_more(session).await;
+        it.second.nothing_more(it.contact).await;
+        assert_eq!(refusals(&it.world, "state_lost"), 0);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -148,7 +148,7 @@ async fn a_client_that_leaves_is_seen_to_leave_and_its_end_is_accepted() {
 /// The first frame that a session's client has sent: for what it brings forth.
 fn first_frame(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard {
     let frame = IngressId { session, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
-    assert_eq!(leader.delivery.arrive(session.number, frame.epoch, frame.sequence), Some(Arrival::Next));
+    assert_eq!(leader.delivery.arrive(session.number, frame.epoch, frame.sequence, None), Some(Arrival::Next));
     AckGuard::of_session(leader, frame, Trace::NONE)
 }
 

@@ -18,7 +18,9 @@ use vesta_engine::testing::MemoryStore;
 use vesta_engine::{Engine, Host, Timestamp};
 use vesta_wire::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome, SessionRecord};
 use vesta_wire::attach::{Leader, RouterInfo};
-use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, Identity, ShardChange};
+use vesta_wire::cluster::{
+    Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, Identity, SessionHandOver, ShardChange,
+};
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::{
     self, AttachAcceptor, ForwardAcceptor, ForwardDialer, ForwardLink, Link, LinkError, ManagerLink,
@@ -298,6 +300,14 @@ impl ClusterDialer for Wire {
         Ok(self.acceptor(address)?.change_shard(change).await)
     }
 
+    async fn hand_over(
+        &self,
+        address: &str,
+        sessions: SessionHandOver,
+    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+        Ok(self.acceptor(address)?.hand_over(sessions).await)
+    }
+
     async fn order(
         &self,
         address: &str,
@@ -451,6 +461,7 @@ impl World {
                 shards: SHARDS,
                 log: LogPlace::Memory,
                 manager_grace: GRACE,
+                hibernation_timeout: Duration::from_secs(100),
                 reopen_after: Duration::from_secs(60),
             },
             engine: Arc::new(engine),

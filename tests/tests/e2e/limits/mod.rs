@@ -26,7 +26,8 @@ const MANUAL: &str = include_str!("../../../../docs/operators/limits.md");
 const MEMORY_CAP: u64 = 160 << 20;
 
 /// The rows that affect the whole process, take a long time or refuse nothing, each with the test that covers it.
-const ELSEWHERE: [(&str, &str); 32] = [
+const ELSEWHERE: [(&str, &str); 33] = [
+    ("room messages for a [hibernating session](mobile.md#sleeping-phones)", "busy_room_loses_its_oldest_messages"),
     ("a response to a request", "a_long_response_arrives"),
     ("a page of a list", "a_page_is_cut_by_the_written_size"),
     ("a room's messages of more than 4 KiB", "large_messages_of_all_accounts_together"),

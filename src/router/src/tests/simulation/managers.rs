@@ -24,12 +24,15 @@ pub(super) struct Managers {
     /// What comes to its end by itself.
     ending: JoinSet<()>,
     certificates: TempDir,
+    /// How long their sessions wait for a resumption.
+    resume_timeout: Duration,
 }
 
 impl Managers {
     /// None yet.
-    pub(super) fn new(wires: Arc<Wires>) -> Self {
-        Self { wires, all: Vec::new(), ending: JoinSet::new(), certificates: TempDir::new().expect("a directory") }
+    pub(super) fn new(wires: Arc<Wires>, resume_timeout: Duration) -> Self {
+        let certificates = TempDir::new().expect("a directory");
+        Self { wires, all: Vec::new(), ending: JoinSet::new(), certificates, resume_timeout }
     }
 
     /// Starts another one.
@@ -45,6 +48,7 @@ impl Managers {
         };
         // Another thread would look at the files, and no seed says when that is done.
         config.tls.reload_every = NEVER;
+        config.resumption.within = self.resume_timeout;
         let dialer = Arc::new(Dialer { name, wires: self.wires.clone() });
         self.all.push(Some(ConnectionManager::start(config, dialer, None, Metrics::default()).expect("it starts")));
     }

@@ -10,6 +10,7 @@
 //! | [`stage`], [`managers`], [`client`] | what all plays have: the real connection managers, and clients that speak XMPP to them |
 //! | [`accounts`], [`rooms`], [`talker`] | two plays with messages, and who writes those |
 //! | [`contacts`], [`acquaintance`] | one with subscriptions, presence and IQs, and who sends those |
+//! | [`phones`] | one with sessions that hibernate, and managers that die during hand-overs |
 //! | [`nemesis`] | what goes wrong behind the managers |
 //! | [`leaders`], [`members`] | who leads, and what those who follow remember |
 //! | [`one_order`], [`occupants`], [`visits`] | what is heard in rooms, who is in them, and who comes and goes |
@@ -17,7 +18,7 @@
 //!
 //! `VESTA_SIMULATION_SEEDS=300..400 tests/run promises_hold --no-capture` runs other seeds, with
 //! `VESTA_SIMULATION_BUG=NoFence` until they find that bug; `VESTA_SIMULATION_LOG=vesta_router=debug` shows what the routers say meanwhile.
-//! With `rooms_hold` in place of `promises_hold` rooms are played, with `contacts_are_told` contacts, with `no_archive_come` accounts that have no archives.
+//! With `rooms_hold` in place of `promises_hold` rooms are played, with `contacts_are_told` contacts, with `phones_keep` phones, with `no_archive_come` accounts that have no archives.
 //!
 //! A hash map seeds itself with a count of those before it. One more in what all runs do gives every seed another run, and planted bugs have to
 //! be looked for anew.
@@ -35,6 +36,7 @@ pub(super) mod members;
 mod nemesis;
 mod occupants;
 mod one_order;
+mod phones;
 mod rooms;
 mod runs;
 mod stage;
@@ -60,6 +62,7 @@ const ACCOUNTS: &str = "tests::simulation::one_seed";
 const NO_ARCHIVE: &str = "tests::simulation::one_seed_without_archives";
 const ROOMS: &str = "tests::simulation::one_seed_in_rooms";
 const CONTACTS: &str = "tests::simulation::one_seed_among_contacts";
+const PHONES: &str = "tests::simulation::one_seed_with_phones";
 /// A run with fewer stanzas that were counted shows little.
 const TELLING: usize = 100;
 
@@ -124,6 +127,12 @@ fn one_seed_among_contacts() {
     perform(|seed| contacts::play(seed, runs::bug()));
 }
 
+#[test]
+#[ignore = "the other tests start it, in a process for each seed"]
+fn one_seed_with_phones() {
+    perform(phones::play);
+}
+
 /// Asserts that no seed breaks a rule.
 fn hold(play: &str) {
     let (seeds, mut passed) = (seeds(), Duration::ZERO);
@@ -158,6 +167,11 @@ fn contacts_are_told_whatever_the_seed() {
     hold(CONTACTS);
 }
 
+#[test]
+fn phones_keep_their_sessions_whatever_the_seed() {
+    hold(PHONES);
+}
+
 /// A change to the code can give a seed a different run, so these seeds may not replay their bugs. `tests::regressions` does.
 fn hold_again(play: &str, once_failed: &[u64]) {
     for seed in once_failed {
@@ -186,10 +200,10 @@ fn planted_bugs_are_found() {
     for (bug, rule, found_last) in [
         (Bug::NoDeduplication, "NothingDoubled", 0),
         (Bug::IdReused, "NothingForgotten", 1),
-        (Bug::HastyAcknowledgement, "NothingLost", 2),
-        (Bug::NoFence, "NothingDoubled", 2),
-        (Bug::EpochNotChecked, "SessionKept", 44),
-        (Bug::VoteNotSynced, "OneLeader", 0),
+        (Bug::HastyAcknowledgement, "NothingLost", 4),
+        (Bug::NoFence, "NothingDoubled", 11),
+        (Bug::EpochNotChecked, "SessionKept", 4),
+        (Bug::VoteNotSynced, "OneLeader", 5),
     ] {
         let finds = |seed: &u64| run(ACCOUNTS, *seed, Some(bug)).broken.iter().any(|broken| broken == rule);
         let found = std::iter::once(found_last).chain(ENOUGH).find(finds);

@@ -69,13 +69,18 @@ pub(super) struct Stage<P> {
 impl<P: Person> Stage<P> {
     /// Nobody is there yet. From now on frames are late at times, and there is the bug that is asked for.
     pub(super) fn set(world: World, seed: u64, bug: Option<Bug>) -> Self {
+        Self::with_resume_timeout(world, seed, bug, Duration::from_secs(300))
+    }
+
+    /// The same with another `clients.resume_timeout`.
+    pub(super) fn with_resume_timeout(world: World, seed: u64, bug: Option<Bug>, resume_timeout: Duration) -> Self {
         let hesitates = Mutex::new(Chance::new(seed, 4));
         let hesitation = move || hesitates.lock().hesitation();
         assert!(world.wires.hesitation.set(Box::new(hesitation)).is_ok(), "the world is new");
         if let Some(bug) = bug {
             bug.plant(&world);
         }
-        let mut managers = Managers::new(world.wires.clone());
+        let mut managers = Managers::new(world.wires.clone(), resume_timeout);
         (0..MANAGERS).for_each(|_| managers.start());
         let (world, chance) = (Arc::new(world), Chance::new(seed, 0));
         Self { world, managers, people: Vec::new(), said: Arc::default(), chance, leaders: Leaders::default() }

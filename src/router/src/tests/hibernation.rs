@@ -1,0 +1,158 @@
+//! Sessions with push notifications stay resumable and in their rooms, through busy rooms and lost nodes (P4).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vesta_engine::module::Module;
+use vesta_modules::xep0045_muc::{self, Rooms};
+use vesta_modules::xep0357_push::Push;
+use vesta_wire::SessionId;
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, Envelope, IqType, StanzaType};
+
+use super::manager::{Manager, chat};
+use super::resumption::DIGEST;
+use super::rooms::{configure, enter};
+use super::world::{NAMES, World, shard};
+use crate::meta::shards::hand_over_one;
+
+/// Longer than a session's ordinary resumption time.
+const NAP: Duration = Duration::from_secs(6);
+
+/// Juliet's phone and Romeo, who is also its app server, share two rooms.
+struct Night {
+    world: World,
+    phone_manager: Manager,
+    phone: SessionId,
+    manager: Manager,
+    romeo: SessionId,
+    juliet: BareJid,
+}
+
+fn room(name: &str) -> BareJid {
+    BareJid::parse(&format!("{name}@rooms.example.com")).expect("a JID")
+}
+
+impl Night {
+    async fn begin() -> Self {
+        let mut rooms = xep0045_muc::Config::default();
+        rooms.limits.messages_per_minute = 10_000;
+        let modules: Vec<Arc<dyn Module>> =
+            vec![Arc::new(Rooms::new(&rooms, &Default::default())), Arc::new(Push(Default::default()))];
+        let world = World::with_modules(modules).await;
+        let (mut phone_manager, mut manager) =
+            (Manager::attach(&world, "cm-1").await, Manager::attach(&world, "cm-2").await);
+        let (juliet, romeo) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);
+        let (phone, romeo) = (phone_manager.online(&juliet, "phone").await, manager.online(&romeo, "pc").await);
+        let enable = format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", manager.jid(romeo));
+        phone_manager.says(phone, &format!("<iq type='set' id='push'>{enable}</iq>"));
+        for room in [room("busy"), room("quiet")] {
+            enter(&mut manager, romeo, &room).await;
+            configure(&mut manager, romeo, &room, "").await;
+            enter(&mut phone_manager, phone, &room).await;
+        }
+        let mut it = Self { world, phone_manager, phone, manager, romeo, juliet };
+        it.passes(Duration::from_secs(2)).await;
+        it.phone_manager.take_inbox(phone);
+        it.phone_manager.counts_with_timeout(phone, DIGEST, 2).await;
+        it
+    }
+
+    async fn passes(&mut self, time: Duration) {
+        tokio::join!(self.phone_manager.take_frames_for(time), self.manager.take_frames_for(time));
+    }
+
+    async fn says_in(&mut self, name: &str, id: &str) {
+        let xml = format!("<message type='groupchat' id='{id}' to='{}'><body>!</body></message>", room(name));
+        self.manager.says(self.romeo, &xml);
+        let accepted = self.manager.all_accepted(self.romeo);
+        self.phone_manager.while_waiting("the room has the message", accepted).await;
+    }
+
+    async fn is_pushed(&mut self, id: &str) {
+        self.manager.take_inbox(self.romeo);
+        self.says_in("quiet", id).await;
+        self.manager.until(self.romeo, |stanza| stanza.kind == StanzaType::Iq(IqType::Set)).await;
+    }
+
+    /// Resumes at Romeo's manager, and returns the ids of the messages that come.
+    async fn wakes(&mut self, handled: u32) -> Vec<String> {
+        let resumed = self.manager.resumes(&self.juliet, self.phone.number, DIGEST, handled).await;
+        let (phone, _) = resumed.expect("the session is there");
+        self.manager.take_frames_for(Duration::from_secs(2)).await;
+        let is_message = |it: &Envelope| matches!(it.kind, StanzaType::Message(_));
+        let messages = self.manager.take_inbox(phone).into_iter().filter(is_message);
+        messages.map(|it| it.id.unwrap_or_default().into()).collect()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn sleeping_phone_is_pushed_and_resumes_after_a_handover() {
+    let mut it = Night::begin().await;
+    it.says_in("quiet", "seen").await;
+    it.phone_manager.loses_connection(it.phone);
+    it.says_in("quiet", "early").await;
+    it.passes(NAP).await;
+    assert!(it.phone_manager.drops(it.phone).is_some(), "its manager need not keep it");
+    it.is_pushed("late").await;
+    it.manager.says(it.romeo, &chat(&it.juliet, "chat"));
+    it.passes(NAP).await;
+
+    let leading = it.world.router(NAMES[0]).leading(shard(&it.juliet)).expect("the leader");
+    it.manager.while_waiting("the shard is handed over", hand_over_one(leading.router.node(), &leading)).await;
+    it.passes(NAP).await;
+    it.is_pushed("last").await;
+    assert_eq!(it.wakes(1).await, ["early", "late", "chat", "last"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn sleeping_phone_keeps_its_session_and_chat_messages_when_its_leader_is_killed() {
+    let mut it = Night::begin().await;
+    it.phone_manager.loses_connection(it.phone);
+    it.says_in("quiet", "dropped").await;
+    it.passes(NAP).await;
+    it.phone_manager.drops(it.phone);
+    it.manager.says(it.romeo, &chat(&it.juliet, "chat"));
+    it.manager.all_accepted(it.romeo).await;
+    it.world.kill(NAMES[0]);
+    it.passes(NAP).await;
+    it.is_pushed("last").await;
+    assert_eq!(it.wakes(0).await, ["chat", "last"]);
+}
+
+/// The connection is lost silently, so the manager takes messages until the outbox is full.
+#[tokio::test(start_paused = true)]
+async fn busy_room_loses_its_oldest_messages_and_does_not_end_the_session() {
+    let mut it = Night::begin().await;
+    it.says_in("quiet", "quiet").await;
+    it.manager.says(it.romeo, &chat(&it.juliet, "chat"));
+    for number in 0..2_500 {
+        it.says_in("busy", &number.to_string()).await;
+    }
+    it.passes(NAP).await;
+    assert_eq!(it.phone_manager.drops(it.phone), Some(StreamCondition::ConnectionTimeout));
+
+    let ids = it.wakes(0).await;
+    let oldest: usize = ids[2].parse().expect("a number");
+    assert!((1_300..=1_501).contains(&oldest), "{oldest}");
+    let newest = (oldest..2_500).map(|number| number.to_string());
+    assert_eq!(ids, ["quiet".to_owned(), "chat".to_owned()].into_iter().chain(newest).collect::<Vec<_>>());
+}
+
+#[tokio::test(start_paused = true)]
+async fn session_ends_after_the_push_timeout_or_without_a_registration() {
+    for is_disabled in [false, true] {
+        let mut it = Night::begin().await;
+        if is_disabled {
+            let disable = format!("<disable xmlns='urn:xmpp:push:0' jid='{}'/>", it.manager.jid(it.romeo));
+            it.phone_manager.says(it.phone, &format!("<iq type='set' id='off'>{disable}</iq>"));
+            it.phone_manager.all_accepted(it.phone).await;
+        }
+        it.phone_manager.loses_connection(it.phone);
+        it.passes(NAP).await;
+        if !is_disabled {
+            it.passes(it.world.router(NAMES[0]).config.hibernation_timeout + NAP).await;
+        }
+        assert!(it.manager.resumes(&it.juliet, it.phone.number, DIGEST, 0).await.is_err());
+    }
+}

@@ -1,0 +1,117 @@
+//! Clients that come and go: sleeping phones, and bots that fetch their messages and quit.
+
+use vesta_client::xmpp::sasl::encode_base64;
+use vesta_client::xmpp::{Element, ns};
+use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single};
+use vesta_tests::http::metric;
+use vesta_tests::player::Player;
+use vesta_tests::{run, until};
+
+use crate::login::{opened, text};
+
+const ROOM: &str = "garden@rooms.vesta.example";
+
+async fn online(access: &Access, address: &str, manager: usize) -> Player {
+    Player::online(address, access.client(&address.replace('@', &format!("@{DOMAIN}")), manager)).await
+}
+
+fn has_body(body: &str) -> impl Fn(&Element) -> bool {
+    move |stanza| stanza.child(ns::CLIENT, "body").is_some_and(|it| it.text() == body)
+}
+
+/// Romeo, who is also the app server, and the resumption id of Juliet's phone, which has lost its connection.
+async fn fall_asleep(access: &Access, manager: usize) -> (Player, String) {
+    for name in ["romeo", "juliet"] {
+        access.add_user(&format!("{name}@{DOMAIN}")).await;
+    }
+    let (mut romeo, mut phone) = (online(access, "romeo@/pc", manager).await, online(access, "juliet@/phone", 0).await);
+    phone.ask("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", romeo.address())).await;
+    for (player, nick) in [(&mut romeo, "romeo"), (&mut phone, "juliet")] {
+        player.send(&format!("<presence to='{ROOM}/{nick}'><x xmlns='{}'/></presence>", ns::MUC)).await;
+        player.wait_for("the subject", |it| it.child(ns::CLIENT, "subject").is_some()).await;
+        let open = format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER);
+        player.ask(&format!("type='set' to='{ROOM}'"), &open).await;
+    }
+    phone.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
+    let enabled = phone.wait_for("stream management", |it| it.name() == "enabled").await;
+    (romeo, enabled.attribute("id").expect("an id").to_owned())
+}
+
+async fn is_pushed(romeo: &mut Player, to: &str, kind: &str, body: &str) {
+    romeo.send(&format!("<message type='{kind}' to='{to}'><body>{body}</body></message>")).await;
+    romeo.wait_for("a notification", |it| text(it).contains("urn:xmpp:push:0")).await;
+}
+
+#[test]
+fn sleeping_phone_stays_in_its_room_while_every_node_restarts() {
+    run(async {
+        let mut cluster = Cluster::start_with(&Options::with_overrides("clients.resume_timeout = '1 s'")).await;
+        let (mut romeo, id) = fall_asleep(&cluster.access, 1).await;
+        until("the session to hibernate", async || {
+            let mut sum = 0;
+            for router in &cluster.routers {
+                sum += metric(router.http, "vesta_router_sessions_hibernating").await?;
+            }
+            (sum == 1).then_some(())
+        })
+        .await;
+        is_pushed(&mut romeo, ROOM, "groupchat", "before").await;
+        cluster.managers[0].process.kill().await;
+        cluster.managers[0].restart();
+        for router in 0..cluster.routers.len() {
+            cluster.routers[router].process.terminate().await;
+            cluster.routers[router].restart();
+            cluster.ready().await;
+        }
+        cluster.settled().await;
+        is_pushed(&mut romeo, ROOM, "groupchat", "after").await;
+
+        let (mut phone, _) = opened(cluster.access.client(&format!("juliet@{DOMAIN}"), 0)).await;
+        let plain = encode_base64(format!("\0juliet\0{PASSWORD}").as_bytes());
+        let resume =
+            format!("<initial-response>{plain}</initial-response><resume xmlns='urn:xmpp:sm:3' h='0' previd='{id}'/>");
+        phone.send(&format!("<authenticate xmlns='{}' mechanism='PLAIN'>{resume}</authenticate>", ns::SASL2)).await;
+        let success = phone.receive_element().await;
+        assert!(success.child(ns::STREAM_MANAGEMENT, "resumed").is_some(), "{}", text(&success));
+        for body in ["before", "after"] {
+            phone.wait_for(body, has_body(body)).await;
+        }
+    });
+}
+
+#[test]
+fn messages_for_a_sleeping_phone_become_offline_messages_when_the_single_process_stops() {
+    run(async {
+        let mut server = Single::start_with(&Options::with_overrides("modules.archive.enabled = false")).await;
+        let (mut romeo, _) = fall_asleep(&server.access, 0).await;
+        is_pushed(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", "Good night").await;
+        server.process.terminate().await;
+        server.restart().await;
+        let mut phone = Player::logged_in("juliet", server.access.client(&format!("juliet@{DOMAIN}"), 0)).await;
+        phone.send("<presence/>").await;
+        phone.wait_for("the message", has_body("Good night")).await;
+    });
+}
+
+#[test]
+fn offline_message_comes_once_to_a_bot_that_quits_at_once() {
+    run(async {
+        let cluster = Cluster::start().await;
+        let (access, address) = (&cluster.access, format!("bot@{DOMAIN}"));
+        for account in [&address, &format!("romeo@{DOMAIN}")] {
+            access.add_user(account).await;
+        }
+        let mut romeo = online(access, "romeo@/pc", 1).await;
+        romeo.send("<enable xmlns='urn:xmpp:sm:3'/>").await;
+        for round in 1..=20 {
+            romeo.send(&format!("<message type='chat' to='{address}'><body>{round}</body></message>")).await;
+            romeo.send("<r xmlns='urn:xmpp:sm:3'/>").await;
+            romeo.wait_for("an ack", |it| it.attribute("h") == Some(&round.to_string())).await;
+            let mut bot = Player::logged_in("bot", access.client(&address, 0)).await;
+            bot.send("<presence/>").await;
+            let first = bot.wait_for("a message", |it| it.name() == "message").await;
+            bot.leave().await;
+            assert!(has_body(&round.to_string())(&first), "round {round}: {}", text(&first));
+        }
+    });
+}
