@@ -121,7 +121,7 @@
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>2.4</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
-        <xmpp:note>accounts of the server, without forms; off by default</xmpp:note>
+        <xmpp:note>accounts of the server, without forms; only password changes are on by default</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
