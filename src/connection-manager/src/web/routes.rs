@@ -3,9 +3,12 @@
 use std::sync::Arc;
 
 use axum::response::{IntoResponse, Response};
+use futures_util::future::Either;
 use http::header::{self, HeaderValue};
 use http::{Method, StatusCode};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::server::{Connection, Scheme};
 use super::{Failure, Request, Web, bosh, caller, chat, files, host_meta, websocket};
@@ -58,8 +61,29 @@ impl Route {
     }
 }
 
-pub(super) async fn respond(web: &Arc<Web>, connection: &Connection, request: Request) -> Response {
+/// Returns the response's future, which hyper drops when the connection closes, possibly before it has polled it.
+///
+/// A page that unloads sends its last BOSH request and closes at once. That request must still be processed, so it runs as a task.
+pub(super) fn begin(
+    web: Arc<Web>,
+    connection: Arc<Connection>,
+    mut request: Request,
+) -> impl Future<Output = Response> + Send {
     let route = Route::of(&request, connection.scheme);
+    if route != Route::Bosh {
+        return Either::Left(async move { respond(&web, &connection, route, request).await });
+    }
+    let (closed, (reply, response)) = (CancellationToken::new(), oneshot::channel());
+    request.extensions_mut().insert(bosh::Closed(closed.clone()));
+    let guard = closed.drop_guard();
+    web.clone().spawn(async move { drop(reply.send(respond(&web, &connection, route, request).await)) });
+    Either::Right(async move {
+        let _guard = guard;
+        response.await.unwrap_or_else(|_| StatusCode::SERVICE_UNAVAILABLE.into_response())
+    })
+}
+
+async fn respond(web: &Arc<Web>, connection: &Connection, route: Route, request: Request) -> Response {
     // Files and discovery are public, and no route uses cookies.
     let allowed_origin = match route {
         Route::HostMeta { .. } | Route::Upload | Route::Download => Some(HeaderValue::from_static("*")),

@@ -88,8 +88,8 @@ impl Web {
         let (web, of_request) = (self.clone(), connection.clone());
         let service = service_fn(move |request| {
             of_request.requests.fetch_add(1, Ordering::Relaxed);
-            let (web, connection) = (web.clone(), of_request.clone());
-            Box::pin(async move { Ok::<_, Infallible>(routes::respond(&web, &connection, request).await) })
+            let response = routes::begin(web.clone(), of_request.clone(), request);
+            Box::pin(async move { Ok::<_, Infallible>(response.await) })
         });
         let io = TokioIo::new(transport);
         let outcome = if is_http2 {

@@ -170,3 +170,27 @@ fn a_message_during_a_page_load_reaches_the_next_page() {
         }
     });
 }
+
+/// A page that unloads. The request and the end of its connection arrive together.
+#[test]
+fn a_request_counts_although_its_connection_closes_at_once() {
+    use std::io::Write;
+    run(async {
+        let mut cluster = Cluster::start_with(&options("")).await;
+        let mut managers = Vec::new();
+        for manager in &mut cluster.managers {
+            managers.push(address(&mut manager.process, "http").await);
+        }
+        let mut juliet = online(&cluster.access, "juliet").await;
+        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let Client { managers, sid, rid } = Client::log_in(managers).await;
+        for rid in rid + 1..rid + 21 {
+            let xml = wrap(&format!("sid='{sid}' rid='{rid}'"), &chat("juliet", &rid.to_string()));
+            let request =
+                format!("POST /http-bind HTTP/1.1\r\nHost: {DOMAIN}\r\nContent-Length: {}\r\n\r\n{xml}", xml.len());
+            let connection = std::net::TcpStream::connect(managers[rid % managers.len()]);
+            connection.and_then(|mut it| it.write_all(request.as_bytes())).expect("the request is sent");
+            juliet.wait_for("romeo's message", |it| body(it) == rid.to_string()).await;
+        }
+    });
+}

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
+use tokio_util::sync::CancellationToken;
 use vesta_wire::attach::Relay;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::HashMap;
@@ -63,7 +64,11 @@ enum Event {
     Abandoned(u64),
 }
 
-/// Tells the session if a request is dropped before it has its response, as hyper does when the connection closes.
+/// A request's extension, which is cancelled when its connection closes.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Closed(pub(super) CancellationToken);
+
+/// Tells the session if a request is dropped before it has its response.
 struct Unanswered<'a> {
     web: &'a Arc<Web>,
     /// `None` once it is answered.
@@ -101,10 +106,16 @@ enum Login {
 }
 
 pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) -> Result<Response, Failure> {
+    let Closed(closed) = request.extensions().get().cloned().unwrap_or_default();
     let bytes =
         timeout(web.shared.limits.authentication_timeout, reading::read(web, client, request.into_body())).await;
     let response = match bytes.map_err(|_| reading::incomplete())? {
-        Ok(bytes) => timeout(RESPONSE_TIMEOUT, route(web, client, bytes)).await.ok().flatten(),
+        Ok(bytes) => tokio::select! {
+            // The first poll submits the request, also if its connection has closed already.
+            biased;
+            response = timeout(RESPONSE_TIMEOUT, route(web, client, bytes)) => response.ok().flatten(),
+            () = closed.cancelled() => Some(Bytes::new()),
+        },
         Err(Refusal::Terminal(condition)) => Some(condition.response()),
         Err(Refusal::Http(failure)) => return Err(failure),
     };
