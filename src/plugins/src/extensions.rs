@@ -84,9 +84,19 @@ impl Extensions {
     }
 
     /// `relayed_to`: a service passes the stanza on to this account. The rules that have selected it before do not apply again.
-    fn apply_rules(&self, mut stanza: Arc<Envelope>, relayed_to: Option<&Jid>, limit: usize) -> Decision {
+    /// `real`: the accounts to which a service will pass it on, for which a rule may make an exception.
+    fn apply_rules(&self, mut stanza: Arc<Envelope>, relayed_to: Option<&Jid>, real: &[Jid], limit: usize) -> Decision {
         for rule in &self.rules {
             let is_direct = rule.selector.matches(&stanza, &self.hub);
+            let is_exception = || real.iter().all(|it| rule.selector.matches_to(&stanza, Some(it), &self.hub));
+            if rule.rule.action == Action::Allow
+                && !is_direct
+                && !real.is_empty()
+                && is_exception()
+                && rule.matched_text(&stanza).is_some()
+            {
+                break;
+            }
             let is_selected =
                 is_direct || (relayed_to.is_some() && rule.selector.matches_to(&stanza, relayed_to, &self.hub));
             let Some(matched) = is_selected.then(|| rule.matched_text(&stanza)).flatten() else { continue };
@@ -111,10 +121,13 @@ impl Extensions {
         Decision::Pass(stanza)
     }
 
-    /// The users to whom a room may pass a stanza on, if a plug-in may want to know.
+    /// The users to whom a room may pass a stanza on, if a plug-in or an exception may depend on them.
     fn relay_targets(&self, stanza: &Envelope) -> Vec<Jid> {
         let may_be_room = stanza.to.as_ref().is_some_and(|to| to.local().is_some() && !self.is_host(to.domain()));
-        match may_be_room && self.plugins.iter().any(|it| it.selector.matches_sender(stanza, &self.hub)) {
+        let exceptions =
+            self.rules.iter().filter(|it| it.rule.action == Action::Allow && !it.rule.recipients.is_empty());
+        let mut selectors = exceptions.map(|it| &it.selector).chain(self.plugins.iter().map(|it| &it.selector));
+        match may_be_room && selectors.any(|it| it.matches_sender(stanza, &self.hub)) {
             true => relay_targets(stanza),
             false => Vec::new(),
         }
@@ -133,15 +146,12 @@ impl Extensions {
     async fn decide(self: Arc<Self>, stanza: Arc<Envelope>) -> Decision {
         // Another server may send larger stanzas than a client.
         let limit = self.stanza_bytes.max(stanza.size());
-        let mut decision = self.apply_rules(stanza, None, limit);
-        let real = match &decision {
-            Decision::Pass(stanza) => match self.real_recipients(stanza).await {
-                Ok(real) => real,
-                // Otherwise the stanza could get past a plug-in.
-                Err(error) => return reject(stanza, &StanzaError::new(Condition::ResourceConstraint).with_text(error)),
-            },
-            Decision::Stop(_) => Vec::new(),
+        let real = match self.real_recipients(&stanza).await {
+            Ok(real) => real,
+            // Otherwise the stanza could get past a plug-in.
+            Err(error) => return reject(&stanza, &StanzaError::new(Condition::ResourceConstraint).with_text(error)),
         };
+        let mut decision = self.apply_rules(stanza, None, &real, limit);
         for plugin in &self.plugins {
             let selects = |stanza: &Envelope| {
                 plugin.selector.matches(stanza, &self.hub)
@@ -177,7 +187,7 @@ impl Inspector for Extensions {
 
     fn inspect_relayed(&self, stanza: Arc<Envelope>, recipient: &Jid) -> Decision {
         let limit = self.stanza_bytes.max(stanza.size());
-        self.apply_rules(stanza, Some(recipient), limit)
+        self.apply_rules(stanza, Some(recipient), &[], limit)
     }
 }
 

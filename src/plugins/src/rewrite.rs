@@ -8,7 +8,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
 
 use crate::edits::Edited;
-use crate::visible::{all_text, is_text, is_xhtml, reason_attribute, xhtml_texts};
+use crate::visible::{all_text, is_text, is_xhtml, text_attribute, xhtml_texts};
 
 const FALLBACK: &str = "urn:xmpp:fallback:0";
 /// Their elements have positions in the body: references (XEP-0372), markup (XEP-0394) and fallbacks (XEP-0428).
@@ -64,7 +64,7 @@ fn changed(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> Change) -
         if is_xhtml(child) {
             // Its texts have their places in the order.
             xhtml_texts(child).iter().for_each(|text| drop(change(child, text)));
-        } else if is_text(child) {
+        } else if is_text(parent, child) {
             let edited = match change(child, &all_text(child)) {
                 Change::Keep => None,
                 Change::Replace(edited) => Some(edited),
@@ -77,10 +77,10 @@ fn changed(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> Change) -
                 slot.get_or_insert(edited.unwrap_or_default());
             }
         } else {
-            let reason = reason_attribute(child).map(|reason| change(child, reason));
+            let attribute = text_attribute(child).map(|(name, text)| (name, change(child, text)));
             let child = changed(child, change);
-            nodes.push(Node::Element(match reason {
-                Some(Change::Replace(edited)) => child.with("reason", edited.text),
+            nodes.push(Node::Element(match attribute {
+                Some((name, Change::Replace(edited))) => child.with(name, edited.text),
                 _ => child,
             }));
         }

@@ -156,7 +156,7 @@ mod tests {
 
     /// The content after the manual's rule for card numbers, if it matches.
     fn masked(children: &str) -> Option<String> {
-        let (pattern, text) = (Some(r"\b(\d[ -]?){15}\d\b".into()), Some("[card]".into()));
+        let (pattern, text) = (Some(r"\d([ -]*\d){15}".into()), Some("[card]".into()));
         let rule = CompiledRule::new(&Rule { action: Action::Mask, pattern, text, ..Rule::default() }).unwrap();
         let stanza =
             Envelope::read_alone(format!("<message xmlns='jabber:client'>{children}</message>").as_bytes()).unwrap();
@@ -171,17 +171,26 @@ mod tests {
             "<body>é N!</body>",
             "<x xmlns='http://jabber.org/protocol/muc#user'><invite to='a@b'><reason>N</reason></invite></x>",
             "<x xmlns='jabber:x:conference' jid='a@b' reason='N'/>",
+            "<body>_N_</body>",
+            "<x xmlns='jabber:x:data' type='form'><field type='fixed'><value>N</value></field></x>",
+            "<x xmlns='http://jabber.org/protocol/rosterx'><item jid='a@b' name='N'/></x>",
+            "<rtt xmlns='urn:xmpp:rtt:0'><t>N</t></rtt>",
+            "<file xmlns='urn:xmpp:jingle:apps:file-transfer:5'><desc>N</desc></file>",
+            "<title xmlns='https://ogp.me/ns#'>N</title>",
             "<forwarded xmlns='urn:xmpp:forward:0'><message xmlns='jabber:client'><body>N</body></message></forwarded>",
         ];
-        for separator in [" ", "\u{a0}", "\u{2009}", "\u{200b} ", "\u{2011}"] {
+        for separator in [" ", "\u{a0}", "\u{2009}", "\u{200b} ", "\u{2011}", "  ", "\u{3164}", "\u{2800}", "\u{61c}"] {
             let number = ["4111", "１１１１", "1111", "1111"].join(separator);
             for place in places {
                 assert_eq!(masked(&place.replace('N', &number)), Some(place.replace('N', "[card]")), "{separator:?}");
             }
         }
-        for html in
-            ["card<br/>4111 1111<br/>1111 1111", "<p>41<br/>11 1111 1111 1111</p>", "<img alt='4111111111111111'/>"]
-        {
+        for html in [
+            "card<br/>4111 1111<br/>1111 1111",
+            "<p>41<br/>11 1111 1111 1111</p>",
+            "<img alt='4111111111111111'/>",
+            "4111 1111 <a href='http://x'>1111</a> 1111",
+        ] {
             let html = format!(
                 "<html xmlns='http://jabber.org/protocol/xhtml-im'><body xmlns='http://www.w3.org/1999/xhtml'>{html}</body></html>"
             );

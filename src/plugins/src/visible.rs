@@ -8,35 +8,49 @@ use vesta_xmpp::element::Node;
 use vesta_xmpp::{Element, ns};
 
 const XHTML: &str = "http://jabber.org/protocol/xhtml-im";
-const DIRECT_INVITATION: &str = "jabber:x:conference";
 /// At any depth, so also in forwarded messages. In addition, every `<reason/>` is text.
-const TEXT_ELEMENTS: [(&str, &[&str]); 8] = [
+const TEXT_ELEMENTS: [(&str, &[&str]); 11] = [
     (ns::CLIENT, &["body", "subject", "status"]),
-    (ns::DATA_FORMS, &["title", "instructions"]),
+    (ns::DATA_FORMS, &["title", "instructions", "desc"]),
     (ns::REACTIONS, &["reaction"]),
     ("http://jabber.org/protocol/nick", &["nick"]),
     ("jabber:x:oob", &["url", "desc"]),
     ("urn:ietf:params:xml:ns:xmpp-stanzas", &["text"]),
     ("urn:xmpp:file:metadata:0", &["name", "desc"]),
+    ("urn:xmpp:jingle:apps:file-transfer:5", &["name", "desc"]),
     ("urn:xmpp:spoiler:0", &["spoiler"]),
+    ("urn:xmpp:rtt:0", &["t"]),
+    ("https://ogp.me/ns#", &["title", "description", "url"]),
+];
+/// Namespace, element and attribute.
+const TEXT_ATTRIBUTES: [(&str, &str, &str); 4] = [
+    ("jabber:x:conference", "x", "reason"),
+    ("http://jabber.org/protocol/rosterx", "item", "name"),
+    (ns::DATA_FORMS, "field", "label"),
+    (ns::DATA_FORMS, "option", "label"),
 ];
 /// XHTML elements that do not break a word.
-const INLINE: [&str; 12] = ["a", "abbr", "acronym", "b", "cite", "code", "em", "i", "q", "span", "strong", "u"];
+const INLINE: [&str; 13] = ["a", "abbr", "acronym", "b", "cite", "code", "em", "i", "img", "q", "span", "strong", "u"];
 
 pub(crate) fn is_xhtml(element: &Element) -> bool {
     element.is(XHTML, "html")
 }
 
 /// Whether all of an element's character data is one text.
-pub(crate) fn is_text(element: &Element) -> bool {
+pub(crate) fn is_text(parent: &Element, element: &Element) -> bool {
     let is_listed =
         |(namespace, names): &(&str, &[&str])| element.namespace() == *namespace && names.contains(&element.name());
-    TEXT_ELEMENTS.iter().any(is_listed) || (element.name() == "reason" && !element.text().trim().is_empty())
+    let is_shown = |kind| matches!(kind, "fixed" | "text-single" | "text-multi");
+    let is_field_value = element.is(ns::DATA_FORMS, "value") && parent.attribute("type").is_some_and(is_shown);
+    TEXT_ELEMENTS.iter().any(is_listed)
+        || is_field_value
+        || (element.name() == "reason" && !element.text().trim().is_empty())
 }
 
-/// The text in an element's attribute `reason`, if it has such a one.
-pub(crate) fn reason_attribute(element: &Element) -> Option<&str> {
-    element.attribute("reason").filter(|_| element.is(DIRECT_INVITATION, "x"))
+/// The name and value of an element's attribute that is a text.
+pub(crate) fn text_attribute(element: &Element) -> Option<(&'static str, &str)> {
+    let (.., attribute) = TEXT_ATTRIBUTES.iter().find(|(namespace, name, _)| element.is(namespace, name))?;
+    Some((attribute, element.attribute(attribute)?))
 }
 
 /// The character data of an element and its descendants.
@@ -48,18 +62,19 @@ pub(crate) fn all_text(element: &Element) -> String {
     element.nodes().iter().map(text).collect()
 }
 
-/// XHTML as a browser lays it out, with `separator` for line breaks and between blocks.
-fn rendered(element: &Element, separator: &str, out: &mut String) {
+/// XHTML as a browser lays it out, with `separator` for line breaks and between blocks. Links and descriptions do not interrupt
+/// the running text, and are collected in `aside`.
+fn rendered(element: &Element, separator: &str, out: &mut String, aside: &mut String) {
     let edge = if INLINE.contains(&element.name()) { "" } else { separator };
     out.push_str(edge);
     for node in element.nodes() {
         match node {
-            Node::Element(child) => rendered(child, separator, out),
+            Node::Element(child) => rendered(child, separator, out, aside),
             Node::Text(text) => out.push_str(text),
         }
     }
     for text in ["alt", "title", "href"].into_iter().filter_map(|name| element.attribute(name)) {
-        out.extend([separator, text, separator]);
+        aside.extend([" ", text]);
     }
     out.push_str(edge);
 }
@@ -67,9 +82,9 @@ fn rendered(element: &Element, separator: &str, out: &mut String) {
 /// An XHTML body's texts. A line break can separate two words or split one, so there is a text for each reading.
 pub(crate) fn xhtml_texts(html: &Element) -> [String; 2] {
     [" ", ""].map(|separator| {
-        let mut text = String::new();
-        rendered(html, separator, &mut text);
-        text.split_ascii_whitespace().collect::<Vec<_>>().join(" ")
+        let (mut text, mut aside) = (String::new(), String::new());
+        rendered(html, separator, &mut text, &mut aside);
+        (text + &aside).split_ascii_whitespace().collect::<Vec<_>>().join(" ")
     })
 }
 
@@ -77,8 +92,8 @@ pub(crate) fn xhtml_texts(html: &Element) -> [String; 2] {
 pub(crate) fn texts(stanza: &Element) -> Vec<String> {
     let of_child = |child: &Element| match child {
         _ if is_xhtml(child) => xhtml_texts(child).into(),
-        _ if is_text(child) => vec![all_text(child)],
-        _ => reason_attribute(child).map(str::to_owned).into_iter().chain(texts(child)).collect(),
+        _ if is_text(stanza, child) => vec![all_text(child)],
+        _ => text_attribute(child).map(|(_, text)| text.to_owned()).into_iter().chain(texts(child)).collect(),
     };
     stanza.children().flat_map(of_child).collect()
 }
@@ -88,12 +103,16 @@ fn appearance(character: char) -> Option<char> {
     match character {
         '\u{ad}'
         | '\u{34f}'
-        | '\u{180e}'
+        | '\u{61c}'
+        | '\u{17b4}'..='\u{17b5}'
+        | '\u{180b}'..='\u{180f}'
         | '\u{200b}'..='\u{200f}'
         | '\u{202a}'..='\u{202e}'
         | '\u{2060}'..='\u{206f}' => None,
         '\u{fe00}'..='\u{fe0f}' | '\u{feff}' | '\u{e0000}'..='\u{e01ef}' => None,
         '\u{2010}'..='\u{2015}' | '\u{2212}' => Some('-'),
+        // Hangul fillers and the empty Braille pattern.
+        '\u{115f}' | '\u{1160}' | '\u{3164}' | '\u{ffa0}' | '\u{2800}' => Some(' '),
         '\n' | '\r' => Some(character),
         _ if character.is_whitespace() => Some(' '),
         _ => {

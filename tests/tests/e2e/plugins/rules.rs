@@ -97,5 +97,12 @@ fn a_rule_between_two_users_also_holds_through_a_room() {
         tybalt.expect(&["Peace!", "<invite"]).await;
         romeo.chat(&format!("{room}/T"), "cousin");
         tybalt.expect(&["cousin"]).await;
+
+        ctl(&single.access, &format!("rule add exile reject --senders {} --text Banished!", romeo.bare)).await;
+        ctl(&single.access, &format!("rule add cousins allow --recipients {}", tybalt.bare)).await;
+        romeo.chat(&format!("{room}/R"), "alone");
+        romeo.expect(&["Banished!"]).await;
+        romeo.chat(&format!("{room}/T"), "farewell");
+        tybalt.expect(&["farewell"]).await;
     });
 }
