@@ -18,7 +18,7 @@ use vesta_xmpp::{
 };
 
 use super::room::{
-    Effects, Entering, HISTORY_MAX, Listing, Retraction, Room, Surroundings, has_left, made_by, not_there,
+    Effects, Entering, HISTORY_MAX, Listing, Retraction, Room, Surroundings, corrections, has_left, made_by, not_there,
     owns_every_room, shown,
 };
 use super::{Creation, Rooms, discovery, relay, removal, requests};
@@ -279,6 +279,8 @@ impl Rooms {
 
 /// The most bytes of an answer (P7). A room may have 50,000 people in its lists: that is more than a session takes, or a link between routers.
 const ANSWER_BYTES_MAX: usize = 3 * 1024 * 1024;
+/// A retraction also removes the corrections among this many following messages.
+const CORRECTIONS_WITHIN: u32 = 250;
 /// How many of an account's rooms are counted with one question.
 const ROOMS_AT_ONCE: u32 = 256;
 
@@ -416,9 +418,12 @@ async fn say(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) 
 pub(super) async fn bury(context: &Context<'_>, room: &mut Room, retraction: &Retraction) -> Result<bool, StanzaError> {
     let query = LogQuery { ids: Some(vec![retraction.message]), ..ARCHIVED };
     let found = context.store().log_page(&room.jid, &query).await?;
-    let left = found.first().and_then(|said| room.bury(retraction, said, context.now()));
-    let Some(left) = left else { return Ok(false) };
-    context.write(vec![Change::LogReplace { id: left.id, stanza: left.stanza }]).await?;
+    let Some(original) = found.first() else { return Ok(false) };
+    let Some(tombstone) = room.bury(retraction, original, context.now()) else { return Ok(false) };
+    let later = LogQuery { after: Some(original.id), limit: CORRECTIONS_WITHIN, ..ARCHIVED };
+    let corrections = corrections(original, context.store().log_page(&room.jid, &later).await?);
+    let tombstones = corrections.iter().filter_map(|it| room.bury(retraction, it, context.now())).chain([tombstone]);
+    context.write(tombstones.map(|it| Change::LogReplace { id: it.id, stanza: it.stanza }).collect()).await?;
     Ok(true)
 }
 

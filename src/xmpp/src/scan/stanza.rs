@@ -228,7 +228,8 @@ fn foreign_flags(namespace: &str, name: &[u8]) -> Flags {
 
 /// [`Flags::CONTENT`].
 fn is_content(namespace: &str) -> bool {
-    const CONTENT: [&str; 9] = [
+    const CONTENT: [&str; 10] = [
+        "urn:xmpp:fasten:0",
         ns::CORRECTION,
         ns::DIRECT_INVITATION,
         ns::ENCRYPTION,

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use vesta_engine::Timestamp;
+use vesta_engine::log::LogId;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::payload::muc::join::HistoryRequest;
@@ -48,6 +49,11 @@ impl History {
         if let Some((_, said)) = self.0.iter_mut().find(|(_, said)| said.logged == message.logged) {
             *said = Arc::new(message);
         }
+    }
+
+    /// The archive id of the newest message for which `is_wanted` holds.
+    pub(super) fn newest_archived(&self, is_wanted: impl Fn(&Envelope) -> bool) -> Option<LogId> {
+        self.0.iter().rev().find(|(_, it)| it.logged > 0 && is_wanted(it)).map(|(_, it)| LogId(it.logged))
     }
 
     /// Those in the archive that may not have come to everybody when they were said, oldest first.

@@ -54,7 +54,7 @@ pub(crate) use config::RoomConfig;
 use hats::Hat;
 pub(super) use history::HISTORY_MAX;
 use history::History;
-pub(super) use moderation::{FASTENING, MODERATION_0, Retraction, TOMBSTONES};
+pub(super) use moderation::{FASTENING, MODERATION_0, Retraction, TOMBSTONES, corrections};
 pub(super) use owning::OWNERS;
 use pace::Paces;
 pub(super) use presence::{Entering, has_left, not_there, shown};

@@ -69,10 +69,15 @@ impl Room {
     /// What an occupant's message takes back, if it is a retraction (XEP-0424 §3).
     pub(in super::super) fn taken_back(&self, stanza: &Envelope) -> Option<Retraction> {
         let element = stanza.flags.has(Flags::CONTENT).then(|| stanza.to_element().ok())??;
-        let target = element.child(ns::RETRACTION, "retract")?.attribute("id")?;
-        let author = Some(self.occupant(stanza.from.as_ref()?)?.id.clone());
-        let (message, id) = (self.archive_ids.parse(&self.jid, target)?, stanza.id.as_deref().unwrap_or(target).into());
-        Some(Retraction { message, id, author, moderated: None, reason: None })
+        let old_form = || element.child(FASTENING, "apply-to").filter(|it| it.child(RETRACTION_0, "retract").is_some());
+        let target = element.child(ns::RETRACTION, "retract").or_else(old_form)?.attribute("id")?;
+        let author = self.occupant(stanza.from.as_ref()?)?.id.clone();
+        // Up to version 0.3, XEP-0424 names the message by its origin id.
+        let is_named = |it: &Element| author_of(it) == Some(&author) && sender_ids(it).any(|id| id == target);
+        let recent = || self.history.newest_archived(|it| it.to_element().is_ok_and(|it| is_named(&it)));
+        let message = old_form().and_then(|_| recent()).or_else(|| self.archive_ids.parse(&self.jid, target))?;
+        let id = stanza.id.as_deref().unwrap_or(target).into();
+        Some(Retraction { message, id, author: Some(author), moderated: None, reason: None })
     }
 
     /// What is left of a message: the archive is to hold it from now on. `None`: it can't be taken back by this one.
@@ -88,6 +93,30 @@ impl Room {
         }
         Some(said)
     }
+}
+
+/// The occupant id of a message's sender.
+fn author_of(message: &Element) -> Option<&str> {
+    message.child(ns::OCCUPANT_ID, "occupant-id")?.attribute("id")
+}
+
+/// The ids that its sender gave a message.
+fn sender_ids(message: &Element) -> impl Iterator<Item = &str> {
+    [Some(message), message.child(ns::STANZA_ID, "origin-id")].into_iter().filter_map(|it| it?.attribute("id"))
+}
+
+/// Those of the `later` messages that correct `original` (XEP-0308), directly or through another correction.
+pub(in super::super) fn corrections(original: &LoggedMessage, later: Vec<LoggedMessage>) -> Vec<LoggedMessage> {
+    let Ok(original) = Element::parse(&original.stanza) else { return Vec::new() };
+    let mut ids: Vec<String> = sender_ids(&original).map(str::to_owned).collect();
+    let is_correction = |message: &LoggedMessage| {
+        let Ok(message) = Element::parse(&message.stanza) else { return false };
+        let target = message.child(ns::CORRECTION, "replace").and_then(|it| it.attribute("id"));
+        let corrects = author_of(&message) == author_of(&original) && ids.iter().any(|id| Some(id.as_str()) == target);
+        ids.extend(sender_ids(&message).filter(|_| corrects).map(str::to_owned));
+        corrects
+    };
+    later.into_iter().filter(is_correction).collect()
 }
 
 impl Retraction {
@@ -109,7 +138,7 @@ impl Retraction {
     fn tombstone(&self, said: &[u8], now: Timestamp) -> Option<Element> {
         let said = Element::parse(said).ok()?;
         let author = said.child(ns::OCCUPANT_ID, "occupant-id");
-        let is_theirs = |id: &String| author.and_then(|author| author.attribute("id")) == Some(id.as_str());
+        let is_theirs = |id: &String| author_of(&said) == Some(id.as_str());
         if !self.author.as_ref().is_none_or(is_theirs) {
             return None;
         }

@@ -95,6 +95,27 @@ fn somebody_takes_back_what_they_have_said() {
 }
 
 #[test]
+fn a_retraction_by_origin_id_also_removes_the_authors_corrections() {
+    let world = world();
+    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let message =
+        |id: &str, content: &str| format!("<message type='groupchat' to='{ROOM}' id='{id}'>{content}</message>");
+    let correction =
+        |id: &str, text: &str| format!("<body>{text}</body><replace xmlns='urn:xmpp:message-correct:0' id='{id}'/>");
+    hag.sends(&message("1", "<body>Hekate</body><origin-id xmlns='urn:xmpp:sid:0' id='o'/>"));
+    hag.sends(&message("2", &correction("1", "Hekkate")));
+    hag.sends(&message("3", &correction("2", "Hekatee")));
+    crone.sends(&message("4", &correction("1", "Graymalkin")));
+    hag.sends(&message(
+        "5",
+        "<apply-to xmlns='urn:xmpp:fasten:0' id='o'><retract xmlns='urn:xmpp:message-retract:0'/></apply-to>",
+    ));
+    world.forget_received();
+    let archive = archive(&crone);
+    assert!(!archive.contains("Hek") && archive.contains("Graymalkin"), "{archive}");
+}
+
+#[test]
 fn a_moderator_may_use_version_0_2() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
