@@ -22,7 +22,7 @@ enum Kind {
     Texts,
     Jids,
     Flag,
-    /// A flag for a feature that Vesta lacks. It can only be off, and no form offers it.
+    /// An option of a feature that Vesta lacks. It can only be off or empty, and no form offers it.
     Off,
     Choice(&'static [&'static str]),
     /// A positive number, or `max`.
@@ -57,6 +57,8 @@ const FIELDS: &[(&str, Kind, &str, &str)] = &[
     ("presence_based_delivery",  Kind::Flag,  "0",     "Notify only subscribers who are online"),
     ("purge_offline",            Kind::Off,   "0",     ""),
     ("tempsub",                  Kind::Off,   "0",     ""),
+    ("collection",               Kind::Off,   "0",     ""),
+    ("children",                 Kind::Off,   "0",     ""),
     ("notification_type",        Kind::Choice(&["headline", "normal"]), "headline", "Message type of notifications"),
     ("send_last_published_item", Kind::Choice(&["never", "on_sub", "on_sub_and_presence"]), "on_sub", "When to send the last item"),
     ("itemreply",                Kind::Choice(&["owner", "publisher"]), "owner", "Whom replies go to; publisher also reveals each item's publisher"),

@@ -332,7 +332,7 @@ fn removed_account_leaves_its_successor_no_rights() {
 fn every_registered_option_is_a_valid_precondition() {
     let world = world("");
     let options = "notify_sub=1 presence_based_delivery=1 purge_offline=0 tempsub=false contact=a@b body_xslt=x dataform_xslt=y \
-                   publish_node_full=reject";
+                   publish_node_full=reject collection=";
     let [juliet, _] = with_node(&world, options);
     set(&juliet, &format!("{}<publish-options>{}</publish-options>", publish("1"), form("pubsub#", options)), OK);
     set(&juliet, &create("m", "purge_offline=1"), "not-acceptable");
