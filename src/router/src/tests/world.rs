@@ -97,6 +97,8 @@ pub(super) struct Wires {
 
 /// How long a frame takes over a link that is late.
 const LATE: Duration = Duration::from_millis(20);
+/// A real link breaks after this much silence, because its HTTP/2 ping is not answered.
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_millis(4_500);
 
 impl Wires {
     /// From now on frames between these two are late.
@@ -123,7 +125,7 @@ impl Wires {
         self.heal(name);
     }
 
-    /// From now on nobody hears a node, which hears them all: its frames wait, its questions and answers are lost.
+    /// From now on nobody hears a node, which hears them all: its frames wait until their link breaks, its questions and answers are lost.
     pub(super) fn silence(&self, name: &str) {
         self.mute.lock().insert(name.to_owned());
     }
@@ -170,7 +172,11 @@ impl Wires {
     /// Carries frames in one direction, from the end that `speaks`, until an end is gone.
     async fn carry<T>(&self, ends: &[String; 2], speaks: usize, mut from: mpsc::Receiver<T>, to: mpsc::Sender<T>) {
         while let Some(frame) = from.recv().await {
+            let dead_at = tokio::time::Instant::now() + KEEPALIVE_TIMEOUT;
             while self.is_mute(&ends[speaks]) {
+                if tokio::time::Instant::now() >= dead_at {
+                    return;
+                }
                 tokio::time::sleep(LATE).await;
             }
             if self.late.lock().as_ref() == Some(ends) {
