@@ -211,6 +211,11 @@ impl<M: Machine> Group<M> {
         self.inner.replica.read(look)
     }
 
+    /// At a leader, the term of the leader before it. Terms in which nothing was committed do not count.
+    pub fn previous_term(&self) -> Option<u64> {
+        self.inner.replica.previous_term()
+    }
+
     /// The commands in this replica's log that it has not applied, oldest first: nobody has told it that a majority has them.
     pub fn undecided(&self) -> Vec<Bytes> {
         let applied = *self.applied().borrow();

@@ -49,6 +49,8 @@ pub(crate) struct Replica<M> {
 struct State<M> {
     machine: M,
     last_applied: Option<LogId>,
+    /// See [`Replica::previous_term`].
+    previous_term: Option<u64>,
     membership: StoredMembership,
     /// How many commands were applied that are in no log ([`Replica::apply_alone`]).
     alone: u64,
@@ -56,7 +58,8 @@ struct State<M> {
 
 impl<M: Machine> Replica<M> {
     pub(crate) fn new(machine: M) -> Self {
-        let state = State { machine, last_applied: None, membership: StoredMembership::default(), alone: 0 };
+        let membership = StoredMembership::default();
+        let state = State { machine, last_applied: None, previous_term: None, membership, alone: 0 };
         Replica { state: RwLock::new(state), applied: watch::Sender::new(None) }
     }
 
@@ -70,8 +73,17 @@ impl<M: Machine> Replica<M> {
         self.applied.subscribe()
     }
 
+    /// The last term with an applied entry before the newest such term. `None`: a snapshot hides it.
+    pub(crate) fn previous_term(&self) -> Option<u64> {
+        self.state.read().previous_term
+    }
+
     fn apply(&self, entry: Entry) -> Result<Vec<Bytes>, codec::Damaged> {
         let mut state = self.state.write();
+        let last_term = state.last_applied.map(|last| last.committed_leader_id().term);
+        if last_term != Some(entry.log_id.committed_leader_id().term) {
+            state.previous_term = last_term;
+        }
         state.last_applied = Some(entry.log_id);
         let index = state.index();
         let replies = match entry.payload {
@@ -101,7 +113,7 @@ impl<M: Machine> Replica<M> {
     fn restore(&self, meta: &SnapshotMeta, bytes: &[u8]) -> Result<(), RestoreError> {
         let mut state = self.state.write();
         state.machine.restore(bytes)?;
-        state.last_applied = meta.last_log_id;
+        (state.last_applied, state.previous_term) = (meta.last_log_id, None);
         state.membership = meta.last_membership.clone();
         drop(state);
         self.applied.send_replace(meta.last_log_id.map(|last| last.index()));
@@ -239,5 +251,21 @@ impl Snapshots {
             *current = Some(snapshot);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::raft::types::log_id;
+    use crate::shard::state::ShardMachine;
+
+    #[test]
+    fn the_previous_term_skips_elections_that_nobody_won() {
+        let replica = Replica::new(ShardMachine::default());
+        for (index, (term, previous)) in (1..).zip([(3, None), (3, None), (5, Some(3)), (5, Some(3)), (6, Some(5))]) {
+            replica.apply(Entry { log_id: log_id(term, index), payload: EntryPayload::Blank }).expect("applied");
+            assert_eq!(replica.previous_term(), previous);
+        }
     }
 }

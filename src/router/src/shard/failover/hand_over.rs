@@ -13,7 +13,7 @@ use vesta_engine::SessionKey;
 use vesta_wire::administration::{AdministrationError, Outcome};
 use vesta_wire::attach::ToRouter;
 use vesta_wire::cluster::{HandedOverSession, SessionHandOver};
-use vesta_wire::{Epoch, Sequence, SessionId, Term};
+use vesta_wire::{Epoch, Sequence, SessionId};
 
 use super::Failover;
 use crate::router::Router;
@@ -35,17 +35,13 @@ pub(super) struct HandedOver(Mutex<BTreeMap<u64, HandedOverSession>>);
 /// Takes sessions from a shard's previous leader.
 ///
 /// # Errors
-/// [`AdministrationError::NoLeader`]: this router does not lead the shard in the next term, or not yet.
+/// [`AdministrationError::NoLeader`]: this router is not the shard's next leader, or not yet.
 pub fn accept_hand_over(router: &Router, hand_over: SessionHandOver) -> Result<Outcome, AdministrationError> {
     // A leader in between would have made the sessions' counts obsolete.
-    let leader = router.holding(hand_over.shard).filter(|it| it.state.term() == next_term(hand_over.term));
+    let leader = router.holding(hand_over.shard).filter(|it| it.state.follows(hand_over.term));
     let leader = leader.ok_or(AdministrationError::NoLeader)?;
     leader.failover.handed_over.0.lock().extend(hand_over.sessions.into_iter().map(|it| (it.number, it)));
     Ok(Outcome::Done)
-}
-
-fn next_term(term: Term) -> Term {
-    Term(term.0.saturating_add(1))
 }
 
 /// The old leader's side.
@@ -72,13 +68,11 @@ impl Failover {
 
     /// Retries until the next leader has begun.
     async fn send(&self, hand_over: SessionHandOver) -> Result<(), String> {
-        let (router, term) = (&self.router, next_term(hand_over.term));
+        let router = &self.router;
         loop {
             let leader = router.leader(hand_over.shard);
-            if leader.term > term {
-                return Err("another election has begun".to_owned());
-            }
-            let answer = match leader.node.filter(|_| leader.term == term).and_then(|node| router.router(node)) {
+            let answer = match leader.node.filter(|_| leader.term > hand_over.term).and_then(|node| router.router(node))
+            {
                 Some(next) if next.node == router.node() => accept_hand_over(router, hand_over.clone()),
                 Some(next) => {
                     let call = router.dialers.cluster.hand_over(&next.address, hand_over.clone());

@@ -61,6 +61,11 @@ impl Replicated {
         term_of(self.fence.generation, self.fence.term)
     }
 
+    /// Whether no other leader has acted between the leadership of `term` and this one.
+    pub fn follows(&self, term: Term) -> bool {
+        self.group.previous_term().is_some_and(|previous| term_of(self.fence.generation, previous) == term)
+    }
+
     /// The highest session number that an earlier generation may have used.
     pub fn sessions_before(&self) -> u64 {
         self.fence.generation.saturating_sub(1) * SESSIONS_PER_GENERATION
