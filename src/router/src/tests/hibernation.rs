@@ -140,6 +140,39 @@ async fn busy_room_loses_its_oldest_messages_and_does_not_end_the_session() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn room_without_an_archive_keeps_its_messages_while_they_fit() {
+    let mut it = Night::begin().await;
+    let no_archive = "<field var='muc#roomconfig_enablearchiving'><value>0</value></field>";
+    configure(&mut it.manager, it.romeo, &room("quiet"), no_archive).await;
+    it.phone_manager.loses_connection(it.phone);
+    it.passes(NAP).await;
+    for number in 0..1_400 {
+        it.says_in("quiet", "unarchived").await;
+        it.says_in("busy", &number.to_string()).await;
+    }
+    it.phone_manager.drops(it.phone);
+    let ids = it.wakes(0).await;
+    assert_eq!(ids.iter().filter(|id| *id == "unarchived").count(), 1_400);
+    assert!(ids.len() < 2_000 && ids.last().is_some_and(|id| id == "1399"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_unacknowledged_notifications_do_not_prevent_hibernation() {
+    let mut it = Night::begin().await;
+    let (phone, picture) = (it.phone_manager.jid(it.phone), "x".repeat(60_000));
+    for _ in 0..5 {
+        let xml = format!("<message type='headline' id='avatar' to='{phone}'><x xmlns='urn:x'>{picture}</x></message>");
+        it.manager.says(it.romeo, &xml);
+    }
+    it.passes(Duration::from_millis(500)).await;
+    it.phone_manager.loses_connection(it.phone);
+    it.passes(NAP).await;
+    it.phone_manager.drops(it.phone);
+    it.is_pushed("last").await;
+    assert_eq!(it.wakes(0).await, ["avatar", "avatar", "avatar", "avatar", "avatar", "last"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn session_ends_after_the_push_timeout_or_without_a_registration() {
     for is_disabled in [false, true] {
         let mut it = Night::begin().await;

@@ -12,7 +12,7 @@ use super::outbox::Outbox;
 use super::{Delivery, Progress, end_all};
 use crate::metrics::THINNED;
 
-/// The limit for the stanzas in a checkpoint. A session with more does not hibernate.
+/// The limit for the stanzas in a checkpoint. A session with more in messages to its account does not hibernate.
 const CHECKPOINT_BYTES_MAX: usize = 256 * 1024;
 /// The outbox is thinned after this many stanzas. A large one counts once for each [`UNIT_BYTES`].
 const THIN_EVERY: usize = 128;
@@ -44,7 +44,14 @@ impl Delivery {
     pub fn hibernate(&self, key: SessionKey) -> bool {
         let released = self.with(key.number, Epoch(key.epoch), |mailbox| {
             let is_whole = mailbox.inbox.is_some() && !mailbox.outbox.lacks();
-            if mailbox.hibernation.is_some() || !is_whole || mailbox.outbox.essential_bytes() > CHECKPOINT_BYTES_MAX {
+            if mailbox.hibernation.is_some() || !is_whole {
+                return None;
+            }
+            if mailbox.outbox.sent_essentials(CHECKPOINT_BYTES_MAX).is_none() {
+                tracing::info!(
+                    session = key.number,
+                    "session cannot hibernate: more than 256 KiB of its messages are unacknowledged"
+                );
                 return None;
             }
             mailbox.leave_manager(self.id(key.number));
@@ -90,7 +97,7 @@ impl Delivery {
         self.read(key, |mailbox| {
             let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.is_settled())?;
             let (sent, confirmed) = mailbox.outbox.progress()?;
-            Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.sent_essentials().cloned().collect()))
+            Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.sent_essentials(CHECKPOINT_BYTES_MAX)?))
         })
     }
 

@@ -1,5 +1,7 @@
 //! Drops what a hibernating session can do without: superseded presence, chat states and subjects, and old room messages.
 //!
+//! Messages of rooms without an archive are dropped only when they would fill the outbox.
+//!
 //! A stanza that was sent leaves a *placeholder*, because the client's count (XEP-0198) may include it. The resumption removes the
 //! placeholders after that count.
 
@@ -8,9 +10,9 @@ use std::sync::{Arc, LazyLock};
 
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
-use super::{BYTES_MAX, Outbox, STANZAS_MAX, Unconfirmed};
+use super::{BYTES_MAX, Outbox, STANZAS_MAX, Unconfirmed, outlives_session};
 
-/// The room messages that are kept. The busiest rooms lose theirs first.
+/// The archived room messages that are kept. The busiest rooms lose theirs first.
 const ROOM_MESSAGES_MAX: usize = 1_000;
 /// The same in bytes.
 const ROOM_BYTES_MAX: usize = 1024 * 1024;
@@ -27,12 +29,21 @@ pub(super) fn is_placeholder(stanza: &Envelope) -> bool {
 enum Worth {
     Needed,
     Superseded,
-    /// A room message, with the number of newer ones from its room.
-    Ranked(usize),
+    /// A room message, with the number of newer ones of its kind from its room.
+    Ranked {
+        newer: usize,
+        is_archived: bool,
+    },
 }
 
 fn is_groupchat(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Message(MessageType::Groupchat)
+}
+
+/// A room of another server shows that by its `<stanza-id/>` (XEP-0313 §6.1.2).
+fn is_archived(stanza: &Envelope) -> bool {
+    const TAG: &[u8] = b"<stanza-id";
+    stanza.logged > 0 || stanza.content.windows(TAG.len()).any(|bytes| bytes == TAG)
 }
 
 /// Rates stanzas, which must come newest first.
@@ -41,7 +52,7 @@ struct Rating<'a> {
     presences: BTreeSet<&'a str>,
     chat_states: BTreeSet<&'a str>,
     subjects: BTreeSet<&'a str>,
-    rooms: BTreeMap<&'a str, usize>,
+    rooms: BTreeMap<(&'a str, bool), usize>,
 }
 
 impl<'a> Rating<'a> {
@@ -53,9 +64,10 @@ impl<'a> Rating<'a> {
             _ if is_groupchat(stanza) && is_subject => self.subjects.insert(from.bare_str()),
             _ if is_groupchat(stanza) && stanza.is_fleeting() => false,
             _ if is_groupchat(stanza) => {
-                let newer = self.rooms.entry(from.bare_str()).or_default();
-                *newer += 1;
-                return Worth::Ranked(*newer - 1);
+                let is_archived = is_archived(stanza);
+                let count = self.rooms.entry((from.bare_str(), is_archived)).or_default();
+                *count += 1;
+                return Worth::Ranked { newer: *count - 1, is_archived };
             }
             _ if stanza.is_fleeting() => self.chat_states.insert(from.as_str()),
             _ => true,
@@ -70,10 +82,15 @@ impl Outbox {
         let mut rating = Rating::default();
         let mut worths: Vec<_> = self.stanzas.iter().rev().map(|it| rating.next(it)).collect();
         worths.reverse();
-        let per_room = self.messages_per_room(&worths);
+        let [unarchived, archived] = self.messages_per_room(&worths);
         let mut dropped = 0;
         for (it, worth) in self.stanzas.iter_mut().zip(worths) {
-            if matches!(worth, Worth::Superseded) || matches!(worth, Worth::Ranked(newer) if newer >= per_room) {
+            let is_dropped = match worth {
+                Worth::Needed => false,
+                Worth::Superseded => true,
+                Worth::Ranked { newer, is_archived } => newer >= if is_archived { archived } else { unarchived },
+            };
+            if is_dropped {
                 self.load.remove(&it.stanza);
                 it.stanza = PLACEHOLDER.clone();
                 self.load.add(&it.stanza);
@@ -84,29 +101,27 @@ impl Outbox {
         dropped
     }
 
-    /// How many messages each room can keep, so that an eighth of the outbox stays free.
-    fn messages_per_room(&self, worths: &[Worth]) -> usize {
+    /// How many unarchived and archived messages each room can keep, so that an eighth of the outbox stays free.
+    fn messages_per_room(&self, worths: &[Worth]) -> [usize; 2] {
         let (mut stanzas_free, mut bytes_free) = (STANZAS_MAX * 7 / 8, BYTES_MAX * 7 / 8);
-        let mut ranks: Vec<(usize, usize)> = Vec::new();
+        let mut ranks: [Vec<(usize, usize)>; 2] = Default::default();
         for (Unconfirmed { stanza, .. }, worth) in self.stanzas.iter().zip(worths) {
             match *worth {
                 Worth::Needed if !is_placeholder(stanza) && !super::comes_in_bulk(stanza) => {
                     stanzas_free = stanzas_free.saturating_sub(1);
                     bytes_free = bytes_free.saturating_sub(stanza.weight());
                 }
-                Worth::Ranked(rank) => {
+                Worth::Ranked { newer: rank, is_archived } => {
+                    let ranks = &mut ranks[usize::from(is_archived)];
                     ranks.resize(ranks.len().max(rank + 1), (0, 0));
                     ranks[rank] = (ranks[rank].0 + 1, ranks[rank].1 + stanza.weight());
                 }
                 Worth::Needed | Worth::Superseded => {}
             }
         }
-        let free = (stanzas_free.min(ROOM_MESSAGES_MAX), bytes_free.min(ROOM_BYTES_MAX));
-        let fitting = ranks.into_iter().scan(free, |free, (stanzas, bytes)| {
-            *free = (free.0.checked_sub(stanzas)?, free.1.checked_sub(bytes)?);
-            Some(())
-        });
-        fitting.count()
+        let mut free = (stanzas_free, bytes_free);
+        let unarchived = take_fitting(&ranks[0], &mut free);
+        [unarchived, take_fitting(&ranks[1], &mut (free.0.min(ROOM_MESSAGES_MAX), free.1.min(ROOM_BYTES_MAX)))]
     }
 
     pub(super) fn remove_unsent_placeholders(&mut self) {
@@ -117,13 +132,26 @@ impl Outbox {
         }
     }
 
-    /// The sent stanzas, with placeholders for all presence, chat states and room messages.
-    pub fn sent_essentials(&self) -> impl Iterator<Item = &Arc<Envelope>> {
-        self.sent().map(|stanza| if stanza.is_fleeting() || is_groupchat(stanza) { &*PLACEHOLDER } else { stanza })
+    /// The sent stanzas for a checkpoint of at most `bytes_max`, with placeholders for those that matter least. `None`: the messages
+    /// to the account alone are larger.
+    pub fn sent_essentials(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
+        let levels: [fn(&Envelope) -> bool; 2] = [
+            |stanza| !stanza.is_fleeting() && !is_groupchat(stanza),
+            |stanza| !stanza.is_fleeting() && outlives_session(stanza) && !stanza.flags.has(Flags::COPY),
+        ];
+        let bytes = |is_kept: fn(&Envelope) -> bool| -> usize {
+            self.sent().filter(|it| is_kept(it) && !is_placeholder(it)).map(|it| it.weight()).sum()
+        };
+        let is_kept = levels.into_iter().find(|level| bytes(*level) <= bytes_max)?;
+        Some(self.sent().map(|stanza| if is_kept(stanza) { stanza } else { &*PLACEHOLDER }).cloned().collect())
     }
+}
 
-    /// The size of those that are no placeholders.
-    pub fn essential_bytes(&self) -> usize {
-        self.sent_essentials().filter(|it| !is_placeholder(it)).map(|it| it.weight()).sum()
-    }
+/// How many of these pairs of stanzas and bytes fit into `free`, which is reduced by them.
+fn take_fitting(ranks: &[(usize, usize)], free: &mut (usize, usize)) -> usize {
+    let take = |(stanzas, bytes): &(usize, usize)| {
+        *free = (free.0.checked_sub(*stanzas)?, free.1.checked_sub(*bytes)?);
+        Some(())
+    };
+    ranks.iter().map_while(take).count()
 }
