@@ -1,7 +1,9 @@
 """`vesta serve` on free loopback ports."""
 
 import base64
+import itertools
 import os
+import random
 import socket
 import ssl
 import subprocess
@@ -11,14 +13,20 @@ BINARY = os.environ["VESTA_TEST_BINARY"]
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("VESTA_", "OTEL_"))}
 PASSWORD = "a rose by any other name"
 SECRET = "shared with scripts"
+# Below the ephemeral range, from which the kernel could give a port away before the server binds it.
+CANDIDATES = itertools.cycle(random.sample(range(20_000, 30_000), 10_000))
+
+
+def is_free(port):
+    try:
+        socket.create_server(("127.0.0.1", port)).close()
+    except OSError:
+        return False
+    return True
 
 
 def free_ports(count):
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [item.getsockname()[1] for item in sockets]
-    for item in sockets:
-        item.close()
-    return ports
+    return list(itertools.islice(filter(is_free, CANDIDATES), count))
 
 
 class Server:
