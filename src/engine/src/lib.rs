@@ -5,63 +5,52 @@
 //! and that account's cached state, and acts through [`ports::Ports`]. Events of one account come one after the other;
 //! accounts are independent of each other.
 //!
-//! | module | subject |
-//! |---|---|
-//! | [`engine`] | the events of an account, from a client (outbound) and for it (inbound) |
-//! | `routing` | RFC 6121 §8: who gets a message, an IQ, a presence |
-//! | `presence` | RFC 6121 §4: broadcast, directed presence, probes |
-//! | [`roster`] | RFC 6121 §2, §3 and appendix A: rosters and subscriptions |
-//! | `accounts`, [`login`], `logins` | creating and removing accounts; providers, devices and tokens; the cache between SCRAM's two steps |
-//! | [`grants`] | revokes what others have granted to a removed account |
-//! | [`host`], `delivery_class` | the route table; the guarantees that a sender can choose from |
-//! | [`ports`] | what the engine asks of the world: sessions, delivery, routing, time, chance |
-//! | [`store`], [`log`] | durable data, as ports; the messages of an account |
-//! | [`writes`], [`recent`] | pending writes to the message store; deduplication |
-//! | [`session`] | a bound session as the cluster knows it |
-//! | [`hooks`], [`module`], `timers` | the module API |
-//! | [`extension`] | the ports of plug-ins, webhooks and rules |
-//! | [`service`] | addresses that belong to no account: rooms |
-//! | `testing` (feature) | a world of accounts in memory, and transcripts |
+//! The source has four layers, and each uses only those below it. The public modules are views of them.
+//!
+//! | folder | contents | public modules |
+//! |---|---|---|
+//! | `engine` | the event loop, which dispatches an account's events | [`engine`] |
+//! | `rfc6121` | routing, presence, rosters, accounts and logins | [`admin_requests`], [`grants`], [`login`] |
+//! | `api` | the module API | [`module`], [`hooks`], [`account`], [`service`], [`roster`] |
+//! | `data` | data types and ports | [`ports`], [`store`], [`extension`], [`session`], [`host`], [`log`], [`writes`], [`recent`], [`archive_ids`] |
+//!
+//! The feature `testing` adds a world of accounts in memory, and transcripts.
 
-pub mod account;
-mod accounts;
-pub mod admin_requests;
-pub mod archive_ids;
-mod delivery_class;
+mod api;
+mod data;
 pub mod engine;
-mod errors;
-pub mod extension;
-pub mod grants;
-pub mod hooks;
-pub mod host;
-pub mod log;
-pub mod login;
-mod logins;
-pub mod module;
-mod passwords;
-pub mod ports;
-mod presence;
-pub mod recent;
-pub mod roster;
-mod routing;
-pub mod service;
-pub mod session;
-pub mod store;
+mod rfc6121;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
-mod timers;
-pub mod writes;
 
-pub use account::Account;
-pub use delivery_class::DeliveryClass;
+pub use api::account::Account;
+pub use api::{account, hooks, module, service};
+pub use data::delivery_class::DeliveryClass;
+pub use data::host::{DomainFilter, DomainKind, Host, RouteTable, is_within};
+pub use data::ports::Ports;
+pub use data::session::{Session, SessionChange, SessionKey, Slot};
+pub use data::store::{Fence, Store, StoreError};
+pub use data::time::Timestamp;
+pub use data::writes::Logged;
+pub use data::{archive_ids, extension, host, log, ports, recent, session, store, writes};
 pub use engine::{Engine, Settings};
-pub use host::{DomainFilter, DomainKind, Host, RouteTable, is_within};
 pub use login::verify_password;
-pub use ports::Ports;
-pub use session::{Session, SessionChange, SessionKey, Slot};
-pub use store::{Fence, Store, StoreError};
-pub use writes::Logged;
+pub use rfc6121::accounts::{admin_requests, grants};
 
-/// Milliseconds since 1970-01-01T00:00:00Z.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Timestamp(pub u64);
+/// Logins: identity providers, devices, and whether an account may be used.
+pub mod login {
+    pub use crate::data::access::{Access, Denial, Generation, INTERNAL, SELF_REGISTERED};
+    pub use crate::data::identity::{Identity, Lookup, identity_key};
+    pub use crate::data::provider::{Authenticator, Outcome, PasswordRules, Policy, Provider};
+    pub use crate::rfc6121::accounts::devices::{Device, SessionLogin};
+    pub use crate::rfc6121::accounts::internal::verify_password;
+    pub use crate::rfc6121::accounts::revocation::Cause;
+    pub use crate::rfc6121::accounts::verification::{Verification, Verified};
+}
+
+/// Rosters (RFC 6121 §2), and the groups that are merged into them.
+pub mod roster {
+    pub use crate::api::contacts::Contacts;
+    pub use crate::api::groups::{Group, GroupSource};
+    pub use crate::data::roster::{Roster, RosterItem, Subscription};
+}

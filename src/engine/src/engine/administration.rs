@@ -6,11 +6,13 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Secret, StanzaError};
 
 use super::Engine;
-use crate::hooks::{AccountError, IqRequest, Scope};
+use crate::api::account::Account;
+use crate::api::hooks::{AccountError, IqRequest, Scope};
+use crate::data::ports::Ports;
 #[cfg(doc)]
-use crate::store::Store;
-use crate::store::StoreError;
-use crate::{Account, Ports, accounts};
+use crate::data::store::Store;
+use crate::data::store::StoreError;
+use crate::rfc6121::accounts::lifecycle;
 
 /// What an administrator asks of an account. Runs among the account's other events.
 #[derive(Clone, Debug)]
@@ -66,7 +68,7 @@ pub enum AdminError {
     Store(#[from] StoreError),
     /// The cluster can't agree just now.
     #[error(transparent)]
-    Undecided(#[from] crate::ports::Undecided),
+    Undecided(#[from] crate::data::ports::Undecided),
 }
 
 fn refusal(error: &StanzaError) -> String {
@@ -98,14 +100,19 @@ impl Engine {
         ports: &dyn Ports,
     ) -> Result<Option<Element>, AdminError> {
         let domain = account.jid.domain().to_owned();
-        let served = self.services.get(&domain);
-        let Some(mut context) = self.context(account, None, ports) else { return Err(AdminError::UnknownHost(domain)) };
+        let served = self.deployment.services.get(&domain);
+        let Some(mut context) = self.deployment.context(account, None, ports) else {
+            return Err(AdminError::UnknownHost(domain));
+        };
         match command {
-            AdminCommand::Create { password } => accounts::create(&mut context, &password).await?,
-            AdminCommand::SetPassword { password } => accounts::set_password(&mut context, &password).await?,
-            AdminCommand::Remove => accounts::remove(&mut context).await?,
-            AdminCommand::FinishRemoval => accounts::finish_removal(&mut context).await?,
-            AdminCommand::CloseSessions { resource } => accounts::close(&context, resource.as_deref()).await?,
+            AdminCommand::Create { password } => lifecycle::create(&mut context, &password).await?,
+            AdminCommand::SetPassword { password } => lifecycle::set_password(&mut context, &password).await?,
+            AdminCommand::Remove => lifecycle::remove(&mut context).await?,
+            AdminCommand::FinishRemoval => lifecycle::finish_removal(&mut context).await?,
+            AdminCommand::CloseSessions { resource } => lifecycle::close(&context, resource.as_deref())
+                .await
+                .then_some(())
+                .ok_or(AdminError::NotFound("session"))?,
             AdminCommand::Ask { is_set, payload } => {
                 let kind = if is_set { IqType::Set } else { IqType::Get };
                 let request = Envelope::iq(kind, "administration", Some(&payload)).with_to(context.account.jid.clone());
@@ -113,7 +120,7 @@ impl Engine {
                 let handler =
                     context.hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
                 let answer = match (served, handler, &request.from) {
-                    (Some(served), ..) if !crate::admin_requests::is_forget(&payload) => {
+                    (Some(served), ..) if !crate::rfc6121::accounts::admin_requests::is_forget(&payload) => {
                         served.service.administer(&mut context, &request).await
                     }
                     (_, Some((_, handler)), Some(from)) => {

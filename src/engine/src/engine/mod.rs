@@ -1,49 +1,40 @@
 //! The events of an account.
 
 mod administration;
-mod settings;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::sasl::login::{Attempt, Verdict};
 use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
 
 pub use self::administration::{AdminCommand, AdminError};
-pub use self::settings::{Limits, PeerSettings, SCRAM_ITERATIONS_MIN, Settings};
-use crate::hooks::{Activity, Context, Direction, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded};
-use crate::host::{Collision, assign_domains};
-use crate::log::LogId;
-use crate::login::{Access, Generation, Policy, SessionLogin, Verification, Verified};
-use crate::logins::Logins;
-use crate::module::Module;
-use crate::service::Served;
-use crate::store::{Store, StoreError};
-use crate::{
-    Account, DomainKind, Host, Logged, Ports, RouteTable, Session, SessionKey, Timestamp, login, presence, roster,
-    routing, timers,
-};
+use crate::api::account::Account;
+use crate::api::deployment::Deployment;
+use crate::api::hooks::{Context, Direction, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded};
+use crate::api::module::Module;
+use crate::api::timers;
+use crate::data::access::{Access, Denial, Generation};
+use crate::data::host::{Collision, DomainKind, Host, RouteTable};
+use crate::data::log::LogId;
+use crate::data::ports::Ports;
+use crate::data::provider::Policy;
+use crate::data::session::{Activity, Session, SessionKey};
+pub use crate::data::settings::{Limits, PeerSettings, SCRAM_ITERATIONS_MIN, Settings};
+use crate::data::store::{Store, StoreError};
+use crate::data::time::Timestamp;
+use crate::data::writes::Logged;
+use crate::rfc6121::accounts::devices::SessionLogin;
+use crate::rfc6121::accounts::verification::{Verification, Verified};
+use crate::rfc6121::accounts::{access_checks, admission, internal, verification};
+use crate::rfc6121::{dispatch, presence, roster, routing};
 
 /// Everything the server decides. One for a process, shared by all shards.
 pub struct Engine {
-    settings: Settings,
-    limits: Limits,
-    hosts: HashMap<String, Hooks>,
-    /// What serves the domains beside them.
-    services: BTreeMap<String, Served>,
-    /// The deployment's secret that unknown accounts' salts come from, once it has been read.
-    pub(crate) decoy_secret: OnceLock<Secret>,
-    routes: Arc<RouteTable>,
-    collisions: Vec<Collision>,
-    /// Each privileged account, with the hosts at which it has its privileges.
-    privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
-    has_filters: bool,
-    /// Between SASL's two questions.
-    pub(crate) logins: Logins,
+    deployment: Deployment,
 }
 
 /// What the client of a session that has ended never took.
@@ -59,102 +50,54 @@ impl Engine {
     /// The engine of these virtual hosts, each with the modules that are switched on for it, in their order of running. The caller must
     /// look at [`Engine::collisions`].
     pub fn new(settings: Settings, hosts: impl IntoIterator<Item = (Host, Vec<Arc<dyn Module>>)>) -> Self {
-        let settings = Settings { scram_iterations: settings.scram_iterations.max(SCRAM_ITERATIONS_MIN), ..settings };
-        let hosts: HashMap<String, Hooks> =
-            hosts.into_iter().map(|(host, modules)| (host.domain.clone(), hooks_of(host, modules))).collect();
-        let claims = hosts.iter().flat_map(|(host, hooks)| {
-            hooks.services.iter().map(move |(domain, service)| (domain.as_str(), host.as_str(), service.clone()))
-        });
-        let (host_names, components) = (hosts.keys().map(String::as_str), settings.peers.components.keys());
-        let (services, collisions) = assign_domains(host_names, components.map(String::as_str), claims);
-        let services: BTreeMap<_, _> =
-            services.into_iter().map(|(domain, (host, service))| (domain, Served { host, service })).collect();
-        let mut privileges: HashMap<_, Vec<_>> = HashMap::default();
-        for (host, hooks) in &hosts {
-            for (account, privilege) in &hooks.privileges {
-                privileges.entry(account.clone()).or_default().push((host.clone(), *privilege));
-            }
-        }
-        let has_filters = hosts.values().any(|hooks| !hooks.filters.is_empty() || !hooks.watchers.is_empty());
-        let mut routes = RouteTable::new(settings.peers.federation.clone());
-        hosts.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
-        settings.peers.components.keys().for_each(|domain| routes.add(domain, DomainKind::Component));
-        services.keys().for_each(|domain| routes.add(domain, DomainKind::Service));
-        Self {
-            settings,
-            limits: Limits::default(),
-            hosts,
-            services,
-            routes: Arc::new(routes),
-            collisions,
-            privileges,
-            has_filters,
-            decoy_secret: OnceLock::new(),
-            logins: Logins::default(),
-        }
+        let hooks = hosts.into_iter().map(|(host, modules)| hooks_of(host, modules));
+        Self { deployment: Deployment::new(settings, hooks) }
     }
 
     /// The engine with other limits than the default ones.
     #[must_use]
     pub fn with_limits(self, limits: Limits) -> Self {
-        Self { limits, ..self }
+        Self { deployment: Deployment { limits, ..self.deployment } }
     }
 
     /// Its limits in bytes.
     pub fn limits(&self) -> Limits {
-        self.limits
+        self.deployment.limits
     }
 
     /// The hooks of a virtual host, for what its modules have said of themselves.
     pub fn hooks(&self, domain: &str) -> Option<&Hooks> {
-        self.hosts.get(domain)
+        self.deployment.hosts.get(domain)
     }
 
     /// The services that are not served, because their domains have other owners.
     pub fn collisions(&self) -> &[Collision] {
-        &self.collisions
+        &self.deployment.collisions
     }
 
     /// The virtual host that owns the data at each domain: its own, and those of its services, enabled or not.
     pub fn data_owners(&self) -> BTreeMap<String, String> {
-        let claims = self.hosts.iter().flat_map(|(host, hooks)| {
-            let domains = hooks.services.iter().map(|(domain, _)| domain).chain(&hooks.reserved_domains);
-            domains.map(move |domain| (domain.as_str(), host.as_str(), ()))
-        });
-        let (services, _) = assign_domains(self.hosts.keys().map(String::as_str), std::iter::empty(), claims);
-        let hosts = self.hosts.keys().map(|host| (host.clone(), host.clone()));
-        services.into_iter().map(|(domain, (host, ()))| (domain, host)).chain(hosts).collect()
+        self.deployment.data_owners()
     }
 
     /// The [privileges](Hooks::privilege) that the configuration gives an account, each with its host.
     pub fn privileges(&self, account: &BareJid) -> &[(String, Privilege)] {
-        self.privileges.get(account).map_or(&[], Vec::as_slice)
+        self.deployment.privileges.get(account).map_or(&[], Vec::as_slice)
     }
 
     /// Whether it has any.
     pub fn is_privileged(&self, account: &BareJid) -> bool {
-        self.privileges.contains_key(account)
-    }
-
-    /// The hooks of the virtual host that a domain is, or whose service it is.
-    pub(crate) fn governing(&self, domain: &str) -> Option<&Hooks> {
-        let of_service = || self.hosts.get(&self.services.get(domain)?.host);
-        self.hosts.get(domain).or_else(of_service)
-    }
-
-    /// As [`Engine::governing`], but also for the domain of a disabled service.
-    pub(crate) fn owning(&self, domain: &str) -> Option<&Hooks> {
-        self.governing(domain).or_else(|| self.hosts.get(self.data_owners().get(domain)?))
+        self.deployment.is_privileged(account)
     }
 
     /// The virtual hosts and their services.
     pub fn routes(&self) -> &RouteTable {
-        &self.routes
+        &self.deployment.routes
     }
 
     /// The virtual host that a domain is, or whose service it is.
     pub fn host_of(&self, domain: &str) -> Option<&str> {
-        Some(&self.governing(domain)?.host().domain)
+        Some(&self.deployment.governing(domain)?.host().domain)
     }
 
     /// The stream features that a virtual host advertises after authentication, beside those of the stream itself, as written
@@ -181,7 +124,7 @@ impl Engine {
     /// `None` if there is no route.
     pub fn recipient(&self, stanza: &Envelope) -> Option<Jid> {
         let to = stanza.to.as_ref()?;
-        match self.routes.kind(to.domain())? {
+        match self.deployment.routes.kind(to.domain())? {
             DomainKind::Host => return Some(to.clone()),
             DomainKind::Component => return Jid::from_parts(None, to.domain(), None).ok(),
             DomainKind::Remote => {
@@ -190,13 +133,19 @@ impl Engine {
                     .from
                     .as_ref()
                     .map(Jid::domain)
-                    .filter(|it| self.routes.kind(it).is_some_and(|it| it != DomainKind::Remote));
+                    .filter(|it| self.deployment.routes.kind(it).is_some_and(|it| it != DomainKind::Remote));
                 return Jid::from_parts(Some(local?), to.domain(), None).ok();
             }
             DomainKind::Service => {}
         }
-        let entity =
-            || Jid::from_parts(Some(&self.services.get(to.domain())?.service.locate(stanza)?), to.domain(), None).ok();
+        let entity = || {
+            Jid::from_parts(
+                Some(&self.deployment.services.get(to.domain())?.service.locate(stanza)?),
+                to.domain(),
+                None,
+            )
+            .ok()
+        };
         Some(to.is_domain().then(entity).flatten().unwrap_or_else(|| to.clone()))
     }
 
@@ -208,8 +157,8 @@ impl Engine {
         stanza: Arc<Envelope>,
         ports: &dyn Ports,
     ) {
-        if let Some(mut context) = self.context(account, Some(session), ports) {
-            routing::outbound(&mut context, session, stanza).await;
+        if let Some(mut context) = self.deployment.context(account, Some(session), ports) {
+            dispatch::outbound(&mut context, session, stanza).await;
             if let Some(error) = context.parting.take() {
                 ports.close(&context.account.jid, session.key, error).await;
             }
@@ -219,11 +168,11 @@ impl Engine {
     /// A stanza for the account, from anywhere. Where it is for a virtual host itself, the account is the host's bare JID. What is for a
     /// service's domain is the service's.
     pub async fn inbound(&self, account: &mut Account, stanza: Arc<Envelope>, ports: &dyn Ports) {
-        let service = self.services.get(account.jid.domain());
-        let Some(mut context) = self.context(account, None, ports) else { return };
+        let service = self.deployment.services.get(account.jid.domain());
+        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         match service {
-            Some(served) => routing::to_service(&mut context, &*served.service, stanza).await,
-            None => routing::inbound(&mut context, stanza).await,
+            Some(served) => dispatch::to_service(&mut context, &*served.service, stanza).await,
+            None => dispatch::inbound(&mut context, stanza).await,
         }
     }
 
@@ -239,8 +188,8 @@ impl Engine {
         let asker = logged.asker().and_then(|asker| {
             ports.sessions(&account.jid).into_iter().find(|session| session.jid.as_str() == asker.as_str())
         });
-        if let Some(mut context) = self.context(account, asker.as_ref(), ports) {
-            routing::written(&mut context, logged.step, outcome, wait).await;
+        if let Some(mut context) = self.deployment.context(account, asker.as_ref(), ports) {
+            dispatch::written(&mut context, logged.step, outcome, wait).await;
         }
     }
 
@@ -250,14 +199,14 @@ impl Engine {
     /// # Errors
     /// The store's: to be tried again later.
     pub async fn prune(&self, domain: &str, store: &dyn Store, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
-        let retention = self.governing(domain).and_then(|hooks| hooks.log_retention);
+        let retention = self.deployment.governing(domain).and_then(|hooks| hooks.log_retention);
         let before = retention.map_or(0, |milliseconds| now.0.saturating_sub(milliseconds));
         store.log_prune(domain, LogId::first_of(Timestamp(before)), limit).await
     }
 
     /// A session has ended, in whatever way. `session` is its record as it was; it is no longer among the account's sessions.
     pub async fn ended(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
-        let Some(mut context) = self.context(account, None, ports) else { return };
+        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
         presence::ended(&mut context, session).await;
         let hooks = context.hooks;
@@ -271,7 +220,8 @@ impl Engine {
 
     /// Whether a broadcast may go straight to an account's session, without an event: its filters are known to let it pass.
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
-        !self.has_filters || account.is_some_and(|it| it.rules.is_some() && it.passes(Direction::Inbound, stanza))
+        !self.deployment.has_filters
+            || account.is_some_and(|it| it.rules.is_some() && it.passes(Direction::Inbound, stanza))
     }
 
     /// Whether a broadcast must become an event of the account unless the recipient's session is active.
@@ -281,12 +231,12 @@ impl Engine {
 
     /// Whether any module wants [`Engine::activity`] to be called.
     pub fn observes_activity(&self) -> bool {
-        self.hosts.values().any(|hooks| !hooks.session_activity.is_empty())
+        self.deployment.hosts.values().any(|hooks| !hooks.session_activity.is_empty())
     }
 
     /// A session was detached or resumed, or its client's state has changed.
     pub async fn activity(&self, account: &mut Account, session: Arc<Session>, activity: Activity, ports: &dyn Ports) {
-        let Some(mut context) = self.context(account, None, ports) else { return };
+        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
         let hooks = context.hooks;
         hooks.session_activity.run(&mut context, &mut SessionActivity { session, activity }).await;
@@ -294,22 +244,22 @@ impl Engine {
 
     /// A timer that a module set has expired.
     pub async fn timer(&self, account: &mut Account, id: u64, ports: &dyn Ports) {
-        if let Some(mut context) = self.context(account, None, ports) {
+        if let Some(mut context) = self.deployment.context(account, None, ports) {
             timers::expire(&mut context, id).await;
         }
     }
 
     /// A session's client may have missed presence: it is told anew, as with its initial presence (RFC 6121 §4.2.2).
     pub async fn refresh(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
-        let Some(mut context) = self.context(account, None, ports) else { return };
+        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
         presence::refresh(&mut context, session).await;
     }
 
     /// A stanza that a session's client never took: RFC 6121 §8 again, without that session. They come in order.
     pub async fn undelivered(&self, account: &mut Account, undelivered: Undelivered, ports: &dyn Ports) {
-        let Some(mut context) = self.context(account, None, ports) else { return };
-        routing::undelivered(&mut context, undelivered).await;
+        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
+        dispatch::undelivered(&mut context, undelivered.stanza, undelivered.is_only).await;
     }
 
     /// Continues to flush offline messages, now that the sessions have room for them.
@@ -317,7 +267,7 @@ impl Engine {
     /// # Errors
     /// The store's: to be tried again later.
     pub async fn flush_offline(&self, account: &mut Account, ports: &dyn Ports) -> Result<(), StoreError> {
-        let Some(mut context) = self.context(account, None, ports) else { return Ok(()) };
+        let Some(mut context) = self.deployment.context(account, None, ports) else { return Ok(()) };
         routing::filter::try_load(&mut context).await;
         routing::offline::resume_flush(&mut context).await
     }
@@ -334,7 +284,7 @@ impl Engine {
         entries: &[LogId],
         ports: &dyn Ports,
     ) -> Result<(), StoreError> {
-        match self.context(account, None, ports) {
+        match self.deployment.context(account, None, ports) {
             Some(mut context) => routing::offline::send_again(&mut context, session, entries).await,
             None => Ok(()),
         }
@@ -347,7 +297,7 @@ impl Engine {
 
     /// As [`Engine::authenticate`]. An accepted answer comes with the generation that the stream must present for its session.
     pub async fn authenticate_stream(&self, question: Question, ports: &dyn Ports) -> (Answer, Option<Generation>) {
-        login::internal::answer(self, question, ports).await
+        internal::answer(&self.deployment, question, ports).await
     }
 
     /// The generation of the login that [`Engine::admit`] has just granted, in the same event.
@@ -366,8 +316,8 @@ impl Engine {
         login: &[u8],
         ports: &dyn Ports,
     ) -> Result<(), StanzaError> {
-        let mut context = self.context(account, None, ports).ok_or(login::Denial::Removed)?;
-        login::access::check_bind(self, &mut context, issued, SessionLogin::parse(login).device).await
+        let mut context = self.deployment.context(account, None, ports).ok_or(Denial::Removed)?;
+        access_checks::check_bind(&self.deployment, &mut context, issued, SessionLogin::parse(login).device).await
     }
 
     /// Decides whether such a stream may resume a session. It needs no event, because a later revocation ends that session.
@@ -380,25 +330,25 @@ impl Engine {
         issued: Option<Generation>,
         ports: &dyn Ports,
     ) -> Result<(), StanzaError> {
-        login::access::check_stream(self, account, issued, ports).await
+        access_checks::check_stream(&self.deployment, account, issued, ports).await
     }
 
     /// The first step of a login with any credential. It may wait for a provider, so it must not run in an account's event.
     pub async fn verify(&self, attempt: Attempt, ports: &dyn Ports) -> Verification {
-        login::verification::verify(self, attempt, ports).await
+        verification::verify(&self.deployment, attempt, ports).await
     }
 
     /// The second step of a login.
     pub async fn admit(&self, account: &mut Account, verified: Verified, ports: &dyn Ports) -> Verdict {
-        match self.context(account, None, ports) {
-            Some(mut context) => login::admission::admit(self, &mut context, verified).await,
+        match self.deployment.context(account, None, ports) {
+            Some(mut context) => admission::admit(&self.deployment, &mut context, verified).await,
             None => Verdict::Denied(SaslCondition::NotAuthorized),
         }
     }
 
     /// A virtual host's rules for logins.
     pub fn login_policy(&self, domain: &str) -> Option<&Policy> {
-        self.hosts.contains_key(domain).then(|| self.settings.login_policy(domain))
+        self.deployment.login_policy(domain)
     }
 
     /// In-band registration before authentication (XEP-0077): the IQ's answer. The account is the one that the request
@@ -411,8 +361,8 @@ impl Engine {
         stanza: &Envelope,
         ports: &dyn Ports,
     ) -> Envelope {
-        let served = self.services.get(account.jid.domain());
-        let answer = match (self.context(account, None, ports), served) {
+        let served = self.deployment.services.get(account.jid.domain());
+        let answer = match (self.deployment.context(account, None, ports), served) {
             (Some(mut context), None) => registration(&mut context, host, stanza).await,
             (Some(mut context), Some(served)) => match stanza.payload_element() {
                 Ok(Some(request)) => served.service.call(&mut context, &request).await,
@@ -428,33 +378,7 @@ impl Engine {
 
     /// The operator's settings.
     pub fn settings(&self) -> &Settings {
-        &self.settings
-    }
-
-    /// The surroundings of an event of `account`; `None` where its domain is not served, which leaves nothing to decide.
-    fn context<'a>(
-        &'a self,
-        account: &'a mut Account,
-        session: Option<&'a Arc<Session>>,
-        ports: &'a dyn Ports,
-    ) -> Option<Context<'a>> {
-        let Some(hooks) = self.governing(account.jid.domain()) else {
-            tracing::warn!(account = %account.jid, "dropped an event for a domain that is not served; give all nodes the same hosts");
-            return None;
-        };
-        Some(Context {
-            ports,
-            engine: self,
-            account,
-            host: hooks.host(),
-            hooks,
-            session,
-            settings: &self.settings,
-            routes: &self.routes,
-            services: &self.services,
-            logins: &self.logins,
-            parting: None,
-        })
+        &self.deployment.settings
     }
 }
 
@@ -463,7 +387,7 @@ fn hooks_of(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
     let mut hooks = Hooks::new(host);
     roster::register(&mut hooks);
     routing::register(&mut hooks);
-    crate::admin_requests::register(&mut hooks);
+    crate::rfc6121::accounts::admin_requests::register(&mut hooks);
     for module in modules {
         module.register(&mut hooks);
     }

@@ -1,0 +1,63 @@
+//! An account's contacts from its roster and its groups together, for modules that decide on access.
+
+use std::borrow::Cow;
+
+use vesta_xmpp::{BareJid, Jid};
+
+use super::groups;
+use super::groups::Groups;
+use super::hooks::Context;
+use crate::data::roster::Roster;
+use crate::data::store::StoreError;
+
+/// See [`Context::contacts`].
+pub struct Contacts<'a> {
+    account: BareJid,
+    roster: Cow<'a, Roster>,
+    groups: Groups,
+}
+
+impl Contacts<'_> {
+    /// Whether `entity` is subscribed to the account's presence.
+    pub fn sees_presence(&self, entity: &Jid) -> bool {
+        self.roster.sees_us(entity) || self.groups.contains(entity)
+    }
+
+    /// Whether the roster shows `entity`, with or without a subscription.
+    pub fn lists(&self, entity: &Jid) -> bool {
+        self.roster.items.get(entity.bare_str()).is_some_and(|item| item.listed) || self.groups.contains(entity)
+    }
+
+    /// Whether the roster shows `entity` in one of these groups.
+    pub fn is_in_any(&self, entity: &Jid, names: &[String]) -> bool {
+        let personal = self.roster.items.get(entity.bare_str()).into_iter().flat_map(|item| &item.groups);
+        personal.chain(self.groups.names_of(entity)).any(|name| names.contains(name))
+    }
+
+    /// Everyone who is subscribed to the account's presence, each once.
+    pub fn subscribers(&self) -> Vec<Jid> {
+        let personal = self.roster.subscribers().filter(|contact| !self.groups.contains(contact)).cloned();
+        personal.chain(self.groups.mates(&self.account)).collect()
+    }
+
+    /// Those whose presence the account is subscribed to: by its roster, and only through its groups.
+    pub fn subscriptions(&self) -> (Vec<Jid>, Vec<Jid>) {
+        let mut mates = self.groups.mates(&self.account);
+        mates.retain(|mate| !self.roster.we_see(mate));
+        (self.roster.subscriptions().cloned().collect(), mates)
+    }
+}
+
+impl Context<'_> {
+    /// The contacts of the context's account.
+    pub async fn contacts(&mut self) -> Result<Contacts<'_>, StoreError> {
+        let (account, groups) = (self.account.jid.clone(), groups::current(self).await?);
+        Ok(Contacts { account, groups, roster: Cow::Borrowed(self.account.roster(self.ports).await?) })
+    }
+
+    /// The contacts of another local account, from the store.
+    pub async fn contacts_of(&self, account: &BareJid) -> Result<Contacts<'static>, StoreError> {
+        let roster = Cow::Owned(self.store().roster(account).await?.into());
+        Ok(Contacts { account: account.clone(), roster, groups: groups::of(self, account).await? })
+    }
+}

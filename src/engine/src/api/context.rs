@@ -1,0 +1,224 @@
+//! What a handler is given: the account that the event belongs to, and everything that a module can do.
+
+use std::collections::BTreeMap;
+use std::hash::Hash;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Envelope, Jid, Secret, StanzaError, StreamError};
+
+use super::account::Account;
+use super::deployment::Deployment;
+use super::groups;
+use super::hooks::Hooks;
+use super::service::Served;
+use crate::data::archive_ids::ArchiveIds;
+use crate::data::host::{DomainKind, Host};
+use crate::data::log::{LogId, LogQuery, Mark, View};
+use crate::data::login_cache::Logins;
+use crate::data::ports::{Ports, Sessions, Undecided};
+use crate::data::recent::Name;
+use crate::data::roster::Roster;
+use crate::data::secrets;
+use crate::data::session::{Activity, Session, SessionChange, SessionKey, Slot};
+use crate::data::settings::Settings;
+use crate::data::store::{Change, Store, StoreError};
+use crate::data::time::Timestamp;
+
+/// The surroundings of one event.
+pub struct Context<'a> {
+    pub(crate) ports: &'a dyn Ports,
+    pub(crate) deployment: &'a Deployment,
+    /// The account that the event belongs to, and what is cached of it. See [`Scope`](super::hooks::Scope) for whose it is.
+    pub account: &'a mut Account,
+    /// The virtual host.
+    pub host: &'a Host,
+    /// The host's hooks, for what modules have said of themselves.
+    pub hooks: &'a Hooks,
+    /// The session whose client sent the stanza; `None` for what comes from elsewhere.
+    pub session: Option<&'a Arc<Session>>,
+    /// The engine's settings.
+    pub settings: &'a Settings,
+    /// The owners of all domains.
+    pub routes: &'a Arc<crate::data::host::RouteTable>,
+    /// The services of all virtual hosts, by domain.
+    pub(crate) services: &'a BTreeMap<String, Served>,
+    /// The logins that are under way.
+    pub(crate) logins: &'a Logins,
+    /// What the session of this event ends with, once it has its answer.
+    pub(crate) parting: Option<StreamError>,
+}
+
+impl<'a> Context<'a> {
+    /// The current time.
+    pub fn now(&self) -> Timestamp {
+        self.ports.now()
+    }
+
+    /// A random 128-bit identifier that can stand in an attribute.
+    pub fn random_id(&self) -> String {
+        self.ports.random_id()
+    }
+
+    /// An identifier of this event's stanza, which stays the same if the stanza is retransmitted to another leader.
+    pub fn stanza_key(&self) -> String {
+        self.ports.ingress().map_or_else(|| self.random_id(), |Mark(ingress)| ingress.to_string())
+    }
+
+    /// A hash that outsiders cannot predict. It is valid until the shard's leader changes.
+    pub fn digest(&self, value: impl Hash) -> Name {
+        self.ports.recent().name(value)
+    }
+
+    /// Who owns a domain, if there is a route to it.
+    pub fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
+        self.ports.domain_kind(domain)
+    }
+
+    /// The virtual host's rules for logins.
+    pub fn login_policy(&self) -> &'a crate::data::provider::Policy {
+        self.settings.login_policy(&self.host.domain)
+    }
+
+    /// The engine's limits in bytes.
+    pub fn limits(&self) -> crate::data::settings::Limits {
+        self.deployment.limits
+    }
+
+    /// Whether the configuration gives the account a [privilege](Hooks::privilege) at any host.
+    pub(crate) fn is_privileged(&self) -> bool {
+        self.deployment.is_privileged(&self.account.jid)
+    }
+
+    /// Whether an address is that of a guest, at any virtual host.
+    pub fn is_guest(&self, address: &Jid) -> bool {
+        self.settings.login_policy(address.domain()).has("anonymous")
+    }
+
+    /// The store, for reading. Writes go through [`Context::write`].
+    pub fn store(&self) -> &'a dyn Store {
+        self.ports.store()
+    }
+
+    /// One of the account's values. An absent one usually costs no query.
+    pub async fn data(&mut self, key: &str) -> Result<Option<Bytes>, StoreError> {
+        match self.account.may_have(self.ports, key).await? {
+            true => self.store().data(&self.account.jid, key).await,
+            false => Ok(None),
+        }
+    }
+
+    /// Waits until no write of an earlier leader can still arrive. Call it before caching what [`Context::store`] returns.
+    pub async fn fence_off(&self) -> Result<(), StoreError> {
+        self.ports.heed(self.ports.fence_off(&self.account.jid).await)
+    }
+
+    /// Counts an event in the metric `vesta_module_events`.
+    pub fn count(&self, module: &'static str, event: &'static str, times: usize) {
+        self.ports.count(module, event, times as u64);
+    }
+
+    /// Whether a session is detached, inactive or active.
+    pub fn activity(&self, session: &Session) -> Activity {
+        self.ports.activity(session.key)
+    }
+
+    /// The stanzas that a session's client has not acknowledged, oldest first.
+    pub fn unacked(&self, session: &Session) -> Vec<Arc<Envelope>> {
+        self.ports.unacked(session.key)
+    }
+
+    /// The shard's generation. Replicated records of an earlier one may have been lost.
+    pub fn generation(&self) -> u64 {
+        self.ports.fence().generation
+    }
+
+    /// A random key that all routers share, created in the database on first use. It never changes, so it can be cached.
+    pub async fn deployment_secret(&self, name: &str) -> Result<Secret, StoreError> {
+        secrets::deployment_secret(self.ports, name).await
+    }
+
+    /// The codec of archive ids.
+    pub async fn load_archive_ids(&self) -> Result<ArchiveIds, StoreError> {
+        self.ports.load_archive_ids().await
+    }
+
+    /// Whether the account exists.
+    pub async fn account_exists(&mut self) -> Result<bool, StoreError> {
+        self.account.exists(self.ports).await
+    }
+
+    /// The account's roster.
+    pub async fn roster(&mut self) -> Result<&Roster, StoreError> {
+        Ok(self.account.roster(self.ports).await?)
+    }
+
+    /// Loads the state of the account's message store, unless it is cached.
+    pub async fn load_log(&mut self) -> Result<(), StoreError> {
+        self.account.load_log(self.ports).await
+    }
+
+    /// How many offline messages the account has.
+    pub async fn offline_messages(&mut self) -> Result<u64, StoreError> {
+        self.account.waiting_messages(self.ports).await
+    }
+
+    /// How many of them are from this sender. It costs a query, and one that is just being stored may count twice.
+    pub async fn offline_messages_from(&self, sender: &BareJid) -> Result<u64, StoreError> {
+        let (pending, peer) = (self.account.log.offline_writes_from(sender) as u64, Some(sender.clone().into()));
+        let query =
+            LogQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit: 0, backwards: false };
+        Ok(pending + self.store().log_count(&self.account.jid, &query).await?)
+    }
+
+    /// How many sessions the account has. Cheaper than [`Context::sessions`].
+    pub fn session_count(&self) -> usize {
+        self.ports.session_count(&self.account.jid)
+    }
+
+    /// Sets or clears a session's slot, which outlives leader changes and resumptions. While a rolling upgrade from release 0.1.0 is
+    /// in progress, only slot 280 is set.
+    ///
+    /// # Errors
+    /// The value is larger than [`Slot::BYTES_MAX`], or the leadership has ended.
+    pub async fn set_slot(&self, session: &Session, slot: Slot, value: Option<Bytes>) -> Result<(), StanzaError> {
+        if value.as_ref().is_some_and(|value| value.len() > Slot::BYTES_MAX) {
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text("The value is too large."));
+        }
+        if session.slots.get(slot) != value.as_ref() {
+            self.ports.change(&self.account.jid, session.key, SessionChange::Slot(slot, value)).await?;
+        }
+        Ok(())
+    }
+
+    /// Records that a session's client has read the archive up to `newest`, and does not need those messages from offline storage.
+    pub async fn note_archive_read(&self, session: SessionKey, newest: LogId) -> Result<(), Undecided> {
+        self.ports.change(&self.account.jid, session, SessionChange::ReadsArchive(newest)).await.map(drop)
+    }
+
+    /// The account's bound sessions.
+    pub fn sessions(&self) -> Sessions {
+        self.ports.sessions(&self.account.jid)
+    }
+
+    /// Whether `entity` may see the account's presence: it is subscribed to it, or is of the account itself.
+    ///
+    /// # Errors
+    /// The store's, where the roster is not cached yet.
+    pub async fn presence_is_visible_to(&mut self, entity: &Jid) -> Result<bool, StoreError> {
+        if entity.bare_str() == self.account.jid.as_str() {
+            return Ok(true);
+        }
+        Ok(self.account.roster(self.ports).await?.sees_us(entity) || groups::current(self).await?.contains(entity))
+    }
+
+    /// Writes changes to the account's durable data, all or none. Roster changes are the engine's alone.
+    ///
+    /// # Errors
+    /// The store's; nothing is changed then.
+    pub async fn write(&self, changes: Vec<Change>) -> Result<(), StoreError> {
+        self.account.note_keys(&changes);
+        self.ports.heed(self.ports.store().write(self.ports.fence(), &self.account.jid, changes).await)
+    }
+}

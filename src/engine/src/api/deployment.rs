@@ -1,0 +1,128 @@
+//! The virtual hosts with their hooks and services: all that an event can know beyond its own account.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use vesta_xmpp::hash::HashMap;
+use vesta_xmpp::{BareJid, Secret};
+
+use super::account::Account;
+use super::hooks::{Context, Hooks, Privilege};
+use super::service::Served;
+use crate::data::host::{Collision, DomainKind, RouteTable, assign_domains};
+use crate::data::login_cache::Logins;
+use crate::data::ports::Ports;
+use crate::data::provider::Policy;
+use crate::data::session::Session;
+use crate::data::settings::{Limits, SCRAM_ITERATIONS_MIN, Settings};
+
+pub(crate) struct Deployment {
+    pub(crate) settings: Settings,
+    pub(crate) limits: Limits,
+    pub(crate) hosts: HashMap<String, Hooks>,
+    /// What serves the domains beside them.
+    pub(crate) services: BTreeMap<String, Served>,
+    /// The deployment's secret that unknown accounts' salts come from, once it has been read.
+    pub(crate) decoy_secret: OnceLock<Secret>,
+    pub(crate) routes: Arc<RouteTable>,
+    pub(crate) collisions: Vec<Collision>,
+    /// Each privileged account, with the hosts at which it has its privileges.
+    pub(crate) privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
+    pub(crate) has_filters: bool,
+    /// Between SASL's two questions.
+    pub(crate) logins: Logins,
+}
+
+impl Deployment {
+    pub(crate) fn new(settings: Settings, hosts: impl Iterator<Item = Hooks>) -> Self {
+        let settings = Settings { scram_iterations: settings.scram_iterations.max(SCRAM_ITERATIONS_MIN), ..settings };
+        let hosts: HashMap<String, Hooks> = hosts.map(|hooks| (hooks.host().domain.clone(), hooks)).collect();
+        let claims = hosts.iter().flat_map(|(host, hooks)| {
+            hooks.services.iter().map(move |(domain, service)| (domain.as_str(), host.as_str(), service.clone()))
+        });
+        let (host_names, components) = (hosts.keys().map(String::as_str), settings.peers.components.keys());
+        let (services, collisions) = assign_domains(host_names, components.map(String::as_str), claims);
+        let services: BTreeMap<_, _> =
+            services.into_iter().map(|(domain, (host, service))| (domain, Served { host, service })).collect();
+        let mut privileges: HashMap<_, Vec<_>> = HashMap::default();
+        for (host, hooks) in &hosts {
+            for (account, privilege) in &hooks.privileges {
+                privileges.entry(account.clone()).or_default().push((host.clone(), *privilege));
+            }
+        }
+        let has_filters = hosts.values().any(|hooks| !hooks.filters.is_empty() || !hooks.watchers.is_empty());
+        let mut routes = RouteTable::new(settings.peers.federation.clone());
+        hosts.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
+        settings.peers.components.keys().for_each(|domain| routes.add(domain, DomainKind::Component));
+        services.keys().for_each(|domain| routes.add(domain, DomainKind::Service));
+        Self {
+            settings,
+            limits: Limits::default(),
+            hosts,
+            services,
+            routes: Arc::new(routes),
+            collisions,
+            privileges,
+            has_filters,
+            decoy_secret: OnceLock::new(),
+            logins: Logins::default(),
+        }
+    }
+
+    /// See [`Engine::data_owners`](crate::Engine::data_owners).
+    pub(crate) fn data_owners(&self) -> BTreeMap<String, String> {
+        let claims = self.hosts.iter().flat_map(|(host, hooks)| {
+            let domains = hooks.services.iter().map(|(domain, _)| domain).chain(&hooks.reserved_domains);
+            domains.map(move |domain| (domain.as_str(), host.as_str(), ()))
+        });
+        let (services, _) = assign_domains(self.hosts.keys().map(String::as_str), std::iter::empty(), claims);
+        let hosts = self.hosts.keys().map(|host| (host.clone(), host.clone()));
+        services.into_iter().map(|(domain, (host, ()))| (domain, host)).chain(hosts).collect()
+    }
+
+    pub(crate) fn is_privileged(&self, account: &BareJid) -> bool {
+        self.privileges.contains_key(account)
+    }
+
+    /// `None` unless the domain is a virtual host.
+    pub(crate) fn login_policy(&self, domain: &str) -> Option<&Policy> {
+        self.hosts.contains_key(domain).then(|| self.settings.login_policy(domain))
+    }
+
+    /// The hooks of the virtual host that a domain is, or whose service it is.
+    pub(crate) fn governing(&self, domain: &str) -> Option<&Hooks> {
+        let of_service = || self.hosts.get(&self.services.get(domain)?.host);
+        self.hosts.get(domain).or_else(of_service)
+    }
+
+    /// As [`Deployment::governing`], but also for the domain of a disabled service.
+    pub(crate) fn owning(&self, domain: &str) -> Option<&Hooks> {
+        self.governing(domain).or_else(|| self.hosts.get(self.data_owners().get(domain)?))
+    }
+
+    /// The surroundings of an event of `account`; `None` where its domain is not served, which leaves nothing to decide.
+    pub(crate) fn context<'a>(
+        &'a self,
+        account: &'a mut Account,
+        session: Option<&'a Arc<Session>>,
+        ports: &'a dyn Ports,
+    ) -> Option<Context<'a>> {
+        let Some(hooks) = self.governing(account.jid.domain()) else {
+            tracing::warn!(account = %account.jid, "dropped an event for a domain that is not served; give all nodes the same hosts");
+            return None;
+        };
+        Some(Context {
+            ports,
+            deployment: self,
+            account,
+            host: hooks.host(),
+            hooks,
+            session,
+            settings: &self.settings,
+            routes: &self.routes,
+            services: &self.services,
+            logins: &self.logins,
+            parting: None,
+        })
+    }
+}

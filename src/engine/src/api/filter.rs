@@ -1,0 +1,75 @@
+//! Filters: per-account rules that see every stanza between the account and anyone else.
+//!
+//! A filter works in two steps, so that the check itself never waits. The engine loads an account's [`Rules`] once and caches them.
+//! It then applies them to messages, presence and IQs in both directions, before any other hook, and also to presence broadcasts,
+//! offline messages and fan-out. Stanzas within the account, and between it and its own server, are not filtered.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_xmpp::{BareJid, Envelope, Jid};
+
+use super::hooks::Context;
+use crate::data::store::StoreError;
+
+/// Which way a stanza goes, seen from the account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Direction {
+    /// To the account.
+    Inbound,
+    /// From the account.
+    Outbound,
+}
+
+/// What happens to a stanza.
+#[derive(Debug)]
+pub enum Ruling {
+    /// It goes on.
+    Pass,
+    /// It is dropped silently.
+    Drop,
+    /// It is dropped, and its sender gets this error stanza. The error is not sent for stanzas that the server made or stored.
+    Refuse(Box<Envelope>),
+}
+
+/// One account's rules.
+pub trait Rules: Debug + Send + Sync {
+    /// Rules on a stanza from or to `peer`. A broadcast has no `to`.
+    fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> Ruling;
+}
+
+/// Loads accounts' rules. After a change, the module calls [`Context::reload_filters`].
+#[async_trait]
+pub trait Filter: Send + Sync {
+    /// The rules of the context's account. `None`, for an account without any, keeps it on the fastest path.
+    async fn load(&self, context: &mut Context<'_>) -> Result<Option<Arc<dyn Rules>>, StoreError>;
+}
+
+/// The rules of all filters for one account.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RuleSet(pub(crate) Box<[Arc<dyn Rules>]>);
+
+impl RuleSet {
+    pub(crate) fn check(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> Ruling {
+        let peer = if direction == Direction::Inbound { &stanza.from } else { &stanza.to };
+        let is_foreign = |peer: &&Jid| peer.bare_str() != account.as_str() && peer.as_str() != account.domain();
+        let mut rulings =
+            self.0.iter().filter_map(|rules| Some(rules.check(direction, peer.as_ref().filter(is_foreign)?, stanza)));
+        rulings.find(|ruling| !matches!(ruling, Ruling::Pass)).unwrap_or(Ruling::Pass)
+    }
+
+    pub(crate) fn passes(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> bool {
+        matches!(self.check(account, direction, stanza), Ruling::Pass)
+    }
+}
+
+/// Sees the messages of the accounts that it selects. Other accounts cost nothing.
+#[async_trait]
+pub trait Watcher: Send + Sync {
+    /// Whether to watch the context's account. Asked when its filters are loaded.
+    async fn watches(&self, context: &mut Context<'_>) -> Result<bool, StoreError>;
+
+    /// A message has been delivered or stored offline. Broadcasts to an active session are left out.
+    async fn message(&self, context: &mut Context<'_>, stanza: &Envelope);
+}

@@ -1,0 +1,115 @@
+//! Groups whose members are in each other's rosters, with a mutual subscription.
+//!
+//! A membership is stored once, by the [`GroupSource`], and a group's members are shared in memory. The engine merges them into the
+//! roster when it is read or pushed, and sends presence to them by fan-out, which skips those who are offline.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_xmpp::payload::roster::{Item, Subscription};
+use vesta_xmpp::{BareJid, Jid};
+
+use super::hooks::Context;
+use crate::data::store::StoreError;
+
+/// A group.
+#[derive(Debug)]
+pub struct Group {
+    /// The roster group that its members are shown in.
+    pub name: String,
+    /// Changes whenever the name or the members change.
+    pub version: String,
+    /// Bare JIDs.
+    pub members: BTreeSet<Jid>,
+    /// What rosters call some of the members, unless the user has chosen a name.
+    pub names: BTreeMap<Jid, String>,
+    /// Whether it is left out of rosters.
+    pub is_hidden: bool,
+}
+
+/// Finds an account's groups. After a change, the module calls [`Context::groups_changed`] in each member with a session.
+#[async_trait]
+pub trait GroupSource: Send + Sync {
+    /// The groups that `account` is a member of, as they are now.
+    async fn groups_of(&self, context: &Context<'_>, account: &BareJid) -> Result<Vec<Arc<Group>>, StoreError>;
+}
+
+/// One account's groups.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Groups(Box<[Arc<Group>]>);
+
+impl Groups {
+    pub(crate) fn contains(&self, entity: &Jid) -> bool {
+        self.names_of(entity).next().is_some()
+    }
+
+    /// The names of the groups that `entity` is in too.
+    pub(crate) fn names_of(&self, entity: &Jid) -> impl Iterator<Item = &String> {
+        self.0.iter().filter(move |group| group.members.contains(entity.bare_str())).map(|group| &group.name)
+    }
+
+    /// The other members, each once.
+    pub(crate) fn mates(&self, account: &BareJid) -> Vec<Jid> {
+        let mut mates: Vec<_> = self
+            .0
+            .iter()
+            .flat_map(|group| &group.members)
+            .filter(|it| it.as_str() != account.as_str())
+            .cloned()
+            .collect();
+        mates.sort();
+        mates.dedup();
+        mates
+    }
+
+    /// The version of the merged roster.
+    pub(crate) fn version(&self, personal: u64) -> String {
+        self.0.iter().fold(personal.to_string(), |version, group| format!("{version}-{}", group.version))
+    }
+
+    /// A contact as the client sees it, given the user's own item for it.
+    pub(crate) fn merge(&self, contact: &Jid, personal: Option<Item>) -> Option<Item> {
+        if contact.is_full() || !self.contains(contact) {
+            return personal;
+        }
+        let mut item = personal.unwrap_or_else(|| Item::new(contact.clone()));
+        item.name = item.name.or_else(|| self.0.iter().find_map(|group| group.names.get(contact).cloned()));
+        for name in self.names_of(contact) {
+            if !item.groups.contains(name) {
+                item.groups.push(name.clone());
+            }
+        }
+        Some(Item { subscription: Subscription::Both, ask: false, approved: false, ..item })
+    }
+}
+
+/// The account's groups as they were last loaded.
+pub(crate) fn cached(context: &Context<'_>) -> Groups {
+    context.account.groups.clone().unwrap_or_default()
+}
+
+/// Caches the account's groups, if it has sessions.
+pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
+    if context.account.groups.is_none() && context.session_count() > 0 {
+        context.account.groups = Some(of(context, &context.account.jid).await?);
+    }
+    Ok(())
+}
+
+/// The account's groups, whether or not it has sessions.
+pub(crate) async fn current(context: &mut Context<'_>) -> Result<Groups, StoreError> {
+    load(context).await?;
+    match &context.account.groups {
+        Some(groups) => Ok(groups.clone()),
+        None => of(context, &context.account.jid).await,
+    }
+}
+
+/// Any local account's groups, from the store.
+pub(crate) async fn of(context: &Context<'_>, account: &BareJid) -> Result<Groups, StoreError> {
+    match &context.hooks.groups {
+        Some(source) => Ok(Groups(source.groups_of(context, account).await?.into())),
+        None => Ok(Groups::default()),
+    }
+}

@@ -1,0 +1,93 @@
+//! The ways in which a module sends: stanzas to sessions and to other addresses, and signals to itself in other accounts.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use vesta_xmpp::envelope::Name;
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid};
+
+use super::hooks::{Context, Direction, Signal};
+use crate::data::delivery_class::DeliveryClass;
+use crate::data::host::DomainKind;
+use crate::data::ports::Undecided;
+use crate::data::session::SessionKey;
+
+/// A signal travels as an IQ result between two bare JIDs. No client can send that, and routers of release 0.1.0 ignore it.
+const SIGNAL: &str = "urn:vesta:signal";
+
+impl Context<'_> {
+    /// Delivers a stanza to a session of the account.
+    pub fn deliver(&self, target: SessionKey, stanza: Envelope) {
+        self.ports.deliver(&self.account.jid, &[target], Arc::new(stanza));
+    }
+
+    /// Delivers one stanza to several sessions of the account. Without `to`, each gets it with its own full JID.
+    pub fn deliver_to_each(&self, targets: &[SessionKey], stanza: Envelope) {
+        self.ports.deliver(&self.account.jid, targets, Arc::new(stanza));
+    }
+
+    /// Sends a stanza without `to` to each of these addresses. The account's filters do not apply, but the recipients' do.
+    pub fn send(&self, class: DeliveryClass, stanza: Envelope, to: &[Jid]) {
+        self.ports.send(class, &Arc::new(stanza), to);
+    }
+
+    /// Has a service's entity process an administrator's IQ set, and waits for it. Only an account's event may call this, so that no
+    /// two events wait for each other. An entity that does not exist answers `None`.
+    pub async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, Undecided> {
+        self.ports.administer(entity, payload).await
+    }
+
+    /// Whether the account's filters let it send a stanza to `to`.
+    pub fn may_send(&self, stanza: &Envelope, to: &Jid) -> bool {
+        let is_unfiltered = self.account.rules.as_ref().is_none_or(|rules| rules.0.is_empty());
+        is_unfiltered || self.account.passes(Direction::Outbound, &stanza.clone().with_to(to.clone()))
+    }
+
+    /// Sends a state update without `to` to many addresses, at the cost of one frame per shard and per connection manager. Local
+    /// accounts without a session are skipped, and so are addresses that the account's filters stop.
+    pub fn fan_out(&self, mut stanza: Envelope, to: &[Jid]) {
+        let allowed = to.iter().filter(|to| self.may_send(&stanza, to) && self.domain_kind(to.domain()).is_some());
+        let (full, bare): (Vec<Jid>, Vec<Jid>) = allowed.cloned().partition(Jid::is_full);
+        if !full.is_empty() {
+            self.ports.fan_out(Arc::new(stanza.clone()), &full);
+        }
+        if !bare.is_empty() {
+            stanza.flags.set(Flags::TO_BARE);
+            self.ports.fan_out(Arc::new(stanza), &bare);
+        }
+    }
+
+    /// Sends a [`Signal`] to local accounts or entities, whether or not they have sessions. Filters apply at both ends.
+    pub fn signal(&self, name: &'static str, topic: &str, body: Bytes, to: &[Jid]) {
+        let (signal, mut to) = self.signal_stanza(name, topic, body, to);
+        to.retain(|to| self.may_send(&signal, to));
+        self.send(DeliveryClass::StateUpdate, signal, &to);
+    }
+
+    /// Sends a [`Signal`] to those of many local accounts that have a session, as [`Context::fan_out`] does.
+    pub fn signal_online(&self, name: &'static str, topic: &str, body: Bytes, to: &[Jid]) {
+        let (signal, to) = self.signal_stanza(name, topic, body, to);
+        self.fan_out(signal, &to);
+    }
+
+    fn signal_stanza(&self, name: &str, topic: &str, content: Bytes, to: &[Jid]) -> (Envelope, Vec<Jid>) {
+        let signal =
+            Envelope { content, payload: Some(Name::new(SIGNAL, name)), ..Envelope::iq(IqType::Result, topic, None) };
+        let local =
+            to.iter().filter(|to| !to.is_full() && self.domain_kind(to.domain()).is_some_and(DomainKind::is_local));
+        (signal.with_from(self.account.jid.clone()), local.cloned().collect())
+    }
+}
+
+/// Passes a stanza to its module if it is a signal.
+pub(crate) async fn receive_signal(context: &mut Context<'_>, stanza: &Envelope) -> bool {
+    let Some(payload) = stanza.payload.as_ref().filter(|payload| &*payload.namespace == SIGNAL) else { return false };
+    let is_local = |from: &BareJid| context.domain_kind(from.domain()).is_some_and(DomainKind::is_local);
+    let Some(from) = stanza.from.as_ref().and_then(Jid::as_bare).filter(is_local) else { return false };
+    if let Some((name, handler)) = context.hooks.signals.iter().find(|(name, _)| *name == &*payload.name) {
+        let mut signal =
+            Signal { name, from, topic: stanza.id.clone().unwrap_or_default(), body: stanza.content.clone() };
+        handler.on(context, &mut signal).await;
+    }
+    true
+}

@@ -1,0 +1,26 @@
+//! The module API: the hooks that a module registers, and the context in which they run.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `module`, `hooks`, `event`, `filter`, `disco` | a module, and the points at which the engine asks it |
+//! | `context`, `messaging`, `timers`, `extensions` | what it can do during an event |
+//! | `account`, `groups`, `contacts` | the caches of the event's account |
+//! | `service` | domains with entities, such as rooms |
+//! | `deployment` | the virtual hosts with their hooks |
+
+pub mod account;
+pub(crate) mod contacts;
+mod context;
+pub(crate) mod deployment;
+mod disco;
+mod event;
+mod extensions;
+mod filter;
+pub(crate) mod groups;
+pub mod hooks;
+mod messaging;
+pub mod module;
+pub mod service;
+#[cfg(test)]
+mod tests;
+pub(crate) mod timers;

@@ -1,0 +1,128 @@
+//! Whether an account may be used, and whether a credential that was derived from an earlier login still counts (T20).
+//!
+//! Streams, FAST tokens, push registrations, console sessions and API tokens record the account's [`Generation`]. Everything that
+//! accepts one of them calls [`Access::check`] at that moment.
+
+use bytes::Bytes;
+use vesta_xmpp::StanzaError;
+use vesta_xmpp::stanza_error::Condition;
+
+use super::identity::{Identity, LINK_PREFIX, identity_key};
+use super::time::Timestamp;
+
+/// The name of the provider that checks Vesta's stored passwords.
+pub const INTERNAL: &str = "internal";
+pub(crate) const CERTIFICATE: &str = "certificate";
+pub(crate) const ANONYMOUS: &str = "anonymous";
+/// The key of the value that marks an account whose name its user has chosen.
+pub const SELF_REGISTERED: &str = "identity:self-registered";
+
+/// An account's credential generation. It rises with a lock, a new password, a change of owner or role, and when the owner disables
+/// the user. An account starts with its time of creation, so the next account of the same name never has the same generation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Generation(pub u64);
+
+impl Generation {
+    /// An account that was imported or created by an earlier release, and has not changed since.
+    const INITIAL: Self = Self(0);
+
+    /// The generation of a new account.
+    pub fn first(now: Timestamp) -> Self {
+        Self(now.0.saturating_mul(1_000))
+    }
+
+    /// Reads the attribute in which a stored credential records it. Those of earlier releases have none.
+    pub fn parse(attribute: Option<&str>) -> Option<Self> {
+        attribute?.parse().ok().map(Self)
+    }
+}
+
+/// Why access is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Denial {
+    /// The account does not exist.
+    #[error("the account has been removed")]
+    Removed,
+    /// An administrator has locked it.
+    #[error("the account is locked")]
+    Locked,
+    /// Its owner has disabled or removed the user.
+    #[error("the account has been disabled")]
+    Disabled,
+    /// The credential is from an earlier generation, or its device was revoked.
+    #[error("this login has been revoked")]
+    Revoked,
+}
+
+impl From<Denial> for StanzaError {
+    fn from(denial: Denial) -> Self {
+        StanzaError::new(Condition::NotAuthorized).with_text(denial.to_string())
+    }
+}
+
+/// The stored facts that decide who may use an account.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Access {
+    /// The current generation.
+    pub generation: Generation,
+    /// Whether an administrator has locked it.
+    pub is_locked: bool,
+    /// Whether it has stored verifiers. They count only while no other provider owns it.
+    pub has_password: bool,
+    /// Whether it has a stored role. The configuration can give further [privileges](crate::hooks::Privilege).
+    pub has_role: bool,
+    /// Its values whose keys begin with `identity:`.
+    pub links: Vec<(String, Bytes)>,
+}
+
+impl Access {
+    /// The provider that owns the account. `None` until one has vouched for it: a stored password alone leaves that open.
+    ///
+    /// An owner's account can also be linked to single sign-on, and one from an earlier release to any provider. The order here
+    /// decides between several links.
+    pub fn owner(&self) -> Option<&str> {
+        let providers = self.links.iter().filter(|(key, _)| key != SELF_REGISTERED);
+        let providers =
+            providers.filter_map(|(key, _)| key.strip_prefix(LINK_PREFIX)).filter(|name| *name != CERTIFICATE);
+        providers.min_by_key(|name| (*name != INTERNAL, *name == "oidc", *name))
+    }
+
+    /// Whether a provider other than the stored passwords owns it.
+    pub fn is_external(&self) -> bool {
+        self.owner().is_some_and(|owner| owner != INTERNAL)
+    }
+
+    /// Its link to a provider, as [`Identity::record`] has it.
+    pub fn link(&self, provider: &str) -> Option<&Bytes> {
+        let key = identity_key(provider);
+        self.links.iter().find(|(its, _)| *its == key).map(|(_, link)| link)
+    }
+
+    /// Whether its user has chosen its name, so that nobody has vouched for that name.
+    pub fn is_self_registered(&self) -> bool {
+        self.links.iter().any(|(key, _)| key == SELF_REGISTERED)
+    }
+
+    /// Whether its owner has disabled or removed the user.
+    pub fn is_disabled(&self) -> bool {
+        self.owner().and_then(|owner| self.link(owner)).is_some_and(|link| Identity::is_disabled(link))
+    }
+
+    /// Decides whether a credential may be used now. `issued` is the generation that it has recorded: `None` for a fresh login, and
+    /// for a credential of an earlier release.
+    ///
+    /// # Errors
+    /// It may not.
+    pub fn check(&self, issued: Option<Generation>) -> Result<(), Denial> {
+        if self.is_locked {
+            return Err(Denial::Locked);
+        }
+        if self.is_disabled() {
+            return Err(Denial::Disabled);
+        }
+        // An imported account brings credentials that were issued under another server's generations.
+        let is_current = |issued| issued == self.generation || self.generation == Generation::INITIAL;
+        issued.is_none_or(is_current).then_some(()).ok_or(Denial::Revoked)
+    }
+}

@@ -1,0 +1,124 @@
+//! The ids by which clients know archived messages. XEP-0313 §3 requires them to be unpredictable, while a [`LogId`] is a timestamp.
+//!
+//! An opaque id is the [`LogId`] encrypted with a key of the deployment, so no second id is stored or indexed. It has 32 hexadecimal
+//! digits: a 64-bit MAC of owner and [`LogId`], then the [`LogId`] masked with a keyed hash of that MAC. Both use SipHash-2-4.
+//!
+//! Entries without [`LogId::is_opaque`] were stored before feature level 6. Clients hold their plain ids, so those never change.
+
+use std::fmt;
+use std::hash::Hasher;
+
+use siphasher::sip::SipHasher24;
+use vesta_xmpp::BareJid;
+
+use super::log::LogId;
+use super::ports::Ports;
+use super::secrets::deployment_secret;
+use super::store::StoreError;
+
+/// Converts between [`LogId`]s and the ids that clients see.
+#[derive(Clone, Copy)]
+pub struct ArchiveIds {
+    key: [u8; 16],
+}
+
+impl ArchiveIds {
+    pub(crate) fn new(key: [u8; 16]) -> Self {
+        Self { key }
+    }
+
+    /// The id of an entry in the archive of `owner`.
+    pub fn format(self, owner: &BareJid, id: LogId) -> String {
+        if !id.is_opaque() {
+            return id.to_string();
+        }
+        let tag = self.hash(id.0, owner.as_str());
+        format!("{:032x}", u128::from(tag) << 64 | u128::from(id.0 ^ self.mask(tag)))
+    }
+
+    /// The inverse of [`ArchiveIds::format`]. `None` for any text that it does not produce for this owner.
+    pub fn parse(self, owner: &BareJid, text: &str) -> Option<LogId> {
+        let number = u128::from_str_radix(text, 16).ok()?;
+        let id = match text.len() {
+            32 => LogId(number as u64 ^ self.mask((number >> 64) as u64)),
+            _ => LogId(number.try_into().ok()?),
+        };
+        (self.format(owner, id) == text).then_some(id)
+    }
+
+    /// No JID is empty, so a mask is never a MAC.
+    fn mask(self, tag: u64) -> u64 {
+        self.hash(tag, "")
+    }
+
+    fn hash(self, number: u64, text: &str) -> u64 {
+        let mut hasher = SipHasher24::new_with_key(&self.key);
+        hasher.write(&number.to_be_bytes());
+        hasher.write(text.as_bytes());
+        hasher.finish()
+    }
+}
+
+impl fmt::Debug for ArchiveIds {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("ArchiveIds").finish_non_exhaustive()
+    }
+}
+
+impl dyn Ports + '_ {
+    /// The deployment's codec. The first call in a process reads its key from the store.
+    ///
+    /// # Errors
+    /// The store's.
+    pub async fn load_archive_ids(&self) -> Result<ArchiveIds, StoreError> {
+        if let Some(ids) = self.archive_ids_cache().get() {
+            return Ok(*ids);
+        }
+        let secret = deployment_secret(self, "archive-ids").await?;
+        let key = secret
+            .expose()
+            .first_chunk()
+            .ok_or_else(|| StoreError::Broken("the archive id key is too short".into()))?;
+        Ok(*self.archive_ids_cache().get_or_init(|| ArchiveIds::new(*key)))
+    }
+
+    /// The codec, for an account whose log has been loaded ([`Account::load_log`](crate::Account::load_log)).
+    pub(crate) fn archive_ids(&self) -> ArchiveIds {
+        *self.archive_ids_cache().get().expect("loading a log loads the archive id key")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Timestamp;
+
+    const IDS: ArchiveIds = ArchiveIds { key: *b"0123456789abcdef" };
+    const NOW: Timestamp = Timestamp(1_767_225_600_000);
+
+    fn jid(text: &str) -> BareJid {
+        BareJid::parse(text).expect("a JID")
+    }
+
+    /// Clients store these ids, so the encoding must never change.
+    #[test]
+    fn plain_and_opaque_ids_have_a_fixed_encoding() {
+        let (juliet, plain) = (jid("juliet@example.com"), LogId::first_of(NOW));
+        for (id, text) in [(plain, "19b76daa80000000"), (plain.opaque(), "f67f032f1638bc7b88e57f298f730e11")] {
+            assert_eq!(IDS.format(&juliet, id), text);
+            assert_eq!(IDS.parse(&juliet, text), Some(id));
+        }
+    }
+
+    #[test]
+    fn an_opaque_id_is_valid_only_for_its_owner_and_key() {
+        let (juliet, id) = (jid("juliet@example.com"), LogId::first_of(NOW).opaque());
+        let text = IDS.format(&juliet, id);
+        assert_eq!(IDS.parse(&jid("romeo@example.net"), &text), None);
+        assert_eq!(ArchiveIds::new([0; 16]).parse(&juliet, &text), None);
+        assert_eq!(IDS.parse(&juliet, &id.to_string()), None, "the timestamp form is not accepted");
+        for other in ["", "01", "AB", "+1", "x", "10000000000000000", &text.to_uppercase(), &text[1..]] {
+            assert_eq!(IDS.parse(&juliet, other), None, "{other}");
+        }
+    }
+}

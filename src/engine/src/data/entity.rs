@@ -1,0 +1,31 @@
+//! What an [entity](crate::service) changes and sends.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use vesta_xmpp::{Envelope, Jid};
+
+/// A change to one record of an entity.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordChange {
+    /// Its name, unique within the entity.
+    pub name: String,
+    /// Its value from now on; `None`: there is no such record any more.
+    pub value: Option<Bytes>,
+}
+
+/// A stanza that an entity sends.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outgoing {
+    /// The stanza, without `to`.
+    pub stanza: Arc<Envelope>,
+    /// To whom: each gets it once.
+    pub to: Vec<Jid>,
+}
+
+impl Outgoing {
+    /// A stanza to one.
+    pub fn to(to: impl Into<Jid>, stanza: Envelope) -> Self {
+        Self { stanza: Arc::new(stanza), to: vec![to.into()] }
+    }
+}

@@ -1,0 +1,110 @@
+//! The ports of plug-ins, webhooks and rules. Without them, a stanza or an event costs one test for `None`.
+
+use std::fmt::Debug;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use vesta_xmpp::{Envelope, Jid};
+
+/// What happens to a stanza.
+#[derive(Debug)]
+pub enum Decision {
+    /// This goes on in its place.
+    Pass(Arc<Envelope>),
+    /// It ends here, and its sender gets this response, if there is one.
+    Stop(Option<Arc<Envelope>>),
+}
+
+/// A decision that may have to wait for another process.
+pub type PendingDecision = Pin<Box<dyn Future<Output = Decision> + Send>>;
+
+/// Sees each stanza from a client, another server or a component once, where it enters the cluster. It runs outside the accounts'
+/// events, so a wait delays only the sender's later stanzas to the same recipient.
+pub trait Inspector: Debug + Send + Sync {
+    /// `None`: the stanza is not selected, and goes on at once.
+    fn inspect(self: Arc<Self>, stanza: &Arc<Envelope>) -> Option<PendingDecision>;
+
+    /// Sees a stanza again when a service is about to pass it on to `recipient`, as a room does with a private message. It runs in the
+    /// service's event.
+    fn inspect_relayed(&self, stanza: Arc<Envelope>, _recipient: &Jid) -> Decision {
+        Decision::Pass(stanza)
+    }
+}
+
+/// The kinds of events.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EventKind {
+    /// An account was created.
+    AccountCreated,
+    /// A client has bound a resource.
+    Login,
+    /// A message was stored for an account that is offline.
+    OfflineMessage,
+    /// A room was created.
+    RoomCreated,
+    /// A user or a rule has reported a sender.
+    Report,
+}
+
+impl EventKind {
+    /// All kinds.
+    pub const ALL: [Self; 5] =
+        [Self::AccountCreated, Self::Login, Self::OfflineMessage, Self::RoomCreated, Self::Report];
+
+    /// The name that other systems see.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::AccountCreated => "account.created",
+            Self::Login => "login",
+            Self::OfflineMessage => "message.offline",
+            Self::RoomCreated => "room.created",
+            Self::Report => "report",
+        }
+    }
+}
+
+/// An event's fields.
+pub type EventData = Vec<(&'static str, String)>;
+
+/// Receives events. It must not wait.
+pub trait Observer: Debug + Send + Sync {
+    /// Takes an event. It calls `data` only if it wants this kind.
+    fn observe(&self, kind: EventKind, data: &dyn Fn() -> EventData);
+}
+
+impl crate::data::settings::Settings {
+    /// Tells webhooks and plug-ins of an event.
+    pub fn emit(&self, kind: EventKind, data: impl Fn() -> EventData) {
+        if let Some(observer) = &self.observer {
+            observer.observe(kind, &data);
+        }
+    }
+}
+
+/// The single users to whom a room would pass a stanza on: the occupant JID of a private message or request, or the invitees.
+pub fn relay_targets(stanza: &Envelope) -> Vec<Jid> {
+    use vesta_xmpp::{MessageType, StanzaType};
+    /// A room refuses a message with fewer invitations already.
+    const INVITEES_MAX: usize = 256;
+    match (stanza.kind, &stanza.to) {
+        (StanzaType::Presence(_) | StanzaType::Message(MessageType::Groupchat | MessageType::Error), _) => Vec::new(),
+        (_, Some(to)) if to.is_full() => vec![to.clone()],
+        (StanzaType::Message(_), _) if stanza.flags.has(vesta_xmpp::Flags::MUC_USER) => {
+            let user = stanza.to_element().ok().as_ref().and_then(vesta_xmpp::payload::muc::user::User::of);
+            let user = user.unwrap_or_default();
+            user.invitations.into_iter().take(INVITEES_MAX).chain(user.decline).filter_map(|it| it.to).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// The text of a message's first body.
+pub fn body_of(message: &Envelope) -> Option<String> {
+    let element = message.flags.has(vesta_xmpp::Flags::BODY).then(|| message.to_element().ok())??;
+    element.child(vesta_xmpp::ns::CLIENT, "body").map(vesta_xmpp::Element::text)
+}
+
+/// An optional address as an event's field.
+pub fn address(jid: &Option<vesta_xmpp::Jid>) -> String {
+    jid.as_ref().map(ToString::to_string).unwrap_or_default()
+}

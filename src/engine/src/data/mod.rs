@@ -1,0 +1,34 @@
+//! The engine's data types, and the ports through which it reaches the world. Nothing here knows of modules.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `ports`, `store`, `extension`, `provider` | the ports: to the cluster, the database, plug-ins and identity providers |
+//! | `settings`, `host`, `delivery_class` | the operator's settings; the route table; the guarantees that a sender can choose from |
+//! | `session`, `entity` | a bound session; what a room changes and sends |
+//! | `roster`, `subscription_state` | a roster, and the tables of RFC 6121 appendix A |
+//! | `log`, `writes`, `recent`, `archive_ids` | the message store's entries, its pending writes, deduplication, and the ids that clients see |
+//! | `access`, `identity`, `passwords`, `login_cache` | who may use an account; the cache between SCRAM's two steps |
+//! | `errors`, `secrets`, `time` | errors as senders see them; shared keys; timestamps |
+
+pub(crate) mod access;
+pub mod archive_ids;
+pub(crate) mod delivery_class;
+pub(crate) mod entity;
+pub(crate) mod errors;
+pub mod extension;
+pub mod host;
+pub(crate) mod identity;
+pub mod log;
+pub(crate) mod login_cache;
+pub(crate) mod passwords;
+pub mod ports;
+pub(crate) mod provider;
+pub mod recent;
+pub(crate) mod roster;
+pub(crate) mod secrets;
+pub mod session;
+pub(crate) mod settings;
+pub mod store;
+pub(crate) mod subscription_state;
+pub(crate) mod time;
+pub mod writes;

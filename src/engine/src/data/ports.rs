@@ -1,0 +1,198 @@
+//! What the engine needs from its surroundings during an event. The router implements it on the cluster, and tests in
+//! memory.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use super::archive_ids::ArchiveIds;
+use super::delivery_class::DeliveryClass;
+use super::entity::RecordChange;
+use super::host::DomainKind;
+use super::log::{LogId, Mark};
+use super::recent::Recent;
+use super::session::{Activity, Session, SessionChange, SessionKey};
+use super::store::{Change, Fence, Store, StoreError};
+use super::time::Timestamp;
+use super::writes::Logged;
+use async_trait::async_trait;
+use bytes::Bytes;
+use smallvec::SmallVec;
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, Postmark, StreamError};
+
+/// An account's sessions, usually one or two.
+pub type Sessions = SmallVec<[Arc<Session>; 2]>;
+
+/// Everything that the engine can do during one event. Each event gets its own, so that the router can tell when the work that it
+/// caused is done. Modules use [`Context`](crate::hooks::Context) instead.
+pub trait Ports: ClockPorts + SessionPorts + RoutingPorts + OfflinePorts + StorePorts + Send + Sync {}
+
+impl<T: ClockPorts + SessionPorts + RoutingPorts + OfflinePorts + StorePorts + Send + Sync> Ports for T {}
+
+/// Time, randomness, blocking work and metrics.
+#[async_trait]
+pub trait ClockPorts {
+    /// The current time.
+    fn now(&self) -> Timestamp;
+
+    /// A random 128-bit identifier that can stand in an attribute.
+    fn random_id(&self) -> String;
+
+    /// Calls [`Engine::timer`](crate::Engine::timer) with `id` after `delay`, unless the leadership ends first.
+    fn set_timer(&self, account: &BareJid, delay: Duration, id: u64);
+
+    /// Counts a module's event in the metrics.
+    fn count(&self, module: &'static str, event: &'static str, times: u64);
+
+    /// Runs CPU-heavy work, such as key derivation, on another thread and waits for it.
+    async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>);
+}
+
+/// The sessions and replicated records of the event's own account.
+#[async_trait]
+pub trait SessionPorts {
+    /// The account's sessions, in the order of binding.
+    fn sessions(&self, account: &BareJid) -> Sessions;
+
+    /// The number of the account's sessions.
+    fn session_count(&self, account: &BareJid) -> usize;
+
+    /// Changes a session's replicated record and returns it. `None`: the session has ended.
+    ///
+    /// # Errors
+    /// The leadership has ended. The change may still commit, and the event goes to the next leader.
+    async fn change(
+        &self,
+        account: &BareJid,
+        key: SessionKey,
+        change: SessionChange,
+    ) -> Result<Option<Arc<Session>>, Undecided>;
+
+    /// Delivers a stanza to sessions, in the order of the calls. Without `to`, each gets it with its own full JID.
+    fn deliver(&self, account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>);
+
+    /// Delivers the response to the event's own session, once all the work that the event caused is done.
+    fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>);
+
+    /// [`Activity::Detached`], [`Activity::Inactive`] or [`Activity::Active`].
+    fn activity(&self, session: SessionKey) -> Activity;
+
+    /// The stanzas that a session's client has not acknowledged, oldest first.
+    fn unacked(&self, session: SessionKey) -> Vec<Arc<Envelope>>;
+
+    /// Ends a session with a stream error. Its end comes back as an event.
+    async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError);
+
+    /// An [entity's](crate::service) records, in the order of their names.
+    fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)>;
+
+    /// Changes an entity's records and waits for the commit. Changes of up to 256 KiB are atomic.
+    ///
+    /// # Errors
+    /// The leadership has ended, and the event goes to the next leader.
+    async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), Undecided>;
+}
+
+/// The way to other accounts, and the deduplication of what comes from them.
+#[async_trait]
+pub trait RoutingPorts {
+    /// The domain's owner in the route table. Without one, a stanza's sender gets `remote-server-not-found`.
+    fn domain_kind(&self, domain: &str) -> Option<DomainKind>;
+
+    /// Routes a stanza to its `to`. Stanzas to one address arrive in the order of the calls. One that cannot be routed is bounced.
+    fn route(&self, class: DeliveryClass, stanza: Arc<Envelope>);
+
+    /// Routes a stanza without `to` to each of these addresses.
+    fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]);
+
+    /// Sends a state update without `to` once per shard. Local accounts without a session are skipped.
+    fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]);
+
+    /// Has an entity process an administrator's IQ set with this payload, on whichever router leads its shard, and waits for it. An
+    /// entity that does not exist is no error. Only accounts' events may call this, so that no two events wait for each other.
+    ///
+    /// # Errors
+    /// The entity refused or could not be reached. It may have processed the request.
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, Undecided>;
+
+    /// The deduplication key of the event's stanza. `None` for stanzas that the server generates.
+    fn ingress(&self) -> Option<Mark>;
+
+    /// The event's stanza is a duplicate of a stored message. Its sender waits until the sessions' managers have that
+    /// one.
+    fn await_entry(&self, account: &BareJid, entry: LogId);
+
+    /// The same for a message that is not stored.
+    fn await_unlogged(&self, account: &BareJid, postmark: Postmark);
+
+    /// The start of the [deduplication window](crate::recent).
+    fn remembers_since(&self) -> Timestamp;
+
+    /// The deduplication keys of the shard's recent stanzas.
+    fn recent(&self) -> &Recent;
+}
+
+/// Flow control for offline messages.
+#[async_trait]
+pub trait OfflinePorts {
+    /// The messages to the bare JID that only detached sessions hold, in order. From now on they count as sent to one
+    /// more session.
+    fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>>;
+
+    /// Whether one of these sessions is connected and keeps up.
+    fn has_capacity(&self, takers: &[SessionKey]) -> bool;
+
+    /// Whether each message has reached the manager of a session that it was `handed` to. If those are abandoned, one
+    /// of the `takers` must be connected instead.
+    async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool;
+
+    /// Calls [`Engine::flush_offline`](crate::Engine::flush_offline) when the sessions have received what was `handed`
+    /// to them and have capacity, or when the set of available sessions changes.
+    fn flush_offline_later(&self, account: &BareJid, handed: Vec<Vec<SessionKey>>);
+}
+
+/// Durable data.
+#[async_trait]
+pub trait StorePorts {
+    /// The store.
+    fn store(&self) -> &dyn Store;
+
+    /// Submits changes without waiting. `logged` comes back through [`Engine::logged`](crate::Engine::logged) when they
+    /// complete, in the order of the calls and ahead of later events. The event's sender waits for that too. Without
+    /// changes it only waits for earlier writes.
+    fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged);
+
+    /// The fence for this leader's writes.
+    fn fence(&self) -> Fence;
+
+    /// Waits until no write of an earlier leader can still arrive, so that reads may be cached.
+    async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError>;
+
+    /// The store has seen a newer leader. The event goes to that one, and sends nothing more.
+    fn yield_to_next(&self);
+
+    /// The process's cache of the deployment's archive id codec.
+    fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds>;
+
+    /// Whether new entries get opaque archive ids: every router of the cluster can read them.
+    fn issues_opaque_ids(&self) -> bool;
+}
+
+impl dyn Ports + '_ {
+    /// Routes a client's stanza, or the answer to one, in the class that its kind implies.
+    pub(crate) fn relay(&self, stanza: Arc<Envelope>) {
+        self.route(DeliveryClass::of(&stanza), stanza);
+    }
+
+    /// Yields to the next leader if a write was fenced.
+    pub(crate) fn heed<T>(&self, outcome: Result<T, StoreError>) -> Result<T, StoreError> {
+        if matches!(outcome, Err(StoreError::Fenced)) {
+            self.yield_to_next();
+        }
+        outcome
+    }
+}
+
+/// The shard could not commit in time. The change may still happen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the shard has no leader or can't reach its majority just now")]
+pub struct Undecided;

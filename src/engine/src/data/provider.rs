@@ -1,0 +1,227 @@
+//! Who vouches for a virtual host's users.
+
+use std::collections::HashSet;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use vesta_xmpp::{BareJid, Secret};
+
+use super::access::{ANONYMOUS, Access, CERTIFICATE, INTERNAL};
+use super::identity::{Identity, Lookup};
+
+/// An external provider, such as a directory. It logs the cause when it is unavailable.
+#[async_trait]
+pub trait Authenticator: Debug + Send + Sync {
+    /// Its name in the configuration.
+    fn name(&self) -> &'static str;
+
+    /// Whether it checks passwords. The host then offers no SCRAM, which needs stored verifiers.
+    fn checks_passwords(&self) -> bool {
+        false
+    }
+
+    /// Checks a password. Known and unknown users must take the same work (T14).
+    async fn check_password(&self, _account: &BareJid, _password: &Secret) -> Outcome {
+        Outcome::Unknown
+    }
+
+    /// Whether it admits a user who has logged in by other means. `None`: it cannot tell without their credential.
+    async fn look_up(&self, _account: &BareJid) -> Option<Outcome> {
+        None
+    }
+
+    /// Checks an OAuth access token.
+    async fn check_token(&self, _token: &Secret) -> Outcome {
+        Outcome::Unknown
+    }
+}
+
+/// A provider's answer.
+#[derive(Clone, Debug)]
+pub enum Outcome {
+    /// The credential is valid. An internal account has no identity.
+    Accepted(Option<Identity>),
+    /// The provider knows the user and refuses them. Later providers are not asked.
+    Rejected,
+    /// It does not know the user.
+    Unknown,
+    /// It cannot tell now.
+    Unavailable,
+}
+
+/// One entry of a host's list.
+#[derive(Clone, Debug)]
+pub enum Provider {
+    /// The stored verifiers.
+    Internal,
+    /// Client certificates, which connection managers verify.
+    Certificate,
+    /// Guests.
+    Anonymous,
+    /// Another system.
+    External(Arc<dyn Authenticator>),
+}
+
+impl Provider {
+    /// Its name in the configuration.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Provider::Internal => INTERNAL,
+            Provider::Certificate => CERTIFICATE,
+            Provider::Anonymous => ANONYMOUS,
+            Provider::External(authenticator) => authenticator.name(),
+        }
+    }
+
+    fn checks_passwords_externally(&self) -> bool {
+        matches!(self, Provider::External(authenticator) if authenticator.checks_passwords())
+    }
+}
+
+/// What a new password must satisfy.
+#[derive(Clone, Debug, Default)]
+pub struct PasswordRules {
+    /// The fewest characters.
+    pub length_min: usize,
+    /// Refused passwords, in lower case.
+    pub denied: Arc<HashSet<String>>,
+}
+
+impl PasswordRules {
+    pub(crate) fn check(&self, password: &Secret) -> Result<(), String> {
+        let text = String::from_utf8_lossy(password.expose());
+        if text.chars().count() < self.length_min {
+            return Err(format!("it has fewer than {} characters", self.length_min));
+        }
+        match self.denied.contains(&text.to_lowercase()) {
+            true => Err("it is on the list of common passwords".into()),
+            false => Ok(()),
+        }
+    }
+}
+
+/// A virtual host's rules for logins.
+#[derive(Clone, Debug)]
+pub struct Policy {
+    /// In the order in which they are asked.
+    pub providers: Vec<Provider>,
+    /// The rules for internal passwords.
+    pub passwords: PasswordRules,
+    /// How long an unused FAST token is valid. Zero disables FAST.
+    pub token_lifetime: Duration,
+    /// How long after a login with an external provider its FAST tokens expire, whether or not they are used.
+    pub external_token_lifetime: Duration,
+    /// Whether accounts may lack verifiers for some hash functions, as imported ones do.
+    pub partial_verifiers: bool,
+}
+
+impl Default for Policy {
+    fn default() -> Self {
+        let day = Duration::from_secs(24 * 3600);
+        Self {
+            providers: vec![Provider::Internal],
+            passwords: PasswordRules::default(),
+            token_lifetime: 30 * day,
+            external_token_lifetime: day,
+            partial_verifiers: false,
+        }
+    }
+}
+
+impl Policy {
+    /// Whether the provider with this name is in the list.
+    pub fn has(&self, name: &str) -> bool {
+        self.providers.iter().any(|provider| provider.name() == name)
+    }
+
+    /// Whether the stored verifiers alone decide on passwords.
+    pub fn allows_scram(&self) -> bool {
+        self.has(INTERNAL) && !self.providers.iter().any(Provider::checks_passwords_externally)
+    }
+
+    /// The external providers that check passwords.
+    pub(crate) fn password_providers(&self) -> impl Iterator<Item = &'static str> {
+        self.providers.iter().filter(|provider| provider.checks_passwords_externally()).map(Provider::name)
+    }
+
+    /// Whether `first` is in the list, and `second` does not come before it.
+    pub(crate) fn precedes(&self, first: &str, second: &str) -> bool {
+        self.providers.iter().map(Provider::name).find(|name| [first, second].contains(name)) == Some(first)
+    }
+
+    /// The only provider whose password opens an account. `None`: the first one that knows the user decides.
+    pub fn password_owner<'a>(&self, access: &'a Access, is_privileged: bool) -> Option<&'a str> {
+        access.owner().or((access.has_role || is_privileged).then_some(INTERNAL))
+    }
+
+    /// [`Policy::check_owned_password`] for an account without an owner.
+    pub async fn check_password(&self, account: &BareJid, password: &Secret, internal: Outcome) -> Outcome {
+        self.check_owned_password(None, account, password, internal).await.0
+    }
+
+    /// Asks the providers in order, and heeds only the [`Policy::password_owner`] if there is one. The others are still asked, and the
+    /// caller always computes the stored verifiers' answer `internal`, so that the time does not show who has decided (T14).
+    ///
+    /// Also returns whether every provider that was asked has answered.
+    pub async fn check_owned_password(
+        &self,
+        owner: Option<&str>,
+        account: &BareJid,
+        password: &Secret,
+        internal: Outcome,
+    ) -> (Outcome, bool) {
+        // A directory takes an empty password for an anonymous bind (T52).
+        if password.expose().is_empty() {
+            return (Outcome::Rejected, true);
+        }
+        let internal = &internal;
+        self.first_decision(|provider| async move {
+            let outcome = match &provider {
+                Provider::Internal => internal.clone(),
+                Provider::External(authenticator) => authenticator.check_password(account, password).await,
+                Provider::Certificate | Provider::Anonymous => Outcome::Unknown,
+            };
+            let is_heeded = owner.is_none_or(|owner| owner == provider.name());
+            if is_heeded || matches!(outcome, Outcome::Unavailable) { outcome } else { Outcome::Unknown }
+        })
+        .await
+    }
+
+    /// Asks the host's directory, if it has one, about a user who has logged in with a certificate or by single sign-on.
+    pub async fn look_up(&self, account: &BareJid) -> Option<Lookup> {
+        for provider in &self.providers {
+            if let Provider::External(authenticator) = provider
+                && let Some(outcome) = authenticator.look_up(account).await
+            {
+                return Some(Lookup { provider: provider.name().into(), outcome });
+            }
+        }
+        None
+    }
+
+    pub(crate) async fn check_token(&self, token: &Secret) -> Outcome {
+        let ask = |provider| async move {
+            match provider {
+                Provider::External(authenticator) => authenticator.check_token(token).await,
+                _ => Outcome::Unknown,
+            }
+        };
+        self.first_decision(ask).await.0
+    }
+
+    /// After an unavailable provider, a later one can still accept, but its refusal is not final.
+    async fn first_decision<F: Future<Output = Outcome>>(&self, ask: impl Fn(Provider) -> F) -> (Outcome, bool) {
+        let mut is_complete = true;
+        for provider in self.providers.clone() {
+            match ask(provider).await {
+                accepted @ Outcome::Accepted(_) => return (accepted, is_complete),
+                Outcome::Rejected => break,
+                Outcome::Unknown => {}
+                Outcome::Unavailable => is_complete = false,
+            }
+        }
+        (if is_complete { Outcome::Rejected } else { Outcome::Unavailable }, is_complete)
+    }
+}

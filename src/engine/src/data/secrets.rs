@@ -1,0 +1,37 @@
+//! Keys that all routers share, and key derivation.
+
+use super::ports::{Ports, Undecided};
+use super::store::StoreError;
+use std::sync::{Arc, Mutex};
+use vesta_xmpp::Secret;
+use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::sasl::scram;
+
+/// A secret that all nodes share, created on first use.
+pub(crate) async fn deployment_secret(ports: &dyn Ports, name: &str) -> Result<Secret, StoreError> {
+    let mut fresh = [0; 32];
+    let random = format!("{}{}", ports.random_id(), ports.random_id());
+    fresh.copy_from_slice(&hmac(&Secret::from(random.as_str()), name.as_bytes()));
+    ports.store().deployment_secret(name, fresh).await
+}
+
+/// HMAC-SHA-256: what RFC 5802 calls ServerSignature is just that.
+pub(crate) fn hmac(key: &Secret, message: &[u8]) -> Vec<u8> {
+    scram::server_signature(Hash::Sha256, key, message)
+}
+
+/// [`Ports::run_blocking`] for work with a result. Fails where the work was not run: the process is going down.
+pub(crate) async fn run_blocking<T: Send + 'static>(
+    ports: &dyn Ports,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Undecided> {
+    let result = Arc::new(Mutex::new(None));
+    let slot = result.clone();
+    let work = move || {
+        let value = work();
+        *slot.lock().unwrap_or_else(|poisoned| poisoned.into_inner()) = Some(value);
+    };
+    ports.run_blocking(Box::new(work)).await;
+    let value = result.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).take();
+    value.ok_or(Undecided)
+}

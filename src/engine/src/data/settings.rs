@@ -1,0 +1,100 @@
+//! The engine's settings.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
+
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, Secret, StanzaError};
+
+use super::provider::Policy;
+
+/// What an operator may set.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// How many contacts a roster may hold; as many more may wait for an answer to their request. An entry costs some
+    /// hundred bytes of the router's memory while its account is cached. Beyond: `policy-violation` for the client, silence for
+    /// requests. Default 3,000.
+    pub roster_items_max: usize,
+    /// The SCRAM iterations of passwords set from now on. Each login costs the client that much, and the server with PLAIN
+    /// (about 5 ms for 10,000). At least [`SCRAM_ITERATIONS_MIN`], which is the default.
+    pub scram_iterations: u32,
+    /// Other servers and components.
+    pub peers: PeerSettings,
+    /// The rules for logins, by virtual host. A host without an entry has the default ones.
+    pub logins: BTreeMap<String, Policy>,
+    /// Rules and plug-ins that select stanzas.
+    pub inspector: Option<Arc<dyn crate::data::extension::Inspector>>,
+    /// Webhooks and plug-ins that want events.
+    pub observer: Option<Arc<dyn crate::data::extension::Observer>>,
+}
+
+impl Settings {
+    pub(crate) fn login_policy(&self, domain: &str) -> &Policy {
+        static DEFAULT: LazyLock<Policy> = LazyLock::new(Policy::default);
+        self.logins.get(domain).unwrap_or(&DEFAULT)
+    }
+}
+
+/// Where stanzas may go outside the cluster.
+#[derive(Clone, Debug, Default)]
+pub struct PeerSettings {
+    /// The remote domains. `None` disables federation.
+    pub federation: Option<crate::data::host::DomainFilter>,
+    /// Each external component's domain, with its secret.
+    pub components: BTreeMap<String, Secret>,
+    /// How long a message waits for an unreachable peer.
+    pub queue_timeout: std::time::Duration,
+    /// The most messages in one queue.
+    pub queue_messages: u64,
+}
+
+/// Fewer iterations than this are never used (T17, XEP-0438).
+pub const SCRAM_ITERATIONS_MIN: u32 = 10_000;
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            roster_items_max: 3_000,
+            scram_iterations: SCRAM_ITERATIONS_MIN,
+            peers: PeerSettings::default(),
+            logins: BTreeMap::new(),
+            inspector: None,
+            observer: None,
+        }
+    }
+}
+
+/// Limits in bytes.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Limits {
+    /// The largest stanza that a client or a peer may send.
+    pub stanza_bytes: usize,
+    /// The messages in one peer's queue.
+    pub queue_bytes: u64,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { stanza_bytes: 512 << 10, queue_bytes: 128 << 20 }
+    }
+}
+
+impl Limits {
+    /// The largest message that is stored or delivered, after modules have changed it. It is never less than what fits under the 1 MiB
+    /// that `vesta-client` reads, so that lowering a limit hides no message of an ordinary size.
+    pub fn message_bytes(&self) -> usize {
+        const SERVER_ADDITIONS: usize = 64 << 10;
+        (self.stanza_bytes + SERVER_ADDITIONS).max((1 << 20) - SERVER_ADDITIONS)
+    }
+
+    /// # Errors
+    /// `policy-violation` if the message is larger than [`Limits::message_bytes`].
+    pub fn check_message(&self, message: &Envelope) -> Result<(), StanzaError> {
+        let limit = self.message_bytes();
+        let text = || format!("The stanza would be delivered with more than {limit} bytes.");
+        (message.size() <= limit)
+            .then_some(())
+            .ok_or_else(|| StanzaError::new(Condition::PolicyViolation).with_text(text()))
+    }
+}

@@ -1,0 +1,336 @@
+//! An account's pending writes to the message store, and what follows each.
+//!
+//! A stored message is delivered and acknowledged once it is durable, but its account does not wait. The engine submits
+//! the entry with a continuation, a [`Logged`], which comes back as an event of its own. Only then are the recipients
+//! chosen. Writes and their events keep their order. A stanza from the same full JID that needs no entry queues as an
+//! empty write, so that it does not overtake (P3).
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType};
+
+use super::entity::Outgoing;
+use super::host::is_of_party;
+use super::log::{LogId, LogState};
+use super::recent::{Marks, Name};
+use super::time::Timestamp;
+
+/// The limit of one sender's pending writes to an account (P7). All senders have twice as many. Further messages are refused with
+/// `resource-constraint`, and stanzas that only queue behind them at four times as many.
+pub const WRITES_MAX: usize = 1_024;
+
+/// How many offline messages are sent before they are settled in the store. A leader change may repeat this many, so
+/// managers must remember them (P2).
+pub const FLUSH_PAGE_MAX: u32 = 32;
+
+/// How many entries' deduplication keys a leader loads at first.
+pub(crate) const NEWEST: u32 = 64;
+/// How many it loads if those do not cover the [window](crate::recent).
+pub(crate) const NEWEST_MAX: u32 = 8_192;
+
+/// The continuation of a write, which comes back through [`Engine::logged`](crate::Engine::logged).
+#[derive(Debug)]
+pub struct Logged {
+    /// Of [`AccountLog::begin`].
+    pub(crate) number: u64,
+    pub(crate) step: Step,
+}
+
+#[derive(Debug)]
+pub(crate) enum Step {
+    /// An inbound message is stored and can be delivered. `is_returned`: an ended session had it before.
+    Received { stanza: Arc<Envelope>, entry: Entry, is_returned: bool },
+    /// An outbound message is stored. It was routed already.
+    Sent { stanza: Arc<Envelope>, entry: Entry },
+    /// An inbound stanza has waited for earlier writes.
+    Behind { stanza: Arc<Envelope> },
+    /// The same for an outbound message, which was routed already.
+    SentBehind { stanza: Arc<Envelope> },
+    /// A duplicate has waited for the first copy's write.
+    Again { stanza: Arc<Envelope>, marks: Marks },
+    /// An entry was marked as offline.
+    Waits { stanza: Arc<Envelope> },
+    /// An entity's stanzas have waited for earlier writes. `asked`: the stanza that caused them.
+    Say { outgoing: Vec<Outgoing>, asked: Arc<Envelope> },
+    /// An entity's message is stored and can be sent.
+    Posted { outgoing: Outgoing, asked: Arc<Envelope>, entry: LogId },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Entry {
+    pub(crate) id: LogId,
+    /// Whether it is in the archive.
+    pub(crate) archived: bool,
+}
+
+impl Logged {
+    /// A continuation that does nothing.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn nothing() -> Self {
+        let stanza = Arc::new(Envelope::new(StanzaType::Message(vesta_xmpp::MessageType::Chat)));
+        Self { number: 0, step: Step::SentBehind { stanza } }
+    }
+
+    /// The sender of an IQ that had to wait.
+    pub(crate) fn asker(&self) -> Option<&Jid> {
+        match &self.step {
+            Step::Behind { stanza } if matches!(stanza.kind, StanzaType::Iq(_)) => stanza.from.as_ref(),
+            _ => None,
+        }
+    }
+
+    /// The inbound stanza, which goes to the next leader if this leadership ends first.
+    pub fn inbound(&self) -> Option<&Arc<Envelope>> {
+        match &self.step {
+            Step::Received { stanza, .. }
+            | Step::Behind { stanza }
+            | Step::Again { stanza, .. }
+            | Step::Waits { stanza } => Some(stanza),
+            Step::Say { asked, .. } | Step::Posted { asked, .. } => Some(asked),
+            Step::Sent { .. } | Step::SentBehind { .. } => None,
+        }
+    }
+
+    /// The stanza to bounce if the continuation fails.
+    pub fn stanza(&self) -> Option<&Arc<Envelope>> {
+        match &self.step {
+            Step::Sent { stanza, .. } => Some(stanza),
+            _ => self.inbound(),
+        }
+    }
+}
+
+/// The cached state of an account's message store.
+#[derive(Debug, Default)]
+pub(crate) struct AccountLog {
+    /// `None` until it is loaded.
+    known: Option<Known>,
+    under_way: VecDeque<UnderWay>,
+    last_number: u64,
+    /// Whether a flush of offline messages is in progress.
+    is_flushing: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Known {
+    last: LogId,
+    waiting: u64,
+    /// Whether there have been offline messages since the state was loaded.
+    has_waited: bool,
+    /// A sender and a full JID between which no offline message is stored.
+    flushed: Option<Name>,
+}
+
+impl Known {
+    fn wait(&mut self) {
+        self.waiting += 1;
+        self.has_waited = true;
+    }
+}
+
+#[derive(Debug)]
+struct UnderWay {
+    number: u64,
+    /// The sender and the direction.
+    from: Option<(Jid, Way)>,
+    /// 0 where there is no entry.
+    id: LogId,
+    wait: Wait,
+}
+
+impl UnderWay {
+    fn is_on_its_way_in(&self) -> bool {
+        self.wait == Wait::No && self.id > LogId(0) && matches!(self.from, Some((_, Way::In)))
+    }
+}
+
+/// Whether a pending entry is an offline message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wait {
+    No,
+    Yes,
+    /// It was, and a flush has already sent it.
+    Flushed,
+}
+
+/// Which way a message goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Way {
+    /// To the account.
+    In,
+    /// From the account.
+    Out,
+}
+
+impl AccountLog {
+    pub(crate) fn is_known(&self) -> bool {
+        self.known.is_some()
+    }
+
+    pub(crate) fn learn(&mut self, state: &LogState) {
+        self.known =
+            Some(Known { last: state.last, waiting: state.waiting, has_waited: state.waiting > 0, flushed: None });
+    }
+
+    /// The account was created or removed, so the state must be loaded again.
+    pub(crate) fn forget(&mut self) {
+        self.known = None;
+    }
+
+    /// The number of offline messages, or 0 if the state is not loaded.
+    pub(crate) fn waiting(&self) -> u64 {
+        self.known.map_or(0, |known| known.waiting)
+    }
+
+    pub(crate) fn has_waited(&self) -> bool {
+        self.known.is_some_and(|known| known.has_waited)
+    }
+
+    /// Whether no offline message is stored for this pair of sender and full JID, as far as is known without the store.
+    pub(crate) fn is_flushed(&self, pair: Name) -> bool {
+        self.known.is_some_and(|known| known.flushed == Some(pair))
+    }
+
+    /// Sets the one pair that [`AccountLog::is_flushed`] knows, or forgets it.
+    pub(crate) fn set_flushed(&mut self, pair: Option<Name>) {
+        if let Some(known) = &mut self.known {
+            known.flushed = pair;
+        }
+    }
+
+    /// Whether writes are pending. Until they complete, only this cache knows the ids in use.
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.under_way.is_empty()
+    }
+
+    /// Whether a [party](crate::RouteTable::party) may add a write.
+    pub(crate) fn has_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
+        self.is_within_share(WRITES_MAX, party)
+    }
+
+    /// Whether it may queue another stanza behind the writes.
+    pub(crate) fn has_capacity_behind(&self, party: impl FnOnce() -> Option<String>) -> bool {
+        self.is_within_share(4 * WRITES_MAX, party)
+    }
+
+    /// Of twice `share`, a party gets half of what the others leave.
+    fn is_within_share(&self, share: usize, party: impl FnOnce() -> Option<String>) -> bool {
+        let all = self.under_way.len();
+        all < share
+            || party().is_some_and(|party| {
+                let senders = self.under_way.iter().filter_map(|it| it.from.as_ref());
+                senders.filter(|(from, _)| is_of_party(from, &party)).count() + all < 2 * share
+            })
+    }
+
+    /// How many of the pending writes store an offline message from this account.
+    pub(crate) fn offline_writes_from(&self, sender: &BareJid) -> usize {
+        let senders = self.under_way.iter().filter(|it| it.wait == Wait::Yes).filter_map(|it| it.from.as_ref());
+        senders.filter(|(from, _)| from.bare_str() == sender.as_str()).count()
+    }
+
+    /// Whether this sender has a pending write that must not be overtaken.
+    pub(crate) fn is_under_way(&self, from: &Jid, way: Way) -> bool {
+        self.under_way.iter().any(|it| it.from.as_ref().is_some_and(|(other, its)| *its == way && other == from))
+    }
+
+    /// Whether this sender has a queued inbound stanza without an id, which may still get one.
+    pub(crate) fn is_unplaced_under_way(&self, from: &Jid) -> bool {
+        let is_it = |(other, way): &(Jid, Way)| *way == Way::In && other == from;
+        self.under_way.iter().any(|it| it.id == LogId(0) && it.from.as_ref().is_some_and(is_it))
+    }
+
+    /// Whether this entry's write is pending.
+    pub(crate) fn is_entry_under_way(&self, id: LogId) -> bool {
+        self.under_way.iter().any(|it| it.id == id)
+    }
+
+    /// Whether this sender has a pending offline message.
+    pub(crate) fn is_waiting_under_way(&self, from: &Jid) -> bool {
+        self.under_way.iter().any(|it| it.wait == Wait::Yes && it.from.as_ref().is_some_and(|(other, _)| other == from))
+    }
+
+    /// The pending inbound entries that are to be delivered live.
+    pub(crate) fn on_their_way_in(&self) -> Vec<LogId> {
+        self.under_way.iter().filter(|it| it.is_on_its_way_in()).map(|it| it.id).collect()
+    }
+
+    /// The first of those that comes from this sender.
+    pub(crate) fn first_on_its_way_in(&self, from: &Jid) -> Option<LogId> {
+        let is_of_sender = |it: &&UnderWay| it.from.as_ref().is_some_and(|(other, _)| other == from);
+        self.under_way.iter().filter(is_of_sender).find(|it| it.is_on_its_way_in()).map(|it| it.id)
+    }
+
+    /// These entries are stored offline instead.
+    pub(crate) fn let_wait(&mut self, ids: &[LogId]) {
+        for entry in self.under_way.iter_mut().filter(|it| it.is_on_its_way_in() && ids.contains(&it.id)) {
+            entry.wait = Wait::Yes;
+            if let Some(known) = &mut self.known {
+                known.wait();
+                known.flushed = None;
+            }
+        }
+    }
+
+    /// The next entry's id. The state must be loaded.
+    pub(crate) fn next_id(&mut self, now: Timestamp, is_opaque: bool) -> LogId {
+        let known = self.known.as_mut().expect("an entry is made only when the log's state was loaded");
+        let next = LogId::next(known.last, now);
+        known.last = if is_opaque { next.opaque() } else { next };
+        known.last
+    }
+
+    /// Registers a pending write. Returns the number for [`AccountLog::end`].
+    pub(crate) fn begin(&mut self, from: Option<(Jid, Way)>, id: LogId, wait: Wait) -> u64 {
+        self.last_number += 1;
+        self.under_way.push_back(UnderWay { number: self.last_number, from, id, wait });
+        self.last_number
+    }
+
+    /// The write has completed or failed.
+    pub(crate) fn end(&mut self, number: u64) -> Wait {
+        // Nearly always the first.
+        let at = self.under_way.iter().position(|it| it.number == number);
+        at.and_then(|at| self.under_way.remove(at)).map_or(Wait::No, |it| it.wait)
+    }
+
+    pub(crate) fn is_flushing(&self) -> bool {
+        self.is_flushing
+    }
+
+    /// `false` if a flush was in progress already.
+    pub(crate) fn begin_flush(&mut self) -> bool {
+        !std::mem::replace(&mut self.is_flushing, true)
+    }
+
+    pub(crate) fn end_flush(&mut self) {
+        self.is_flushing = false;
+    }
+
+    /// Counts one more offline message, or one less.
+    pub(crate) fn count_waiting(&mut self, one_more: bool) {
+        match &mut self.known {
+            Some(known) if one_more => known.wait(),
+            Some(known) => known.waiting = known.waiting.saturating_sub(1),
+            None => {}
+        }
+    }
+
+    /// The flush is complete. This also corrects the count for messages that were returned and counted twice.
+    pub(crate) fn none_waits(&mut self) {
+        if let Some(known) = &mut self.known {
+            known.waiting = 0;
+        }
+    }
+
+    /// These offline messages have been delivered.
+    pub(crate) fn settle(&mut self, ids: &[LogId]) {
+        for entry in self.under_way.iter_mut().filter(|it| it.wait == Wait::Yes && ids.contains(&it.id)) {
+            entry.wait = Wait::Flushed;
+        }
+        if let Some(known) = &mut self.known {
+            known.waiting = known.waiting.saturating_sub(ids.len() as u64);
+        }
+    }
+}

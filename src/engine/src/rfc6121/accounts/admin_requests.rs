@@ -1,0 +1,163 @@
+//! What an administrator can do inside an account or in a host's name, through [`AdminCommand::Ask`](crate::engine::AdminCommand).
+//!
+//! | request | effect |
+//! |---|---|
+//! | `<as-owner>PAYLOAD</as-owner>` | Processes the IQ as if the account's owner had sent it. Only an [`IqHandler`] returns a result |
+//! | `<subscription jid='' value=''/>` | Sets the subscription state of a roster item, on this side only |
+//! | `<message><body/><to/>…</message>` | Sends a message from the host. Bare JIDs get it durably, and full JIDs by fan-out |
+//! | `<provision/>` | Creates or updates the account of an external [`Identity`] |
+//! | `<set-provider provider=''>PASSWORD</set-provider>` | Gives the account to another provider. Only `internal` has a password, in base64 |
+//! | `<disable provider=''/>` | Ends the access of a user whom that provider no longer admits |
+//! | `<devices/>`, `<revoke id=''/>` | Lists the devices and counts the sessions; revokes one |
+//! | `<revoke cause=''/>` | Ends all sessions and tokens, after the caller has raised the generation |
+//! | `<finish-removal/>` | Completes the account's removal, if one is pending |
+//! | `<forget jid=''/>` | Revokes the [grants] to a removed account. Entities take it too |
+//! | `<respond>IQ</respond>` | Sends the response to a [deferred](crate::hooks::DeferredIq) request |
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, ns};
+
+use super::devices::SessionLogin;
+use super::provisioning::Refusal;
+use super::revocation::Cause;
+use super::{grants, lifecycle, ownership, provisioning, revocation};
+use crate::api::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
+use crate::data::access::INTERNAL;
+use crate::data::delivery_class::DeliveryClass;
+pub use crate::data::identity::NAMESPACE;
+use crate::data::identity::{Identity, Lookup};
+use crate::data::roster::Subscription;
+use crate::rfc6121::roster::saving;
+use crate::rfc6121::routing::iq;
+
+pub(crate) fn register(hooks: &mut Hooks) {
+    hooks.admin(NAMESPACE, Arc::new(Requests));
+}
+
+struct Requests;
+
+#[async_trait]
+impl IqHandler for Requests {
+    async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        let payload = request.payload()?;
+        // These also work for an account that does not exist.
+        match payload.name() {
+            "provision" => {
+                let identity = Identity::from_request(context.account.jid.clone(), &payload);
+                return answer(
+                    provisioning::provision(context, &identity, Lookup::from_request(&payload).as_ref()).await?,
+                );
+            }
+            "finish-removal" => return Ok(lifecycle::finish_removal(context).await.map(|()| None)?),
+            _ => {}
+        }
+        if context.account.jid.local().is_some() && !context.account_exists().await? {
+            return Err(Condition::ItemNotFound.into());
+        }
+        let provider = payload.attribute("provider").unwrap_or_default();
+        match (payload.name(), payload.children().next()) {
+            ("as-owner", Some(query)) => return as_owner(context, request.is_set(), query).await,
+            ("subscription", _) => return set_subscription(context, &payload).await,
+            ("disable", _) => return answer(provisioning::disable(context, provider).await?),
+            ("set-provider", _) => {
+                let password = (provider == INTERNAL).then(|| vesta_xmpp::sasl::decode_base64(&payload.text()));
+                let password = password.transpose().map_err(|_| Condition::BadRequest)?.map(Secret::new);
+                ownership::set_owner(context, provider, password.as_ref()).await?;
+            }
+            ("forget", _) => {
+                let grantee = payload.attribute("jid").and_then(|jid| BareJid::parse(jid).ok());
+                grants::forget(context, &grantee.ok_or(Condition::JidMalformed)?).await?;
+            }
+            ("devices", _) => return list_devices(context).await,
+            ("revoke", _) => match payload.attribute("id") {
+                Some(id) => context.revoke_device(id).await?.then_some(()).ok_or(Condition::ItemNotFound)?,
+                None => {
+                    // Release 0.1.1 sends this request only for a lock.
+                    let cause = payload.attribute("cause").and_then(Cause::from_name).unwrap_or(Cause::Lock);
+                    revocation::end_derived(context, cause).await?;
+                }
+            },
+            ("message", Some(body)) => send_message(context, &payload, body),
+            ("respond", Some(response)) => {
+                context.respond(Envelope::read_alone(&response.to_bytes("")).map_err(|_| Condition::BadRequest)?);
+            }
+            _ => return Err(Condition::BadRequest.into()),
+        }
+        Ok(None)
+    }
+}
+
+/// Whether the engine answers this request also for a service's entity.
+pub(crate) fn is_forget(request: &Element) -> bool {
+    request.is(NAMESPACE, "forget")
+}
+
+fn answer(outcome: Result<(), Refusal>) -> IqAnswer {
+    let text = match outcome {
+        Ok(()) => return Ok(None),
+        Err(Refusal::Disabled) => "the directory has disabled or removed this user".into(),
+        Err(Refusal::Foreign(reason)) => format!("the provider cannot use the account, because {reason}"),
+    };
+    Err(StanzaError::new(Condition::Conflict).with_text(text))
+}
+
+async fn list_devices(context: &mut Context<'_>) -> IqAnswer {
+    let (devices, sessions) = (context.devices().await?, context.sessions());
+    let describe = |device: &crate::rfc6121::accounts::devices::Device| {
+        let is_connected = sessions.iter().any(|session| SessionLogin::of(session).device == device.id);
+        device
+            .describe(NAMESPACE)
+            .with("connected", is_connected.to_string())
+            .with("token", device.has_token(context.now()).to_string())
+    };
+    Ok(Some(
+        Element::new(NAMESPACE, "devices")
+            .with("sessions", sessions.len().to_string())
+            .with_children(devices.iter().map(describe)),
+    ))
+}
+
+pub(crate) async fn as_owner(context: &mut Context<'_>, is_set: bool, query: &Element) -> IqAnswer {
+    let (from, kind) = (Jid::from(context.account.jid.clone()), if is_set { IqType::Set } else { IqType::Get });
+    let stanza = Envelope::iq(kind, "administration", Some(query)).with_from(from.clone());
+    match context.hooks.responders.iter().find(|(namespace, _)| *namespace == query.namespace()) {
+        Some((_, responder)) => {
+            responder.respond(context, &IqRequest { stanza: &stanza, from: &from, scope: Scope::OwnAccount }).await;
+            Ok(None)
+        }
+        None => iq::ask(context, &stanza, Scope::OwnAccount).await,
+    }
+}
+
+async fn set_subscription(context: &mut Context<'_>, request: &Element) -> IqAnswer {
+    let contact = request.attribute("jid").and_then(|jid| Jid::parse(jid).ok()).ok_or(Condition::JidMalformed)?;
+    let mut item = context.roster().await?.get(&contact).cloned().ok_or(Condition::ItemNotFound)?;
+    item.subscription = match request.attribute("value") {
+        Some("none") => Subscription::None,
+        Some("to") => Subscription::To,
+        Some("from") => Subscription::From,
+        Some("both") => Subscription::Both,
+        _ => return Err(Condition::BadRequest.into()),
+    };
+    (item.pending_in, item.pending_out) = (None, false);
+    saving::save(context, item).await?.send(context);
+    Ok(None)
+}
+
+fn send_message(context: &Context<'_>, request: &Element, body: &Element) {
+    let recipients = request.children().filter(|child| child.name() == "to");
+    let (full, bare): (Vec<_>, Vec<_>) =
+        recipients.filter_map(|to| Jid::parse(&to.text()).ok()).partition(Jid::is_full);
+    let mut message = Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
+    message.id = Some(context.random_id().into());
+    message.append(&Element::new(ns::CLIENT, "body").with_text(body.text()));
+    let message = message.with_from(context.account.jid.to_domain());
+    if !bare.is_empty() {
+        context.send(DeliveryClass::Durable, message.clone(), &bare);
+    }
+    // A headline is never stored or delivered again.
+    context.fan_out(Envelope { kind: StanzaType::Message(MessageType::Headline), ..message }, &full);
+}

@@ -1,0 +1,155 @@
+//! The second step of a login, in the account's event.
+
+use std::collections::BTreeMap;
+
+use vesta_xmpp::Secret;
+use vesta_xmpp::sasl::login::{Credential, Grant, Upgrade, Verdict};
+use vesta_xmpp::sasl::scram::Keys;
+use vesta_xmpp::sasl::{Hash, Question, SaslCondition};
+
+use super::provisioning::Refusal;
+use super::verification::Verified;
+use super::{devices, internal, lifecycle, ownership, provisioning};
+use crate::api::deployment::Deployment;
+use crate::api::hooks::{AccountError, Context};
+use crate::data::access::{ANONYMOUS, Denial, INTERNAL};
+use crate::data::identity::{Identity, Lookup};
+use crate::data::passwords::HASHES;
+use crate::data::provider::Outcome;
+use crate::data::secrets::run_blocking;
+use crate::data::store::{Credentials, Verifier};
+
+pub(crate) async fn admit(deployment: &Deployment, context: &mut Context<'_>, verified: Verified) -> Verdict {
+    try_admit(deployment, context, verified).await.unwrap_or_else(|error| {
+        tracing::warn!(account = %context.account.jid, %error, "a login fails temporarily; check the database and the directory");
+        Verdict::Denied(SaslCondition::TemporaryAuthFailure)
+    })
+}
+
+async fn try_admit(
+    deployment: &Deployment,
+    context: &mut Context<'_>,
+    verified: Verified,
+) -> Result<Verdict, AccountError> {
+    let Verified { attempt, identity, signature, generation, lookup, is_internal } = verified;
+    let mut grant = Grant::new(attempt.account.clone(), signature);
+    match &attempt.credential {
+        Credential::Token(proof) => return Ok(devices::log_in(context, &attempt, proof).await?),
+        Credential::Upgrade { task, salted_password } => {
+            add_verifier(context, task, salted_password).await?;
+            return Ok(Verdict::Granted(grant));
+        }
+        _ => {}
+    }
+    if let Some(identity) = &identity
+        && let Some(condition) = open(context, identity, lookup.as_ref()).await?
+    {
+        return Ok(Verdict::Denied(condition));
+    }
+    // The password may have been replaced, or the account locked, since the first step (T20).
+    let Some(access) = context.reload_access().await? else { return Ok(Verdict::Denied(SaslCondition::NotAuthorized)) };
+    match access.check(generation) {
+        Ok(()) => {}
+        Err(Denial::Locked | Denial::Disabled) if identity.is_some() => {
+            return Ok(Verdict::Denied(SaslCondition::AccountDisabled));
+        }
+        Err(_) => return Ok(Verdict::Denied(SaslCondition::NotAuthorized)),
+    }
+    match (&attempt.credential, &identity) {
+        (_, Some(_)) => {}
+        (Credential::Question(Question::Password { account, password }), None)
+            if internal::has_partial_verifiers(deployment, account) =>
+        {
+            complete_verifiers(context, password).await?;
+        }
+        (_, None) => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
+    }
+    if is_internal && access.owner().is_none() {
+        ownership::keep_internal(context).await?;
+    }
+    let provider = identity.as_ref().map_or(INTERNAL, |identity| identity.provider.as_str());
+    if let Some(agent) = attempt.agent.as_ref().filter(|_| provider != ANONYMOUS) {
+        grant.token = devices::record(context, agent, provider, attempt.token_request, access.generation).await?;
+    }
+    context.note_login(access.generation);
+    Ok(Verdict::Granted(grant))
+}
+
+/// Creates, updates or takes over the account of a provider's user. Returns why the login fails, if it does.
+async fn open(
+    context: &mut Context<'_>,
+    identity: &Identity,
+    lookup: Option<&Lookup>,
+) -> Result<Option<SaslCondition>, AccountError> {
+    if context.store().is_locked(&identity.account).await? {
+        return Ok(Some(SaslCondition::AccountDisabled));
+    }
+    // If the account is not the directory's, the login's own provider may still open it.
+    if let Some(Lookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
+        provisioning::provision(context, listed, None).await?.ok();
+    }
+    Ok(match provisioning::provision(context, identity, lookup).await? {
+        Ok(()) => None,
+        Err(Refusal::Disabled) => Some(SaslCondition::AccountDisabled),
+        Err(Refusal::Foreign(reason)) => {
+            tracing::warn!(account = %identity.account, provider = identity.provider, reason, "refused a login, because the account is not this user's; if it is, run `vesta ctl user set-provider`");
+            context.count("login", "foreign_account", 1);
+            Some(SaslCondition::NotAuthorized)
+        }
+    })
+}
+
+async fn missing_verifiers(context: &Context<'_>, offered: &[Hash]) -> Result<Vec<Upgrade>, AccountError> {
+    let mut missing = Vec::new();
+    for &hash in offered {
+        if context.store().verifier(&context.account.jid, hash).await?.is_none() {
+            missing.push(Upgrade {
+                hash,
+                salt: lifecycle::salt(context.ports),
+                iterations: context.settings.scram_iterations,
+            });
+        }
+    }
+    Ok(missing)
+}
+
+async fn stored_verifiers(context: &Context<'_>) -> Result<BTreeMap<Hash, Verifier>, AccountError> {
+    let mut verifiers = BTreeMap::new();
+    for hash in HASHES {
+        verifiers.extend(context.store().verifier(&context.account.jid, hash).await?.map(|verifier| (hash, verifier)));
+    }
+    Ok(verifiers)
+}
+
+/// Never replaces a verifier, so a password that was set meanwhile stays.
+async fn add_verifier(context: &mut Context<'_>, task: &Upgrade, salted_password: &Secret) -> Result<(), AccountError> {
+    let mut verifiers = stored_verifiers(context).await?;
+    if verifiers.is_empty() || verifiers.contains_key(&task.hash) {
+        return Ok(());
+    }
+    let Keys { stored_key, server_key } = Keys::from_salted_password(task.hash, salted_password);
+    let (salt, iterations) = (task.salt.clone(), task.iterations);
+    verifiers.insert(task.hash, Verifier { salt, iterations, stored_key, server_key, alternatives: Vec::new() });
+    save_upgrade(context, Credentials { verifiers }).await
+}
+
+/// Derives all verifiers from a password that has just been accepted, if the account lacks any.
+async fn complete_verifiers(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
+    let count = stored_verifiers(context).await?.len();
+    if count == 0 || count == HASHES.len() {
+        return Ok(());
+    }
+    let (password, iterations) = (password.clone(), context.settings.scram_iterations);
+    let salts = HASHES.map(|_| lifecycle::salt(context.ports));
+    let derived = run_blocking(context.ports, move || Credentials::of_accepted(&password, salts, iterations));
+    save_upgrade(context, derived.await?).await
+}
+
+async fn save_upgrade(context: &Context<'_>, credentials: Credentials) -> Result<(), AccountError> {
+    let (ports, account) = (context.ports, &context.account.jid);
+    let changed = ports.heed(ports.store().set_credentials(ports.fence(), account, &credentials).await);
+    context.logins.forget(account);
+    changed?;
+    context.count("login", "verifier_upgraded", 1);
+    Ok(())
+}

@@ -1,0 +1,315 @@
+//! The clients that have logged in with SASL2, and their FAST tokens (XEP-0484, T19). They are the value `devices`.
+//!
+//! A token is derived from a stored seed and a key of the deployment. Each use replaces it with a new one, and the old one ends as
+//! soon as the new one is used. A token that is bound to the TLS exporter cannot be replayed, so it is replaced only once a day, and
+//! its other logins need no write.
+
+use std::time::Duration;
+
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::sasl::fast::{self, HashedToken, Token};
+use vesta_xmpp::sasl::login::{Attempt, Grant, TokenProof, UserAgent, Verdict};
+use vesta_xmpp::sasl::{ChannelBindingType, SaslCondition, encode_base64};
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{Element, Secret, StreamError};
+
+use super::revocation;
+use crate::api::hooks::Context;
+use crate::data::access::{Generation, INTERNAL};
+use crate::data::secrets;
+use crate::data::session::{Session, Slot};
+use crate::data::store::{Change, StoreError};
+use crate::data::time::Timestamp;
+
+const KEY: &str = "devices";
+/// Beyond this, the device that was seen longest ago is forgotten.
+const DEVICES_MAX: usize = 32;
+const ROTATION_MS: u64 = 24 * 3600 * 1000;
+
+/// How a session's current stream has logged in. A value that is not known is empty.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SessionLogin<'a> {
+    /// The SASL mechanism.
+    pub mechanism: &'a str,
+    /// The TLS version.
+    pub tls: &'a str,
+    /// The TLS key exchange.
+    pub key_exchange: &'a str,
+    /// The [`Device::id`].
+    pub device: &'a str,
+}
+
+impl<'a> SessionLogin<'a> {
+    /// Reads [`Slot::LOGIN`].
+    pub fn of(session: &'a Session) -> Self {
+        Self::parse(session.slots.get(Slot::LOGIN).map_or(&[], |value| value))
+    }
+
+    /// Reads that slot's value.
+    pub fn parse(value: &'a [u8]) -> Self {
+        let mut fields = std::str::from_utf8(value).unwrap_or_default().split(' ');
+        let [mechanism, tls, key_exchange, device] = std::array::from_fn(|_| fields.next().unwrap_or_default());
+        Self { mechanism, tls, key_exchange, device }
+    }
+}
+
+/// An installation of a client.
+#[derive(Clone, Debug, Default)]
+pub struct Device {
+    /// Its public id.
+    pub id: String,
+    /// The client's name.
+    pub software: String,
+    /// The device's name.
+    pub name: String,
+    /// The provider of its last login without a token.
+    pub provider: String,
+    /// Its first login.
+    pub first_seen: Timestamp,
+    /// Its last login. After logins with a token, this can be a day behind.
+    pub last_seen: Timestamp,
+    /// The token that it has last used, and the newer one that it was sent.
+    tokens: Vec<StoredToken>,
+}
+
+#[derive(Clone, Debug)]
+struct StoredToken {
+    seed: String,
+    mechanism: HashedToken,
+    issued: u64,
+    expires: u64,
+    /// The highest count that it was used with, or 0.
+    count: u64,
+    /// The generation of the login that it descends from.
+    generation: Option<Generation>,
+}
+
+impl Device {
+    /// Whether it can log in without a password.
+    pub fn has_token(&self, now: Timestamp) -> bool {
+        self.tokens.iter().any(|token| token.expires > now.0)
+    }
+
+    fn parse(element: &Element) -> Self {
+        let text = |element: &Element, name| element.attribute(name).unwrap_or_default().to_owned();
+        let number = |element: &Element, name| text(element, name).parse().unwrap_or(0);
+        let token = |it: &Element| {
+            let [issued, expires, count] = ["issued", "expires", "count"].map(|name| number(it, name));
+            Some(StoredToken {
+                seed: text(it, "seed"),
+                mechanism: HashedToken::from_name(it.attribute("mechanism")?)?,
+                issued,
+                expires,
+                count,
+                generation: Generation::parse(it.attribute("generation")),
+            })
+        };
+        let [id, software, name, provider] = ["id", "software", "name", "provider"].map(|name| text(element, name));
+        let [first_seen, last_seen] = ["first", "last"].map(|name| Timestamp(number(element, name)));
+        Self {
+            id,
+            software,
+            name,
+            provider,
+            first_seen,
+            last_seen,
+            tokens: element.children().filter_map(token).collect(),
+        }
+    }
+
+    /// Without the tokens.
+    pub(crate) fn describe(&self, namespace: &str) -> Element {
+        let names =
+            [("id", &self.id), ("software", &self.software), ("name", &self.name), ("provider", &self.provider)];
+        let device =
+            names.into_iter().fold(Element::new(namespace, "device"), |device, (name, value)| device.with(name, value));
+        device.with("first", self.first_seen.0.to_string()).with("last", self.last_seen.0.to_string())
+    }
+
+    fn to_element(&self) -> Element {
+        let token = |it: &StoredToken| {
+            let token = Element::new("", "token").with("seed", &it.seed).with("mechanism", it.mechanism.name());
+            token
+                .with("issued", it.issued.to_string())
+                .with("expires", it.expires.to_string())
+                .with("count", it.count.to_string())
+                .with_optional("generation", it.generation.map(|it| it.0.to_string()))
+        };
+        self.describe("").with_children(self.tokens.iter().map(token))
+    }
+}
+
+/// The cached value.
+struct Devices(Vec<Device>);
+
+impl Context<'_> {
+    /// The account's devices.
+    pub async fn devices(&mut self) -> Result<Vec<Device>, StoreError> {
+        if let Some(Devices(devices)) = self.account.cached() {
+            return Ok(devices.clone());
+        }
+        let stored = self.data(KEY).await?.map(|value| Element::parse(&value)).transpose();
+        let stored = stored.map_err(|error| StoreError::Broken(format!("the list of devices is corrupt: {error}")))?;
+        let devices: Vec<_> = stored.iter().flat_map(Element::children).map(Device::parse).collect();
+        self.account.cache(Devices(devices.clone()));
+        Ok(devices)
+    }
+
+    /// Forgets a device with its tokens and push registrations, and ends its sessions. `false`: there is no such device.
+    pub async fn revoke_device(&mut self, id: &str) -> Result<bool, StoreError> {
+        let mut devices = self.devices().await?;
+        if devices.extract_if(.., |device| device.id == id).count() == 0 {
+            return Ok(false);
+        }
+        // First, because a second attempt would not find the device.
+        let notified = revocation::notify_modules(self, Some(id.into())).await;
+        notified.map_err(|error| StoreError::Unavailable(error.to_string()))?;
+        save(self, devices).await?;
+        for session in self.sessions().iter().filter(|session| SessionLogin::of(session).device == id) {
+            let error =
+                StreamError::new(StreamCondition::NotAuthorized).with_text("this device's access has been revoked");
+            match self.session.is_some_and(|own| own.key == session.key) {
+                true => self.parting = Some(error),
+                false => self.ports.close(&self.account.jid, session.key, error).await,
+            }
+        }
+        Ok(true)
+    }
+}
+
+async fn save(context: &mut Context<'_>, devices: Vec<Device>) -> Result<(), StoreError> {
+    let value = Element::new("", KEY).with_children(devices.iter().map(Device::to_element)).to_bytes("");
+    context.account.forget_cached::<Devices>();
+    context.write(vec![Change::DataPut { key: KEY.into(), value }]).await?;
+    context.account.cache(Devices(devices));
+    Ok(())
+}
+
+/// Ends all tokens. The devices stay in the list.
+pub(crate) async fn revoke_all(context: &mut Context<'_>) -> Result<(), StoreError> {
+    let mut devices = context.devices().await?;
+    match devices.iter_mut().map(|device| device.tokens.drain(..).count()).sum() {
+        0usize => Ok(()),
+        _ => save(context, devices).await,
+    }
+}
+
+async fn key(context: &Context<'_>) -> Result<Secret, StoreError> {
+    if let Some(key) = context.logins.token_key.get() {
+        return Ok(key.clone());
+    }
+    let key = context.deployment_secret("fast-tokens").await?;
+    Ok(context.logins.token_key.get_or_init(|| key).clone())
+}
+
+fn secret(key: &Secret, token: &StoredToken) -> Secret {
+    encode_base64(&secrets::hmac(key, token.seed.as_bytes())).as_str().into()
+}
+
+/// Adds a token to a device.
+fn issue(
+    context: &Context<'_>,
+    key: &Secret,
+    device: &mut Device,
+    mechanism: HashedToken,
+    expires: u64,
+    generation: Generation,
+) -> Token {
+    let token = device.tokens.push_mut(StoredToken {
+        seed: context.random_id(),
+        mechanism,
+        issued: context.now().0,
+        expires,
+        count: 0,
+        generation: Some(generation),
+    });
+    Token { secret: secret(key, token), expiry: DateTime::from_unix_ms(expires) }
+}
+
+fn after(context: &Context<'_>, lifetime: Duration) -> u64 {
+    context.now().0.saturating_add(lifetime.as_millis().try_into().unwrap_or(u64::MAX))
+}
+
+/// Records a login without a token, and issues one if the client has asked for it.
+pub(super) async fn record(
+    context: &mut Context<'_>,
+    agent: &UserAgent,
+    provider: &str,
+    request: Option<HashedToken>,
+    generation: Generation,
+) -> Result<Option<Token>, StoreError> {
+    let (mut devices, id, now, policy) =
+        (context.devices().await?, agent.public_id(&context.account.jid), context.now(), context.login_policy());
+    let known = devices.extract_if(.., |device| device.id == id).next();
+    let (first_seen, tokens) = known.map_or((now, Vec::new()), |known| (known.first_seen, known.tokens));
+    let (software, name) = (agent.software.clone(), agent.device.clone());
+    let mut device = Device { id, software, name, provider: provider.into(), first_seen, last_seen: now, tokens };
+    let lifetime = if provider == INTERNAL {
+        policy.token_lifetime
+    } else {
+        policy.token_lifetime.min(policy.external_token_lifetime)
+    };
+    let mut token = None;
+    if let Some(mechanism) = request.filter(|_| !lifetime.is_zero()) {
+        device.tokens.clear();
+        token =
+            Some(issue(context, &key(context).await?, &mut device, mechanism, after(context, lifetime), generation));
+    }
+    devices.sort_by_key(|device| std::cmp::Reverse(device.last_seen));
+    devices.truncate(DEVICES_MAX - 1);
+    devices.push(device);
+    save(context, devices).await?;
+    Ok(token)
+}
+
+/// A login with a token.
+pub(super) async fn log_in(
+    context: &mut Context<'_>,
+    attempt: &Attempt,
+    proof: &TokenProof,
+) -> Result<Verdict, StoreError> {
+    let refused = Ok(Verdict::Denied(SaslCondition::NotAuthorized));
+    let (mut devices, key, now, policy) =
+        (context.devices().await?, key(context).await?, context.now(), context.login_policy());
+    let id = attempt.agent.as_ref().map(|agent| agent.public_id(&attempt.account));
+    let Some(device) =
+        devices.iter_mut().find(|device| Some(&device.id) == id.as_ref() && policy.has(&device.provider))
+    else {
+        return refused;
+    };
+    let is_proven = |token: &StoredToken| {
+        token.mechanism == proof.mechanism
+            && fast::client_proof(&secret(&key, token), &proof.binding).matches(proof.proof.expose())
+    };
+    let Some(index) = device.tokens.iter().position(is_proven) else { return refused };
+    let mut used = device.tokens[index].clone();
+    let Some(access) = context.access().await? else { return refused };
+    // An earlier release left the tokens of a stored password valid when a provider took the account over.
+    if access.check(used.generation).is_err() || (device.provider == INTERNAL && access.is_external()) {
+        return refused;
+    }
+    if used.expires <= now.0 || policy.token_lifetime.is_zero() {
+        return Ok(Verdict::Denied(SaslCondition::CredentialsExpired));
+    }
+    if used.count > 0 && proof.count.is_none_or(|count| count <= used.count) {
+        context.count("login", "token_replayed", 1);
+        return refused;
+    }
+    used.count = proof.count.unwrap_or(0);
+    let mut grant =
+        Grant::new(attempt.account.clone(), fast::server_proof(&secret(&key, &used), &proof.binding).expose().to_vec());
+    let is_fresh = used.mechanism.0 == Some(ChannelBindingType::TlsExporter)
+        && now.0 < used.issued + ROTATION_MS.min((used.expires - used.issued) / 2);
+    let rotation = attempt.token_request.or((!is_fresh && !proof.invalidate).then_some(used.mechanism));
+    let must_save = rotation.is_some() || proof.invalidate || device.tokens.len() > 1;
+    // An external provider must confirm the user from time to time, so rotation does not extend its tokens.
+    let expires = if device.provider == INTERNAL { after(context, policy.token_lifetime) } else { used.expires };
+    (device.tokens, device.last_seen) = (Vec::from_iter((!proof.invalidate).then_some(used)), now);
+    grant.token = rotation.map(|mechanism| issue(context, &key, device, mechanism, expires, access.generation));
+    match must_save {
+        true => save(context, devices).await?,
+        false => context.account.cache(Devices(devices)),
+    }
+    context.note_login(access.generation);
+    Ok(Verdict::Granted(grant))
+}

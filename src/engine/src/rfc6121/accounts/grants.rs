@@ -1,0 +1,128 @@
+//! Revokes what other accounts and entities have granted to a removed account, so that the next account of its name inherits nothing
+//! (T37).
+//!
+//! **A value whose key ends in `:` and a bare JID is a grant to that account**, and so is a roster item. The store finds the holders by an
+//! index. In each holder's event, modules get [`GranteeRemoved`], and the engine then deletes the grants that are left. So a module
+//! needs no code for this, and the rule also holds while the module is disabled. Only [bans](crate::hooks::Hooks::bans) stay.
+
+use std::collections::BTreeSet;
+
+use vesta_xmpp::{BareJid, Element, Jid};
+
+use super::admin_requests::NAMESPACE;
+use crate::api::hooks::{AccountError, Context, Flow, GranteeRemoved, Hooks};
+use crate::data::ports::Undecided;
+use crate::data::roster::RosterItem;
+use crate::data::store::{Change, Grant};
+use crate::rfc6121::roster::saving;
+
+/// Holders per query.
+const PAGE: u32 = 256;
+
+/// Whether a key names this account as its grantee.
+pub fn is_granted_to(key: &str, account: &BareJid) -> bool {
+    key.strip_suffix(account.as_str()).is_some_and(|prefix| prefix.ends_with(':'))
+}
+
+fn is_ban(hooks: Option<&Hooks>, key: &str, value: &[u8]) -> bool {
+    hooks.is_some_and(|hooks| hooks.bans.iter().any(|(prefix, is_ban)| key.starts_with(prefix) && is_ban(value)))
+}
+
+/// Runs in the removed account's event. It waits only for holders, and a removed account holds nothing, so no two removals wait for
+/// each other.
+pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError> {
+    let (store, account) = (context.store(), &context.account.jid);
+    let mut after = None;
+    loop {
+        let grants = store.grants_to(account, after.as_ref(), PAGE).await?;
+        let Some(last) = grants.last() else { return Ok(()) };
+        after = Some(last.holder.clone());
+        let mut served = BTreeSet::new();
+        for Grant { holder, value } in &grants {
+            match value {
+                Some((key, value)) if is_ban(context.deployment.owning(holder.domain()), key, value) => {}
+                _ if context.routes.is_local(holder.domain()) => drop(served.insert(holder)),
+                _ => revoke_unserved(context, holder, value.as_ref().map(|(key, _)| key)).await?,
+            }
+        }
+        for holder in served {
+            context.administer(holder, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;
+        }
+    }
+}
+
+/// A holder whose service is disabled or whose host is gone has no leader, but may be served again later.
+async fn revoke_unserved(context: &Context<'_>, holder: &BareJid, key: Option<&String>) -> Result<(), AccountError> {
+    let (ports, contact) = (context.ports, Jid::from(context.account.jid.clone()));
+    let change = match key {
+        Some(key) => Change::DataRemove { key: key.clone() },
+        None => Change::RosterRemove { version: ports.store().roster(holder).await?.version + 1, contact },
+    };
+    Ok(ports.heed(ports.store().write(ports.fence(), holder, vec![change]).await)?)
+}
+
+/// Runs in a holder's event.
+pub(crate) async fn forget(context: &mut Context<'_>, grantee: &BareJid) -> Result<(), AccountError> {
+    // A delayed request may arrive after the name has a new account.
+    if !context.store().is_removal_pending(grantee).await? {
+        return Ok(());
+    }
+    let hooks = context.hooks;
+    if let Flow::Reject(_) = hooks.grantee_removed.run(context, &mut GranteeRemoved { account: grantee.clone() }).await
+    {
+        return Err(Undecided.into());
+    }
+    let (store, holder, mut removals) = (context.store(), context.account.jid.clone(), Vec::new());
+    for key in store.data_keys(&holder).await?.into_iter().filter(|key| is_granted_to(key, grantee)) {
+        if store.data(&holder, &key).await?.is_some_and(|value| !is_ban(Some(hooks), &key, &value)) {
+            removals.push(Change::DataRemove { key });
+        }
+    }
+    if !removals.is_empty() {
+        context.account.forget_modules();
+        context.account.rules = None;
+        context.write(removals).await?;
+    }
+    if context.routes.is_host(holder.domain()) {
+        reset_contact(context, grantee.clone().into()).await?;
+    }
+    Ok(())
+}
+
+/// The contact stays in the roster with its name. Its groups go, because a roster group can give access to personal nodes.
+async fn reset_contact(context: &mut Context<'_>, contact: Jid) -> Result<(), AccountError> {
+    let Some(RosterItem { name, listed, .. }) = context.roster().await?.get(&contact).cloned() else { return Ok(()) };
+    saving::save(context, RosterItem { name, listed, ..RosterItem::new(contact) }).await?.send(context);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_xmpp::Secret;
+
+    use super::*;
+    use crate::engine::AdminCommand;
+    use crate::testing::World;
+    use crate::{Fence, Store};
+
+    fn now<T>(future: impl Future<Output = Result<T, crate::StoreError>>) -> T {
+        match std::pin::pin!(future).poll(&mut std::task::Context::from_waker(std::task::Waker::noop())) {
+            std::task::Poll::Ready(outcome) => outcome.expect("the store answers"),
+            std::task::Poll::Pending => panic!("the store waits"),
+        }
+    }
+
+    /// No module is loaded, so none can have declared these values.
+    #[test]
+    fn a_grant_of_an_unknown_module_ends_before_its_name_is_used_again() {
+        let world = World::new(Vec::new());
+        let (juliet, _) = (world.account("juliet@example.com"), world.account("romeo@example.com"));
+        let keys = ["future:reader:ex-romeo@example.com", "future:reader:romeo@example.com"];
+        let grants = keys.map(|key| Change::DataPut { key: key.into(), value: "yes".into() });
+        now(world.store().write(Fence { shard: u32::MAX, generation: 1, term: 1 }, &juliet, grants.into()));
+        for command in [AdminCommand::Remove, AdminCommand::Create { password: Secret::from("heir") }] {
+            assert_eq!(world.administer("romeo@example.com", command), Ok(()));
+        }
+        assert_eq!(now(world.store().data_keys(&juliet)), keys[..1]);
+    }
+}

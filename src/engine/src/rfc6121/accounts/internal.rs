@@ -1,0 +1,294 @@
+//! SASL's questions (RFC 4616, RFC 5802), answered from the verifiers.
+//!
+//! An account that does not exist has a decoy: verifiers that come out of a secret of the deployment, the same at each try, and that
+//! no password fits. All that follows is the same work for both, and so is the answer (T14).
+
+use vesta_xmpp::sasl::scram::Keys;
+use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
+use vesta_xmpp::{BareJid, Secret};
+
+use super::lifecycle::SALT_BYTES;
+use crate::api::deployment::Deployment;
+use crate::data::access::Generation;
+use crate::data::login_cache::Found;
+use crate::data::passwords;
+use crate::data::ports::Ports;
+use crate::data::provider::Outcome;
+use crate::data::secrets::{deployment_secret, hmac, run_blocking};
+use crate::data::store::{StoreError, Verifier};
+
+/// The preferred verifier for a PLAIN password.
+const PLAIN_HASH: Hash = Hash::Sha256;
+
+/// An accepted answer comes with the account's generation.
+pub(crate) async fn answer(
+    deployment: &Deployment,
+    question: Question,
+    ports: &dyn Ports,
+) -> (Answer, Option<Generation>) {
+    if deployment.login_policy(question.account().domain()).is_some_and(|policy| !policy.allows_scram()) {
+        return (Answer::Denied(SaslCondition::NotAuthorized), None);
+    }
+    let (account, moment) = (question.account().clone(), deployment.logins.moment());
+    let (answer, generation) = try_answer(deployment, question, ports).await.unwrap_or_else(|error| {
+        report(&error);
+        (Answer::Denied(SaslCondition::TemporaryAuthFailure), None)
+    });
+    generation.inspect(|generation| deployment.logins.accept(moment, ports.fence(), &account, *generation));
+    (answer, generation)
+}
+
+pub(super) fn report(error: &StoreError) {
+    tracing::warn!(%error, "credential lookup failed, so the login fails temporarily; check the database");
+}
+
+/// The stored verifiers' answer about a password, and the account's generation if they accept it.
+pub(super) async fn check_password(
+    deployment: &Deployment,
+    account: &BareJid,
+    password: &Secret,
+    ports: &dyn Ports,
+) -> (Outcome, Option<Generation>) {
+    let Ok((hash, Found { verifier, generation })) = find_any(deployment, account, ports).await.inspect_err(report)
+    else {
+        return (Outcome::Unavailable, None);
+    };
+    let password = password.clone();
+    match run_blocking(ports, move || verify_password(hash, verifier, password)).await {
+        Ok(_) if generation.is_none() => (Outcome::Unknown, None),
+        Ok(true) => (Outcome::Accepted(None), generation),
+        Ok(false) => (Outcome::Rejected, None),
+        Err(_) => (Outcome::Unavailable, None),
+    }
+}
+
+async fn try_answer(
+    deployment: &Deployment,
+    question: Question,
+    ports: &dyn Ports,
+) -> Result<(Answer, Option<Generation>), StoreError> {
+    Ok(match question {
+        Question::Salt { account, hash } => {
+            let moment = deployment.logins.moment();
+            let found = find(deployment, &account, hash, ports).await?;
+            // The client may then try its next mechanism.
+            if has_partial_verifiers(deployment, &account)
+                && find_any(deployment, &account, ports).await?.1.is_genuine()
+                && !found.is_genuine()
+            {
+                return Ok((Answer::Denied(SaslCondition::InvalidMechanism), None));
+            }
+            let Verifier { salt, iterations, .. } = found.verifier.clone();
+            deployment.logins.keep(moment, ports.fence(), &account, hash, found);
+            (Answer::Salt { salt, iterations }, None)
+        }
+        Question::Proof { account, hash, auth_message, proof } => {
+            let Found { verifier, generation } = match deployment.logins.take(ports.fence(), &account, hash) {
+                Some(found) => found,
+                None => find(deployment, &account, hash, ports).await?,
+            };
+            let signature = verifier.into_keys().iter().find_map(|keys| keys.verify_proof(hash, &auth_message, &proof));
+            verdict(signature.zip(generation))
+        }
+        Question::Password { account, password } => {
+            match check_password(deployment, &account, &password, ports).await {
+                (Outcome::Unavailable, _) => (Answer::Denied(SaslCondition::TemporaryAuthFailure), None),
+                (_, generation) => verdict(generation.map(|generation| (Vec::new(), generation))),
+            }
+        }
+    })
+}
+
+/// Checks a PLAIN password, and its SASLprep form where that differs (RFC 4616 §2). The work depends on the password alone.
+pub fn verify_password(hash: Hash, verifier: Verifier, password: Secret) -> bool {
+    let prepared = passwords::saslprep(&password).filter(|prepared| !prepared.matches(password.expose()));
+    let derive = |form: Secret| Keys::derive(hash, &form, &verifier.salt, verifier.iterations);
+    let derived: Vec<Keys> = std::iter::once(password).chain(prepared).map(derive).collect();
+    verifier.into_keys().iter().any(|keys| derived.iter().any(|it| keys.stored_key.matches(it.stored_key.expose())))
+}
+
+fn verdict(accepted: Option<(Vec<u8>, Generation)>) -> (Answer, Option<Generation>) {
+    match accepted {
+        Some((server_signature, generation)) => (Answer::Accepted { server_signature }, Some(generation)),
+        None => (Answer::Denied(SaslCondition::NotAuthorized), None),
+    }
+}
+
+pub(super) fn has_partial_verifiers(deployment: &Deployment, account: &BareJid) -> bool {
+    deployment.login_policy(account.domain()).is_some_and(|policy| policy.partial_verifiers)
+}
+
+/// The verifier that a PLAIN password is compared with. Every account of a host takes the same number of reads.
+async fn find_any(deployment: &Deployment, account: &BareJid, ports: &dyn Ports) -> Result<(Hash, Found), StoreError> {
+    let mut best = (PLAIN_HASH, find(deployment, account, PLAIN_HASH, ports).await?);
+    if has_partial_verifiers(deployment, account) {
+        for hash in [Hash::Sha512, Hash::Sha1] {
+            let found = find(deployment, account, hash, ports).await?;
+            if found.is_genuine() && !best.1.is_genuine() {
+                best = (hash, found);
+            }
+        }
+    }
+    Ok(best)
+}
+
+async fn find(deployment: &Deployment, account: &BareJid, hash: Hash, ports: &dyn Ports) -> Result<Found, StoreError> {
+    // Made for every account, so that it takes its time for every account.
+    let decoy = decoy(&secret(deployment, ports).await?, account, hash, deployment.settings.scram_iterations);
+    let verifier = ports.store().login_verifier(account, hash).await?;
+    let served = deployment.hosts.contains_key(account.domain());
+    Ok(match verifier.filter(|_| served) {
+        Some((verifier, generation)) => Found { verifier, generation: Some(generation) },
+        None => Found { verifier: decoy, generation: None },
+    })
+}
+
+fn decoy(secret: &Secret, account: &BareJid, hash: Hash, iterations: u32) -> Verifier {
+    let part = |name: &str| hmac(secret, format!("{name} {hash:?} {account}").as_bytes());
+    let mut salt = part("salt");
+    salt.truncate(SALT_BYTES);
+    let key = Secret::new(part("key").into_iter().cycle().take(hash.output_len()).collect::<Vec<_>>());
+    Verifier { salt, iterations, stored_key: key.clone(), server_key: key, alternatives: Vec::new() }
+}
+
+async fn secret(deployment: &Deployment, ports: &dyn Ports) -> Result<Secret, StoreError> {
+    if let Some(secret) = deployment.decoy_secret.get() {
+        return Ok(secret.clone());
+    }
+    let secret = deployment_secret(ports, "scram-decoy").await?;
+    Ok(deployment.decoy_secret.get_or_init(|| secret).clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_xmpp::sasl::scram;
+
+    use super::*;
+    use crate::engine::AdminCommand;
+    use crate::testing::World;
+
+    const HASHES: [Hash; 3] = [Hash::Sha1, Hash::Sha256, Hash::Sha512];
+
+    fn world() -> World {
+        let world = World::new(Vec::new());
+        let create = AdminCommand::Create { password: Secret::from("pencil") };
+        world.administer("juliet@example.com", create).expect("made");
+        world
+    }
+
+    fn jid(text: &str) -> BareJid {
+        BareJid::parse(text).expect("a JID")
+    }
+
+    fn salt(world: &World, account: &str, hash: Hash) -> (Vec<u8>, u32) {
+        match world.authenticate(Question::Salt { account: jid(account), hash }) {
+            Answer::Salt { salt, iterations } => (salt, iterations),
+            other => panic!("no salt: {other:?}"),
+        }
+    }
+
+    fn log_in_by_scram(world: &World, account: &str, password: &str, hash: Hash) -> Answer {
+        let (salt, iterations) = salt(world, account, hash);
+        let salted = scram::salted_password(hash, &Secret::from(password), &salt, iterations);
+        let auth_message = b"n=,r=a,r=ab,s=c,i=1,c=biws,r=ab".to_vec();
+        let proof = Secret::new(scram::client_proof(hash, &salted, &auth_message));
+        world.authenticate(Question::Proof { account: jid(account), hash, auth_message, proof })
+    }
+
+    fn log_in_by_plain(world: &World, account: &str, password: &str) -> Answer {
+        world.authenticate(Question::Password { account: jid(account), password: Secret::from(password) })
+    }
+
+    fn is_denied(answer: &Answer) -> bool {
+        matches!(answer, Answer::Denied(SaslCondition::NotAuthorized))
+    }
+
+    #[test]
+    fn the_right_password_is_accepted_by_every_mechanism_and_another_is_not() {
+        let world = world();
+        let account = "juliet@example.com";
+        for hash in HASHES {
+            let right = log_in_by_scram(&world, account, "pencil", hash);
+            assert!(
+                matches!(right, Answer::Accepted { server_signature } if server_signature.len() == hash.output_len())
+            );
+            assert!(is_denied(&log_in_by_scram(&world, account, "pencils", hash)), "{hash:?}");
+        }
+        assert!(matches!(log_in_by_plain(&world, account, "pencil"), Answer::Accepted { .. }));
+        assert!(is_denied(&log_in_by_plain(&world, account, "pencils")));
+    }
+
+    #[test]
+    fn a_password_works_however_the_client_prepares_it() {
+        let world = world();
+        let (account, typed) = ("juliet@example.com", "5\u{b5}m-cafe\u{301}");
+        world.administer(account, AdminCommand::SetPassword { password: Secret::from(typed) }).expect("changed");
+        let (opaque_string, saslprep) = ("5\u{b5}m-caf\u{e9}", "5\u{3bc}m-caf\u{e9}");
+        for form in [typed, opaque_string, saslprep] {
+            for hash in HASHES {
+                assert!(matches!(log_in_by_scram(&world, account, form, hash), Answer::Accepted { .. }), "{form}");
+            }
+            assert!(matches!(log_in_by_plain(&world, account, form), Answer::Accepted { .. }), "{form}");
+        }
+        assert!(is_denied(&log_in_by_scram(&world, account, "5um-caf\u{e9}", Hash::Sha1)));
+        assert!(is_denied(&log_in_by_plain(&world, account, "5um-caf\u{e9}")));
+    }
+
+    /// T14: the same shapes, the same at each try, the same conditions, the same work.
+    #[test]
+    fn an_unknown_account_is_answered_like_a_known_one() {
+        let world = world();
+        let known = "juliet@example.com";
+        world.authenticate(Question::Salt { account: jid(known), hash: Hash::Sha1 });
+        let mut salts = Vec::new();
+        for unknown in ["nobody@example.com", "nobody@example.net", "juliet@nowhere.example"] {
+            for hash in HASHES {
+                let (decoy, iterations) = salt(&world, unknown, hash);
+                assert_eq!((decoy.clone(), iterations), salt(&world, unknown, hash), "the same at each try");
+                let (genuine, genuine_iterations) = salt(&world, known, hash);
+                assert_eq!((decoy.len(), iterations), (genuine.len(), genuine_iterations));
+                salts.push(decoy);
+                assert!(is_denied(&log_in_by_scram(&world, unknown, "pencil", hash)));
+            }
+            assert_eq!(work(&world, known), work(&world, unknown));
+        }
+        salts.sort();
+        salts.dedup();
+        assert_eq!(salts.len(), 9, "each account and hash function has a salt of its own");
+    }
+
+    /// What a failed login by PLAIN costs: derivations, and questions to the store.
+    fn work(world: &World, account: &str) -> (u64, Vec<&'static str>) {
+        let before = world.derivations();
+        world.store().take_asked();
+        assert!(is_denied(&log_in_by_plain(world, account, "wrong")));
+        (world.derivations() - before, world.store().take_asked())
+    }
+
+    #[test]
+    fn a_login_by_scram_reads_the_store_once_and_a_new_password_counts_at_once() {
+        let world = world();
+        let juliet = "juliet@example.com";
+        log_in_by_scram(&world, juliet, "pencil", Hash::Sha1);
+        world.store().take_asked();
+        assert!(!is_denied(&log_in_by_scram(&world, juliet, "pencil", Hash::Sha1)));
+        assert_eq!(world.store().take_asked(), ["verifier"]);
+
+        let (salt, iterations) = salt(&world, juliet, Hash::Sha1);
+        let password = AdminCommand::SetPassword { password: Secret::from("crayon") };
+        world.administer(juliet, password).expect("changed");
+        let salted = scram::salted_password(Hash::Sha1, &Secret::from("pencil"), &salt, iterations);
+        let auth_message = b"n=,r=a,r=ab,s=c,i=1,c=biws,r=ab".to_vec();
+        let proof = Secret::new(scram::client_proof(Hash::Sha1, &salted, &auth_message));
+        let old = Question::Proof { account: jid(juliet), hash: Hash::Sha1, auth_message, proof };
+        assert!(is_denied(&world.authenticate(old)));
+    }
+
+    #[test]
+    fn while_the_store_is_away_a_login_fails_for_now_only() {
+        let world = world();
+        world.store().set_away(true);
+        let answer = log_in_by_plain(&world, "juliet@example.com", "pencil");
+        assert!(matches!(answer, Answer::Denied(SaslCondition::TemporaryAuthFailure)));
+    }
+}

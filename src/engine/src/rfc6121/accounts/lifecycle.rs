@@ -1,0 +1,293 @@
+//! Accounts are made, get a new password, and are removed: for the administrator and for modules alike.
+//!
+//! A password is kept as SCRAM verifiers only (T17), one for each hash function, and whatever it opened ends with it (T20).
+
+use std::collections::BTreeMap;
+
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{Secret, StreamError};
+
+use super::revocation::Cause;
+use super::{grants, revocation};
+use crate::api::hooks::{AccountError, AccountRemoved, Context};
+use crate::data::access::{INTERNAL, SELF_REGISTERED};
+use crate::data::extension::EventKind;
+use crate::data::passwords;
+use crate::data::passwords::HASHES;
+use crate::data::ports::Ports;
+use crate::data::secrets::{hmac, run_blocking};
+use crate::data::store::{AccessChange, Change, Credentials};
+use crate::rfc6121::roster::subscribing;
+
+/// Bytes of a salt. Those of unknown accounts are as long.
+pub(crate) const SALT_BYTES: usize = 16;
+
+pub(crate) async fn create(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
+    let credentials = credentials(context, password).await?;
+    create_with(context, &credentials).await
+}
+
+/// Creates an account whose name its user has chosen. A name to which the configuration gives rights counts as taken.
+pub(crate) async fn register(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
+    if context.is_privileged() {
+        return Err(AccountError::Exists);
+    }
+    create(context, password).await?;
+    Ok(context.write(vec![Change::DataPut { key: SELF_REGISTERED.into(), value: Default::default() }]).await?)
+}
+
+/// Creates the account of an external provider's user.
+pub(crate) async fn create_without_password(context: &mut Context<'_>) -> Result<(), AccountError> {
+    create_with(context, &Credentials { verifiers: BTreeMap::new() }).await
+}
+
+async fn create_with(context: &mut Context<'_>, credentials: &Credentials) -> Result<(), AccountError> {
+    if context.account.jid.local().is_none() {
+        return Err(AccountError::Exists); // the address of the server itself
+    }
+    let ports = context.ports;
+    // The new owner of the name must inherit nothing.
+    finish_removal(context).await?;
+    context.account.reset(None);
+    let made = ports.store().create_account(ports.fence(), &context.account.jid, credentials, ports.now()).await;
+    let made = ports.heed(made);
+    context.logins.forget(&context.account.jid);
+    let made = made?;
+    context.account.reset(Some(true));
+    if !made {
+        return Err(AccountError::Exists);
+    }
+    context.emit(EventKind::AccountCreated, || vec![("account", context.account.jid.to_string())]);
+    Ok(())
+}
+
+pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
+    let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
+    match access.owner().filter(|owner| *owner != INTERNAL) {
+        // Otherwise the user would keep their access after the provider has removed them.
+        Some(owner) => Err(AccountError::Password(format!(
+            "the provider {owner} manages this account's password; an administrator can change that with `user set-provider`"
+        ))),
+        None => {
+            let credentials = Some(credentials(context, password).await?);
+            revocation::raise(context, Cause::Password, AccessChange { credentials, ..AccessChange::default() }).await
+        }
+    }
+}
+
+pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError> {
+    let ports = context.ports;
+    // Read before it is gone, told after: the contacts learn of nothing that has not happened.
+    let contacts: Vec<_> = context.account.roster(ports).await?.items().cloned().collect();
+    context.account.reset(None);
+    let removed = ports.heed(ports.store().begin_removal(ports.fence(), &context.account.jid).await);
+    context.logins.forget(&context.account.jid);
+    if !removed? {
+        return Err(AccountError::NotFound);
+    }
+    context.account.reset(Some(false));
+    for item in &contacts {
+        subscribing::cancel(context, item);
+    }
+    let hooks = context.hooks;
+    hooks.account_removed.run(context, &mut AccountRemoved).await;
+    // The removal stays pending in any case: a stanza of the account may still be on its way to a room.
+    if let Err(error) = notify_services(context).await {
+        tracing::warn!(account = %context.account.jid, %error, "could not revoke a removed account's affiliations; will retry");
+    }
+    end_other_sessions(context, removed_error).await;
+    context.parting = Some(removed_error());
+    Ok(())
+}
+
+/// Completes the account's removal, if one is pending. The router that began it may have died at any step.
+pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), AccountError> {
+    let ports = context.ports;
+    if !ports.store().is_removal_pending(&context.account.jid).await? {
+        return Ok(());
+    }
+    // A router of an older release may have registered the name again.
+    let is_vacant = !context.account.exists(ports).await?;
+    if is_vacant {
+        end_other_sessions(context, removed_error).await;
+    }
+    notify_services(context).await?;
+    if is_vacant {
+        grants::revoke_all(context).await?;
+    }
+    Ok(ports.heed(ports.store().finish_removal(ports.fence(), &context.account.jid).await)?)
+}
+
+async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {
+    for (domain, served) in context.services {
+        served.service.account_removed(context, domain).await?;
+    }
+    Ok(())
+}
+
+fn removed_error() -> StreamError {
+    StreamError::new(StreamCondition::NotAuthorized).with_text("the account has been removed")
+}
+
+/// Ends one session of the account, or all. `false`: it has no session with that resource.
+pub(crate) async fn close(context: &Context<'_>, resource: Option<&str>) -> bool {
+    let sessions = context.sessions();
+    let meant = sessions.iter().filter(|session| resource.is_none_or(|resource| session.jid.resource() == resource));
+    let mut found = resource.is_none();
+    for session in meant {
+        found = true;
+        let error = StreamError::new(StreamCondition::UndefinedCondition).with_text("closed by an administrator");
+        context.ports.close(&context.account.jid, session.key, error).await;
+    }
+    found
+}
+
+/// Ends the account's sessions but that of this event, if it has one.
+pub(crate) async fn end_other_sessions(context: &Context<'_>, error: impl Fn() -> StreamError) {
+    let own = context.session.map(|session| session.key);
+    for session in context.sessions().iter().filter(|session| Some(session.key) != own) {
+        context.ports.close(&context.account.jid, session.key, error()).await;
+    }
+}
+
+/// The verifiers of a password as typed.
+pub(crate) async fn credentials(context: &Context<'_>, password: &Secret) -> Result<Credentials, AccountError> {
+    let policy = context.login_policy();
+    if !policy.has(INTERNAL) {
+        return Err(AccountError::Password(
+            "this domain stores no passwords, because \"internal\" is not among its providers".into(),
+        ));
+    }
+    let forms = passwords::forms(password).map_err(|reason| AccountError::Password(reason.into()))?;
+    policy.passwords.check(password).map_err(AccountError::Password)?;
+    let iterations = context.settings.scram_iterations;
+    let salts = HASHES.map(|_| salt(context.ports));
+    Ok(run_blocking(context.ports, move || forms.derive(salts, iterations)).await?)
+}
+
+/// 128 random bits, spread evenly over the bytes of a salt.
+pub(crate) fn salt(ports: &dyn Ports) -> Vec<u8> {
+    let mut salt = hmac(&Secret::from(ports.random_id().as_str()), b"salt");
+    salt.truncate(SALT_BYTES);
+    salt
+}
+
+impl Context<'_> {
+    /// Makes the account for a user who has chosen its name. `password` as typed.
+    ///
+    /// # Errors
+    /// See [`AccountError`].
+    pub async fn create_account(&mut self, password: &Secret) -> Result<(), AccountError> {
+        register(self, password).await
+    }
+
+    /// Replaces the account's password and ends its sessions but the one of this event (T20). `password` as typed.
+    ///
+    /// # Errors
+    /// See [`AccountError`].
+    pub async fn set_password(&mut self, password: &Secret) -> Result<(), AccountError> {
+        set_password(self, password).await
+    }
+
+    /// Removes the account and its data, cancels its subscriptions and ends its sessions; that of this event when it has its
+    /// answer.
+    ///
+    /// # Errors
+    /// See [`AccountError`].
+    pub async fn remove_account(&mut self) -> Result<(), AccountError> {
+        remove(self).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_xmpp::stream_error::StreamCondition;
+    use vesta_xmpp::{BareJid, Secret};
+
+    use crate::engine::{AdminCommand, AdminError};
+    use crate::testing::World;
+
+    const JULIET: &str = "juliet@example.com";
+    const BALCONY: &str = "juliet@example.com/balcony";
+
+    fn create(password: &str) -> AdminCommand {
+        AdminCommand::Create { password: Secret::from(password) }
+    }
+
+    fn set_password(password: &str) -> AdminCommand {
+        AdminCommand::SetPassword { password: Secret::from(password) }
+    }
+
+    #[test]
+    fn an_account_is_made_once() {
+        let world = World::new(Vec::new());
+        assert_eq!(world.administer(JULIET, create("secret")), Ok(()));
+        assert_eq!(world.administer(JULIET, create("other")), Err(AdminError::Exists));
+        assert_eq!(world.administer("example.com", create("secret")), Err(AdminError::Exists));
+        let elsewhere = world.administer("juliet@nowhere.example", create("secret"));
+        assert_eq!(elsewhere, Err(AdminError::UnknownHost("nowhere.example".into())));
+        assert!(matches!(world.administer("nurse@example.com", create("")), Err(AdminError::Password(_))));
+    }
+
+    /// T20
+    #[test]
+    fn a_new_password_ends_all_sessions() {
+        let world = World::new(Vec::new());
+        let juliet = world.online(BALCONY);
+        assert_eq!(world.administer(JULIET, set_password("new")), Ok(()));
+        assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
+        let unknown = world.administer("nobody@example.com", set_password("new"));
+        assert_eq!(unknown, Err(AdminError::NotFound("account")));
+    }
+
+    /// T20; RFC 6121 §2.5.2 and §3 for the contacts.
+    #[test]
+    fn a_removed_account_is_gone_for_its_sessions_and_its_contacts() {
+        let world = World::new(Vec::new());
+        world.befriend(JULIET, "romeo@example.net");
+        let juliet = world.online(BALCONY);
+        let romeo = world.online("romeo@example.net/orchard");
+        assert_eq!(world.administer(JULIET, AdminCommand::Remove), Ok(()));
+        assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
+        let push = |subscription: &str| {
+            format!(
+                "<iq type='set' id='*'><query xmlns='jabber:iq:roster' ver='*'>\
+                 <item jid='juliet@example.com' subscription='{subscription}'/></query></iq>"
+            )
+        };
+        romeo.receives("<presence type='unsubscribe' from='juliet@example.com'/>");
+        romeo.receives(&push("to"));
+        romeo.receives("<presence type='unsubscribed' from='juliet@example.com'/>");
+        romeo.receives(&push("none"));
+        romeo.receives("<presence type='unavailable' from='juliet@example.com/balcony'/>");
+        world.nobody_receives_anything();
+        assert_eq!(world.administer(JULIET, AdminCommand::Remove), Err(AdminError::NotFound("account")));
+        assert_eq!(world.store().roster_items(&BareJid::parse(JULIET).expect("a JID")), []);
+    }
+
+    /// The state that a router leaves if it dies right after the database has committed the removal.
+    #[test]
+    fn finishing_an_interrupted_removal_ends_the_old_sessions() {
+        for command in [AdminCommand::FinishRemoval, create("new owner")] {
+            let world = World::new(Vec::new());
+            let juliet = world.online(BALCONY);
+            world.interrupt_removal(JULIET);
+            assert_eq!(world.administer(JULIET, command), Ok(()));
+            assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
+            assert!(!world.is_removal_pending(JULIET));
+        }
+    }
+
+    #[test]
+    fn one_session_is_closed_or_all() {
+        let world = World::new(Vec::new());
+        let balcony = world.online(BALCONY);
+        let chamber = world.online("juliet@example.com/chamber");
+        let close = |resource: Option<&str>| AdminCommand::CloseSessions { resource: resource.map(str::to_owned) };
+        assert_eq!(world.administer(JULIET, close(Some("attic"))), Err(AdminError::NotFound("session")));
+        assert_eq!(world.administer(JULIET, close(Some("balcony"))), Ok(()));
+        assert!(balcony.session().is_none() && chamber.session().is_some());
+        assert_eq!(world.administer(JULIET, close(None)), Ok(()));
+        assert!(chamber.session().is_none());
+    }
+}

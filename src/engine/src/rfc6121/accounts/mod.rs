@@ -1,0 +1,29 @@
+//! Accounts and logins. An attempt is verified outside the account's queue, so that a slow provider delays no stanza. What a login changes
+//! then happens in the account's event.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `lifecycle` | creates and removes accounts, and sets their passwords |
+//! | `verification` | the first step of a login: who the client is |
+//! | `internal` | the stored verifiers as a provider |
+//! | `admission` | the second step: locks, new accounts, devices, upgrades |
+//! | `access_checks` | whether a stream may bind or resume now |
+//! | `revocation` | ends an account's derived credentials |
+//! | `ownership`, `provisioning` | which provider owns an account; the accounts of a provider's users |
+//! | `devices` | an account's clients, and their FAST tokens |
+//! | [`grants`] | revokes what others have granted to a removed account |
+//! | [`admin_requests`] | what an administrator can do inside an account |
+
+pub(crate) mod access_checks;
+pub mod admin_requests;
+pub(crate) mod admission;
+pub(crate) mod devices;
+pub mod grants;
+pub(crate) mod internal;
+pub(crate) mod lifecycle;
+mod ownership;
+mod provisioning;
+pub(crate) mod revocation;
+#[cfg(test)]
+mod tests;
+pub(crate) mod verification;

@@ -1,0 +1,133 @@
+//! Creates, updates and disables the accounts of a provider's users.
+
+use vesta_xmpp::{Element, ns};
+
+use super::ownership::{Claim, Surroundings};
+use super::revocation::Cause;
+use super::{admin_requests, lifecycle, ownership, revocation};
+use crate::api::hooks::{AccountError, Context};
+use crate::data::access::Access;
+use crate::data::identity::{Identity, Lookup, identity_key};
+use crate::data::ports::Undecided;
+use crate::data::store::{AccessChange, Change, StoreError};
+
+/// Why a provider's user does not get the account of their name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// The directory has disabled or removed them.
+    Disabled,
+    /// The account is not theirs, for this reason.
+    Foreign(&'static str),
+}
+
+fn stored(access: &Access, provider: &str) -> Result<Option<Element>, StoreError> {
+    let link = access.link(provider).map(|link| Element::parse(link)).transpose();
+    link.map_err(|error| StoreError::Broken(format!("an identity is corrupt: {error}")))
+}
+
+/// Applies the rules of [`ownership::claim`], and returns the account's access after that.
+async fn claim(
+    context: &mut Context<'_>,
+    access: Access,
+    provider: &str,
+) -> Result<Result<Access, Refusal>, AccountError> {
+    match ownership::claim(provider, &access, Surroundings::of(context)) {
+        Claim::Refuse(reason) => return Ok(Err(Refusal::Foreign(reason))),
+        Claim::Open => return Ok(Ok(access)),
+        Claim::Share => ownership::keep_internal(context).await?,
+        Claim::TakeOver => ownership::take_over(context, &access, provider).await?,
+    }
+    Ok(Ok(context.access().await?.ok_or(AccountError::NotFound)?))
+}
+
+/// Creates or updates the account of a provider's user.
+pub(crate) async fn provision(
+    context: &mut Context<'_>,
+    identity: &Identity,
+    lookup: Option<&Lookup>,
+) -> Result<Result<(), Refusal>, AccountError> {
+    let (access, provider, now) = (context.reload_access().await?, &identity.provider, identity.record_element());
+    if !lookup.map_or(Ok(true), |lookup| lookup.allows(provider, access.as_ref()))? {
+        return Ok(Err(Refusal::Disabled));
+    }
+    let mut before = None;
+    if let Some(access) = access {
+        let link = stored(&access, provider)?;
+        let subject = link.as_ref().and_then(|link| link.attribute("subject")).unwrap_or_default();
+        if !subject.is_empty() && subject != identity.subject {
+            return Ok(Err(Refusal::Foreign("it belongs to another subject of this provider")));
+        }
+        match claim(context, access, provider).await? {
+            Ok(access) => before = stored(&access, provider)?,
+            Err(refusal) => return Ok(Err(refusal)),
+        }
+    } else {
+        lifecycle::create_without_password(context).await?;
+    }
+    if before.as_ref() == Some(&now) {
+        return Ok(Ok(()));
+    }
+    let differs = |name| before.as_ref().is_some_and(|before| before.attribute(name) != now.attribute(name));
+    if !identity.profile.is_empty() && (before.is_none() || differs("profile")) {
+        fill_vcard(context, &identity.profile).await?;
+    }
+    let is_first = before == Some(Identity::new(provider, identity.account.clone()).record_element());
+    if differs("password") && !is_first {
+        revocation::raise(context, Cause::Password, AccessChange::default()).await?;
+    }
+    save(context, provider, &now).await.map(Ok)
+}
+
+/// A link is written after the revocation that it causes, so that the next synchronization repeats one that has failed.
+async fn save(context: &mut Context<'_>, provider: &str, link: &Element) -> Result<(), AccountError> {
+    let written = context.write(vec![Change::DataPut { key: identity_key(provider), value: link.to_bytes("") }]).await;
+    context.forget_access();
+    Ok(written?)
+}
+
+/// Ends the access of a user whom the provider no longer admits. An account without an owner becomes the provider's, so that its
+/// stored password ends too.
+pub(crate) async fn disable(context: &mut Context<'_>, provider: &str) -> Result<Result<(), Refusal>, AccountError> {
+    let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
+    let link = match claim(context, access, provider).await? {
+        Ok(access) => stored(&access, provider)?,
+        Err(refusal) => return Ok(Err(refusal)),
+    };
+    let link = link.unwrap_or_else(|| Identity::new(provider, context.account.jid.clone()).record_element());
+    revocation::raise(context, Cause::Disabled, AccessChange::default()).await?;
+    save(context, provider, &link.with("disabled", "true")).await.map(Ok)
+}
+
+/// Replaces the provider's fields, and keeps the others. An empty value removes its field.
+async fn fill_vcard(context: &mut Context<'_>, profile: &[(String, String)]) -> Result<(), AccountError> {
+    let empty = Element::new(ns::VCARD, "vCard");
+    let mut card = match admin_requests::as_owner(context, false, &empty).await {
+        Err(error) if error.kind == vesta_xmpp::stanza_error::ErrorType::Wait => {
+            return Err(Undecided.into());
+        }
+        card => card.ok().flatten().unwrap_or(empty),
+    };
+    for (path, value) in profile {
+        let (outer, inner) = path.split_once('/').map_or((path.as_str(), None), |(outer, inner)| (outer, Some(inner)));
+        let mut field = card
+            .take_child(ns::VCARD, outer)
+            .filter(|_| inner.is_some())
+            .unwrap_or_else(|| Element::new(ns::VCARD, outer));
+        match inner {
+            Some(inner) => {
+                field.take_child(ns::VCARD, inner);
+                field =
+                    field.with_children((!value.is_empty()).then(|| Element::new(ns::VCARD, inner).with_text(value)));
+            }
+            None if value.is_empty() => {}
+            None => field = field.with_text(value),
+        }
+        if !field.nodes().is_empty() {
+            card.push(field);
+        }
+    }
+    if let Err(error) = admin_requests::as_owner(context, true, &card).await {
+        tracing::debug!(account = %context.account.jid, %error, "the provider's profile was not saved, because the vCard module is off or has refused it");
+    }
+    Ok(())
+}

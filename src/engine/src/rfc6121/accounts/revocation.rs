@@ -1,0 +1,87 @@
+//! Ends everything that was derived from an account's earlier logins (T20).
+//!
+//! The new generation is stored first, which invalidates the derived credentials at once. Closing sessions and deleting tokens follows.
+
+use vesta_xmpp::StreamError;
+use vesta_xmpp::stream_error::StreamCondition;
+
+use super::{devices, lifecycle};
+use crate::api::hooks::{AccessEnded, AccountError, Context, Flow};
+use crate::data::ports::Undecided;
+use crate::data::store::AccessChange;
+
+/// Why an account's credential generation rises.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Cause {
+    /// It has a new password.
+    Password,
+    /// An administrator has locked or unlocked it.
+    Lock,
+    /// Its owner has disabled or removed the user.
+    Disabled,
+    /// It has another owner.
+    Owner,
+    /// It has another role.
+    Role,
+}
+
+impl Cause {
+    const ALL: [Self; 5] = [Self::Password, Self::Lock, Self::Disabled, Self::Owner, Self::Role];
+
+    /// Its name in requests between routers.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Password => "password",
+            Self::Lock => "lock",
+            Self::Disabled => "disabled",
+            Self::Owner => "owner",
+            Self::Role => "role",
+        }
+    }
+
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|cause| cause.name() == name)
+    }
+
+    fn stream_error(self) -> StreamError {
+        let (condition, text) = match self {
+            Self::Password => (StreamCondition::NotAuthorized, "the password has been changed"),
+            Self::Lock => (StreamCondition::NotAuthorized, "the account has been locked"),
+            Self::Disabled => (StreamCondition::NotAuthorized, "the account has been disabled"),
+            Self::Owner => (StreamCondition::NotAuthorized, "the account has moved to another identity provider"),
+            // RFC 6120 §4.9.3.16: the password still works, so clients should log in again by themselves.
+            Self::Role => (StreamCondition::Reset, "the account's role has changed; log in again"),
+        };
+        StreamError::new(condition).with_text(text)
+    }
+}
+
+/// Stores a change together with the next generation, and ends the earlier one.
+pub(crate) async fn raise(context: &mut Context<'_>, cause: Cause, change: AccessChange) -> Result<(), AccountError> {
+    let ports = context.ports;
+    context.account.note_keys(&change.values);
+    let raised = ports.heed(ports.store().raise_generation(ports.fence(), &context.account.jid, change).await);
+    // Also after an error: it may have happened.
+    context.forget_access();
+    if !raised? {
+        return Err(AccountError::NotFound);
+    }
+    end_derived(context, cause).await
+}
+
+/// Ends the sessions, tokens and modules' credentials of earlier generations. The session of this event stays.
+pub(crate) async fn end_derived(context: &mut Context<'_>, cause: Cause) -> Result<(), AccountError> {
+    context.forget_access();
+    lifecycle::end_other_sessions(context, || cause.stream_error()).await;
+    devices::revoke_all(context).await?;
+    Ok(notify_modules(context, None).await?)
+}
+
+pub(super) async fn notify_modules(context: &mut Context<'_>, device: Option<String>) -> Result<(), Undecided> {
+    let hooks = context.hooks;
+    match hooks.access_ended.run(context, &mut AccessEnded { device }).await {
+        Flow::Reject(_) => Err(Undecided),
+        Flow::Continue | Flow::Handled => Ok(()),
+    }
+}

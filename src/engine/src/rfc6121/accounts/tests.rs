@@ -1,0 +1,120 @@
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_xmpp::{BareJid, Secret};
+
+use super::ownership::{Surroundings, claim};
+use crate::data::access::Access;
+use crate::data::identity::identity_key;
+use crate::data::provider::{Authenticator, Outcome, Policy, Provider};
+
+#[derive(Debug)]
+struct Fixed(Outcome);
+
+#[async_trait]
+impl Authenticator for Fixed {
+    fn name(&self) -> &'static str {
+        "fixed"
+    }
+
+    async fn check_password(&self, _: &BareJid, _: &Secret) -> Outcome {
+        self.0.clone()
+    }
+}
+
+fn decide(external: Outcome, internal: Outcome, password: &str) -> String {
+    decide_for(None, external, internal, password)
+}
+
+fn decide_for(owner: Option<&str>, external: Outcome, internal: Outcome, password: &str) -> String {
+    let policy = Policy {
+        providers: vec![Provider::External(Arc::new(Fixed(external))), Provider::Internal],
+        ..Policy::default()
+    };
+    let (account, password) = (BareJid::parse("ann@example.com").expect("a JID"), Secret::from(password));
+    let decision = std::pin::pin!(async { policy.check_owned_password(owner, &account, &password, internal).await.0 });
+    format!("{:?}", decision.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())))
+}
+
+#[test]
+fn the_first_provider_that_knows_the_user_decides() {
+    use Outcome::{Accepted, Rejected, Unavailable, Unknown};
+    for (external, internal, expected) in [
+        (Rejected, Accepted(None), "Rejected"),
+        (Unknown, Accepted(None), "Accepted(None)"),
+        (Unknown, Unknown, "Rejected"),
+        (Unavailable, Accepted(None), "Accepted(None)"),
+        (Unavailable, Rejected, "Unavailable"),
+        (Unavailable, Unknown, "Unavailable"),
+    ] {
+        assert_eq!(decide(external, internal, "secret"), format!("Ready({expected})"));
+    }
+    assert_eq!(decide(Accepted(None), Unknown, ""), "Ready(Rejected)");
+}
+
+#[test]
+fn only_the_owners_password_counts() {
+    use Outcome::{Accepted, Rejected, Unavailable, Unknown};
+    for (owner, external, internal, expected) in [
+        ("fixed", Unknown, Accepted(None), "Rejected"),
+        ("fixed", Unavailable, Accepted(None), "Unavailable"),
+        ("internal", Accepted(None), Rejected, "Rejected"),
+        ("internal", Rejected, Accepted(None), "Accepted(None)"),
+        ("internal", Unavailable, Accepted(None), "Accepted(None)"),
+    ] {
+        assert_eq!(decide_for(Some(owner), external, internal, "secret"), format!("Ready({expected})"));
+    }
+}
+
+#[derive(Debug)]
+struct Named(&'static str);
+
+#[async_trait]
+impl Authenticator for Named {
+    fn name(&self) -> &'static str {
+        self.0
+    }
+
+    fn checks_passwords(&self) -> bool {
+        self.0 != "oidc"
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_login_gets_only_an_account_that_is_its_users() {
+    // The account's facts are its links, and `password`, `role` and `registration`.
+    for (providers, facts, provider, expected) in [
+        ("ldap internal", "password",                 "ldap",        "TakeOver"),
+        ("ldap internal", "password ldap",            "ldap",        "TakeOver"),
+        ("ldap internal", "",                         "ldap",        "Open"),
+        ("ldap internal", "ldap role",                "ldap",        "Open"),
+        ("ldap internal", "password role",            "ldap",        "Refuse"),
+        ("ldap internal", "role",                     "ldap",        "Refuse"),
+        ("ldap internal", "password internal",        "ldap",        "Refuse"),
+        ("internal ldap", "password",                 "ldap",        "Refuse"),
+        ("ldap plugin",   "plugin",                   "ldap",        "Refuse"),
+        ("ldap",          "plugin",                   "ldap",        "Refuse"),
+        ("ldap",          "password internal",        "ldap",        "Refuse"),
+        ("ldap",          "password",                 "ldap",        "TakeOver"),
+        ("ldap oidc",     "oidc",                     "ldap",        "Refuse"),
+        ("ldap oidc",     "ldap role",                "oidc",        "Open"),
+        ("oidc internal", "password",                 "oidc",        "TakeOver"),
+        ("oidc internal", "password self-registered", "oidc",        "Refuse"),
+        ("oidc internal", "password internal",        "oidc",        "Refuse"),
+        ("internal oidc", "password",                 "oidc",        "Share"),
+        ("internal oidc", "password registration",    "oidc",        "Refuse"),
+        ("internal oidc", "password role",            "oidc",        "Refuse"),
+        ("internal oidc", "internal oidc role",       "oidc",        "Open"),
+        ("internal",      "password role",            "certificate", "Open"),
+    ] {
+        let entry = |name| if name == "internal" { Provider::Internal } else { Provider::External(Arc::new(Named(name))) };
+        let (policy, facts) = (Policy { providers: providers.split(' ').map(entry).collect(), ..Policy::default() }, Vec::from_iter(facts.split_whitespace()));
+        let links = facts.iter().filter(|fact| !["password", "role", "registration"].contains(fact));
+        let links = links.map(|name| (identity_key(name), Default::default())).collect();
+        let access = Access { has_password: facts.contains(&"password"), has_role: facts.contains(&"role"), links, ..Access::default() };
+        let around = Surroundings { policy: &policy, is_privileged: false, offers_registration: facts.contains(&"registration") };
+        let decided = format!("{:?}", claim(provider, &access, around));
+        assert!(decided.starts_with(expected), "{providers}, {facts:?}, {provider}: {decided}");
+    }
+}

@@ -1,0 +1,108 @@
+//! The first step of a login: finds out who the client is, and changes nothing.
+
+use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
+use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
+use vesta_xmpp::{BareJid, Secret};
+
+use super::internal;
+use crate::api::deployment::Deployment;
+use crate::data::access::{ANONYMOUS, CERTIFICATE, Generation, INTERNAL};
+use crate::data::identity::{Identity, Lookup};
+use crate::data::ports::Ports;
+use crate::data::provider::{Outcome, Policy};
+
+/// The result of the first step.
+#[derive(Debug)]
+pub enum Verification {
+    /// The attempt needs no second step.
+    Decided(Verdict),
+    /// It goes on with [`Engine::admit`](crate::Engine::admit), in the account's event.
+    Pending(Box<Verified>),
+}
+
+/// An attempt between its two steps.
+#[derive(Debug)]
+pub struct Verified {
+    pub(super) attempt: Attempt,
+    pub(super) identity: Option<Identity>,
+    pub(super) signature: Vec<u8>,
+    /// The generation of the stored password that was accepted.
+    pub(super) generation: Option<Generation>,
+    /// What the directory says about a user who has not logged in with its password.
+    pub(super) lookup: Option<Lookup>,
+    /// Whether the host's other providers have left the account to its stored password.
+    pub(super) is_internal: bool,
+}
+
+impl Verified {
+    /// The account whose event does the second step.
+    pub fn account(&self) -> &BareJid {
+        &self.attempt.account
+    }
+}
+
+pub(crate) async fn verify(deployment: &Deployment, attempt: Attempt, ports: &dyn Ports) -> Verification {
+    let denied = |condition| Verification::Decided(Verdict::Denied(condition));
+    let account = &attempt.account.clone();
+    let Some(policy) = deployment.login_policy(account.domain()) else { return denied(SaslCondition::NotAuthorized) };
+    let (identity, signature, generation, lookup) = Default::default();
+    let mut verified = Box::new(Verified { attempt, identity, signature, generation, lookup, is_internal: false });
+    let vouched = |provider| match policy.has(provider) {
+        true => Outcome::Accepted(Some(Identity::new(provider, account.clone()))),
+        false => Outcome::Rejected,
+    };
+    let outcome = match verified.attempt.credential.clone() {
+        Credential::Question(Question::Password { password, .. }) => {
+            check_password(deployment, policy, &mut verified, &password, ports).await
+        }
+        Credential::Question(question) => match internal::answer(deployment, question, ports).await {
+            (Answer::Accepted { server_signature }, generation) => {
+                (verified.signature, verified.generation) = (server_signature, generation);
+                Outcome::Accepted(None)
+            }
+            (answer, _) => return Verification::Decided(Verdict::from_answer(account, answer)),
+        },
+        Credential::Bearer(token) => policy.check_token(&token).await,
+        Credential::Certificate => vouched(CERTIFICATE),
+        Credential::Anonymous => vouched(ANONYMOUS),
+        // The account's event checks these.
+        Credential::Token(_) | Credential::Upgrade { .. } => return Verification::Pending(verified),
+    };
+    match outcome {
+        Outcome::Accepted(Some(identity)) if identity.account != *account => match account.local() {
+            None => Verification::Decided(Verdict::Redirect(identity.account)),
+            Some(_) => denied(SaslCondition::InvalidAuthzid),
+        },
+        Outcome::Accepted(identity) => {
+            if matches!(verified.attempt.credential, Credential::Bearer(_) | Credential::Certificate) {
+                verified.lookup = policy.look_up(account).await;
+            }
+            verified.identity = identity;
+            Verification::Pending(verified)
+        }
+        Outcome::Rejected | Outcome::Unknown => denied(SaslCondition::NotAuthorized),
+        Outcome::Unavailable => denied(SaslCondition::TemporaryAuthFailure),
+    }
+}
+
+async fn check_password(
+    deployment: &Deployment,
+    policy: &Policy,
+    verified: &mut Verified,
+    password: &Secret,
+    ports: &dyn Ports,
+) -> Outcome {
+    let (account, has_rivals) = (&verified.attempt.account, policy.password_providers().next().is_some());
+    let (internal, generation) = match policy.has(INTERNAL) {
+        true => internal::check_password(deployment, account, password, ports).await,
+        false => (Outcome::Unknown, None),
+    };
+    let access = if has_rivals { ports.store().access(account).await } else { Ok(None) };
+    let Ok(access) = access.inspect_err(internal::report) else { return Outcome::Unavailable };
+    let owner = access.as_ref().and_then(|access| policy.password_owner(access, deployment.is_privileged(account)));
+    let (outcome, is_complete) = policy.check_owned_password(owner, account, password, internal).await;
+    if matches!(outcome, Outcome::Accepted(None)) {
+        (verified.generation, verified.is_internal) = (generation, has_rivals && is_complete);
+    }
+    outcome
+}

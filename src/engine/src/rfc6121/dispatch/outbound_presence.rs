@@ -1,0 +1,52 @@
+//! A presence stanza from a client: which of the rules of RFC 6121 §3 and §4 it falls under.
+
+use std::sync::Arc;
+
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, PresenceType, StanzaError, StanzaType};
+
+use super::{directed, forward};
+use crate::api::hooks::{Context, Flow, OutboundPresence};
+use crate::data::session::Session;
+use crate::rfc6121::presence::broadcast;
+use crate::rfc6121::roster::subscribing;
+use crate::rfc6121::routing::bounce;
+
+/// How much a presence may weigh: it is kept for as long as it holds, by every router of the shard, and in every room.
+const BYTES_MAX: usize = 16 * 1024;
+
+/// A presence stanza from a session's client.
+pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mut stanza: Arc<Envelope>) {
+    let StanzaType::Presence(kind) = stanza.kind else { return };
+    let point = &context.hooks.outbound_presence;
+    if kind == PresenceType::Available && !point.is_empty() {
+        let mut event = OutboundPresence { stanza };
+        match point.run(context, &mut event).await {
+            Flow::Continue => stanza = event.stanza,
+            Flow::Handled => return,
+            Flow::Reject(error) => return bounce(context, &event.stanza, &error),
+        }
+    }
+    let outcome = match (kind, &stanza.to) {
+        (PresenceType::Available | PresenceType::Unavailable, _) if stanza.size() > BYTES_MAX => {
+            Err(StanzaError::new(Condition::PolicyViolation).with_text("A presence may have 16 KiB."))
+        }
+        (PresenceType::Available, None) => broadcast::available(context, session, stanza.clone()).await,
+        (PresenceType::Unavailable, None) => broadcast::unavailable(context, session, stanza.clone()).await,
+        (PresenceType::Available, Some(to)) => directed::available(context, session, to, &stanza).await,
+        (PresenceType::Unavailable, Some(to)) => directed::unavailable(context, session, to, &stanza).await,
+        (PresenceType::Probe | PresenceType::Error, Some(_)) => {
+            forward(context, stanza).await;
+            return;
+        }
+        (
+            PresenceType::Subscribe | PresenceType::Subscribed | PresenceType::Unsubscribe | PresenceType::Unsubscribed,
+            Some(to),
+        ) => subscribing::outbound(context, to, &stanza).await,
+        // An account is implicitly subscribed to itself (§4.2.2): nothing to ask, nobody to answer.
+        (_, None) => Ok(()),
+    };
+    if let Err(error) = outcome {
+        bounce(context, &stanza, &error);
+    }
+}

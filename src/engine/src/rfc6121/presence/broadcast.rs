@@ -1,0 +1,200 @@
+//! Presence without `to` (RFC 6121 §4.2, §4.4, §4.5): told to everybody who is subscribed, and to the account's own available
+//! resources, the sending one included.
+
+use std::sync::Arc;
+
+use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
+
+use super::{pending, priority};
+use crate::api::groups;
+use crate::api::hooks::{Context, Direction, SessionAvailable, SessionUnavailable};
+use crate::data::delivery_class::DeliveryClass;
+use crate::data::ports::Sessions;
+use crate::data::roster::Roster;
+use crate::data::session::{Available, Session, SessionChange};
+use crate::data::store::StoreError;
+use crate::rfc6121::routing::{deliver, offline};
+
+/// Initial presence (§4.2), or a new presence of an available resource (§4.4).
+pub(crate) async fn available(
+    context: &mut Context<'_>,
+    session: &Arc<Session>,
+    stanza: Arc<Envelope>,
+) -> Result<(), StanzaError> {
+    let ports = context.ports;
+    let priority = priority::of(&stanza)?;
+    // Loaded before anything is shown: where it can't be, nothing has happened.
+    load_contacts(context).await?;
+    let presence = Available { priority, stanza: stanza.clone(), since: ports.now() };
+    let change = SessionChange::Presence(Some(presence));
+    let Some(session_now) = ports.change(&context.account.jid, session.key, change).await? else { return Ok(()) };
+    tell_contacts(context, &stanza);
+    // An earlier leader may have made it available, and come no further.
+    let may_be_initial = session.available.is_none() || stanza.flags.has(Flags::REPEATED);
+    deliver(context, &available_sessions(context), stanza);
+    if may_be_initial {
+        introduce(context, &session_now).await?;
+    }
+    let hooks = context.hooks;
+    let mut event = SessionAvailable { session: session_now, previous_priority: session.priority() };
+    if !hooks.session_available.is_empty() {
+        hooks.session_available.run(context, &mut event).await;
+    }
+    if event.begins_to_take_messages() {
+        offline::begin(context, &event.session).await;
+    }
+    Ok(())
+}
+
+/// What a resource learns when it becomes available (§4.2.2, §3.1.3): the presence of the account's other resources and of the
+/// contacts, and the requests that wait for an answer.
+async fn introduce(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
+    tell_presence(context, session).await?;
+    let roster = context.account.roster(context.ports).await?;
+    let requests = pending::requests(roster);
+    for request in requests.into_iter().filter(|request| context.account.passes(Direction::Inbound, request)) {
+        deliver(context, std::slice::from_ref(session), Arc::new(request));
+    }
+    Ok(())
+}
+
+/// An available resource may have missed presence: it learns it anew.
+pub(crate) async fn refresh(context: &mut Context<'_>, session: &Arc<Session>) {
+    if session.available.is_some()
+        && let Err(error) = tell_presence(context, session).await
+    {
+        tracing::warn!(session = %session.jid, ?error, "cannot resend missed presence; the client may show outdated presence. Check the database");
+    }
+}
+
+async fn tell_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
+    for other in available_sessions(context).iter().filter(|other| other.key != session.key) {
+        if let Some(available) = &other.available {
+            deliver(context, std::slice::from_ref(session), available.stanza.clone());
+        }
+    }
+    load_contacts(context).await?;
+    for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscriptions) {
+        // From the full JID, so that the answers reach the resource that needs them and no other.
+        let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(session.jid.clone());
+        send(context, probe.with_to(contact.clone()));
+    }
+    // `REPEATED`: a member who has just left the group must not answer with a denial.
+    let probe =
+        Envelope { flags: Flags::BULK | Flags::REPEATED, ..Envelope::new(StanzaType::Presence(PresenceType::Probe)) };
+    context.fan_out(probe.with_from(session.jid.clone()), &mates_beside(context, Roster::we_see));
+    Ok(())
+}
+
+/// The resource is available no longer, and says so (§4.5.2). Its directed presence ends as well.
+pub(crate) async fn unavailable(
+    context: &mut Context<'_>,
+    session: &Arc<Session>,
+    stanza: Arc<Envelope>,
+) -> Result<(), StanzaError> {
+    let ports = context.ports;
+    load_contacts(context).await?;
+    // First: once the shard has agreed, no other leader knows who they are.
+    tell_directed(context, session, &stanza);
+    ports.change(&context.account.jid, session.key, SessionChange::Presence(None)).await?;
+    if session.available.is_some() || stanza.flags.has(Flags::REPEATED) {
+        farewell(context, session, stanza).await;
+    }
+    Ok(())
+}
+
+/// The session has ended, in whatever way: the server says for it what it can say no longer (§4.5.2).
+pub(crate) async fn ended(context: &mut Context<'_>, session: &Arc<Session>) {
+    if session.available.is_none() && session.directed.is_empty() {
+        return;
+    }
+    if let Err(error) = load_contacts(context).await {
+        tracing::warn!(session = %session.jid, %error, "cannot load the roster; sending unavailable presence to the cached contacts");
+    }
+    let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
+    tell_directed(context, session, &stanza);
+    if session.available.is_some() {
+        farewell(context, session, Arc::new(stanza)).await;
+    }
+}
+
+/// Tells those who have its directed presence, and are not told as contacts.
+fn tell_directed(context: &Context<'_>, session: &Session, stanza: &Envelope) {
+    let roster = context.account.last_known_roster().filter(|_| session.available.is_some());
+    for entity in session.directed.iter().filter(|entity| !roster.is_some_and(|roster| roster.sees_us(entity))) {
+        send(context, stanza.clone().with_to(entity.clone()));
+    }
+}
+
+/// Tells the contacts, the account's resources and the modules that a resource is available no longer.
+async fn farewell(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
+    tell_contacts(context, &stanza);
+    let heard = context.sessions().into_iter().filter(|it| it.available.is_some() || it.key == session.key);
+    deliver(context, &heard.collect::<Sessions>(), stanza.clone());
+    let hooks = context.hooks;
+    if !hooks.session_unavailable.is_empty() {
+        let mut event = SessionUnavailable { session: session.clone(), stanza };
+        hooks.session_unavailable.run(context, &mut event).await;
+    }
+}
+
+/// Sends the presence of every available resource to one entity: it has just been subscribed (§3.1.5), or has asked (§4.3.2).
+/// Returns whether there was any.
+pub(crate) fn show_to(context: &Context<'_>, entity: &Jid) -> bool {
+    let sessions = available_sessions(context);
+    for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
+        send(context, (*available.stanza).clone().with_to(entity.clone()));
+    }
+    !sessions.is_empty()
+}
+
+/// Sends unavailable presence of every available resource to an entity that may see them no longer (§3.2.2, §3.3.3).
+pub(crate) fn withdraw_from(context: &Context<'_>, entity: &Jid) {
+    for session in available_sessions(context) {
+        let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
+        send(context, stanza.with_to(entity.clone()));
+    }
+}
+
+fn tell_contacts(context: &Context<'_>, stanza: &Envelope) {
+    for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscribers) {
+        send(context, stanza.clone().with_to(contact.clone()));
+    }
+    let mates = mates_beside(context, Roster::sees_us);
+    if !mates.is_empty() {
+        context.fan_out(Envelope { flags: stanza.flags | Flags::BULK, ..stanza.clone() }, &mates);
+    }
+}
+
+/// The members of the account's groups, without those whom its roster already covers.
+pub(crate) fn mates_beside(context: &Context<'_>, covers: fn(&Roster, &Jid) -> bool) -> Vec<Jid> {
+    let mut mates = groups::cached(context).mates(&context.account.jid);
+    mates.retain(|mate| !context.account.last_known_roster().is_some_and(|roster| covers(roster, mate)));
+    mates
+}
+
+/// Loads the roster and the groups. When the last session has ended, the engine drops the groups again after the event.
+async fn load_contacts(context: &mut Context<'_>) -> Result<(), StoreError> {
+    context.account.roster(context.ports).await?;
+    if context.account.groups.is_none() {
+        context.account.groups = Some(groups::of(context, &context.account.jid).await?);
+    }
+    Ok(())
+}
+
+/// Sends presence that the server generates, unless the account's filters stop it. Without a route it is dropped silently.
+pub(crate) fn send(context: &Context<'_>, stanza: Envelope) {
+    if context.account.passes(Direction::Outbound, &stanza) {
+        send_unfiltered(context, stanza);
+    }
+}
+
+pub(crate) fn send_unfiltered(context: &Context<'_>, stanza: Envelope) {
+    if stanza.to.as_ref().is_some_and(|to| context.ports.domain_kind(to.domain()).is_some()) {
+        context.ports.route(DeliveryClass::StateUpdate, Arc::new(stanza));
+    }
+}
+
+pub(crate) fn available_sessions(context: &Context<'_>) -> Sessions {
+    context.sessions().into_iter().filter(|session| session.available.is_some()).collect()
+}

@@ -1,0 +1,65 @@
+//! Corrects presence on both sides when an account's filters change.
+
+use std::sync::Arc;
+
+use vesta_xmpp::{Envelope, PresenceType, StanzaType};
+
+use super::broadcast::{available_sessions, mates_beside, send, send_unfiltered};
+use crate::api::groups;
+use crate::api::hooks::{Context, Direction, RuleSet};
+use crate::data::roster::Roster;
+use crate::data::store::StoreError;
+use crate::rfc6121::routing;
+use crate::rfc6121::routing::deliver;
+
+/// Those who are filtered from now on see the account go offline, and the account sees them go offline. For those who no longer
+/// are, the current presence is exchanged.
+fn reconcile(context: &Context<'_>, before: &RuleSet) {
+    let (account, sessions) = (&*context.account, available_sessions(context));
+    let change = |direction, stanza: &Envelope| {
+        (before.passes(&account.jid, direction, stanza), account.passes(direction, stanza))
+    };
+    let presence = |kind| Envelope::new(StanzaType::Presence(kind));
+    let roster = account.last_known_roster();
+    let (seeing, seen) = (mates_beside(context, Roster::sees_us), mates_beside(context, Roster::we_see));
+    for session in context.sessions() {
+        let subscribers =
+            roster.into_iter().flat_map(Roster::subscribers).chain(&seeing).filter(|_| session.available.is_some());
+        let unavailable = presence(PresenceType::Unavailable).with_from(session.jid.clone());
+        for (peer, is_subscriber) in
+            subscribers.map(|it| (it, true)).chain(session.directed.iter().map(|it| (it, false)))
+        {
+            let unavailable = unavailable.clone().with_to(peer.clone());
+            match (change(Direction::Outbound, &unavailable), &session.available) {
+                ((true, false), _) => send_unfiltered(context, unavailable),
+                ((false, true), Some(current)) if is_subscriber => {
+                    send(context, Envelope::clone(&current.stanza).with_to(peer.clone()))
+                }
+                _ => {}
+            }
+        }
+    }
+    for contact in roster.into_iter().flat_map(Roster::subscriptions).chain(&seen) {
+        let unavailable = presence(PresenceType::Unavailable).with_from(contact.clone());
+        match change(Direction::Inbound, &unavailable) {
+            (true, false) => deliver(context, &sessions, Arc::new(unavailable)),
+            (false, true) => {
+                let probe = presence(PresenceType::Probe).with_to(contact.clone());
+                sessions.iter().for_each(|session| send(context, probe.clone().with_from(session.jid.clone())));
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Context<'_> {
+    /// Loads the account's filters again, and corrects the presence that the change affects.
+    pub async fn reload_filters(&mut self) -> Result<(), StoreError> {
+        let before = self.account.rules.take().unwrap_or_default();
+        routing::filter::load(self).await?;
+        self.account.roster(self.ports).await?;
+        groups::load(self).await?;
+        reconcile(self, &before);
+        Ok(())
+    }
+}

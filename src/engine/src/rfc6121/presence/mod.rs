@@ -1,0 +1,20 @@
+//! Presence (RFC 6121 §4): what an account's sessions tell, and to whom.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `broadcast` | presence without `to`: to the contacts and the account's other resources (§4.2, §4.4, §4.5) |
+//! | `filtered` | presence after a change of the account's filters |
+//! | `pending` | the subscription requests that come with initial presence |
+//! | `probe` | questions for presence (§4.3) |
+//! | `priority` | `<priority/>` (§4.7.2.3) |
+
+pub(crate) mod broadcast;
+mod filtered;
+pub(crate) mod pending;
+mod priority;
+mod probe;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use broadcast::{ended, refresh, show_to, withdraw_from};
+pub(crate) use probe::answer as probe;

@@ -1,0 +1,31 @@
+//! The subscription requests that a resource gets with its initial presence (§3.1.3).
+
+use vesta_xmpp::{Envelope, Flags};
+
+use crate::data::roster::Roster;
+
+/// The bytes of all requests that a resource gets when it becomes available.
+const REQUESTS_BYTES_MAX: usize = 2 << 20;
+
+/// The requests that wait for the user's answer: shown to each resource that becomes available. They must fit into its outbox, so
+/// the later ones come without their content, and the last ones only when others have been answered.
+pub(crate) fn requests(roster: &Roster) -> Vec<Envelope> {
+    let (waiting, mut requests, mut bytes) =
+        (roster.items().filter_map(|item| item.pending_in.as_ref()), Vec::new(), 0);
+    for request in waiting.filter_map(|stanza| Envelope::read_alone(stanza).ok()) {
+        let mut request =
+            if bytes + request.size() > REQUESTS_BYTES_MAX / 4 { without_content(&request) } else { request };
+        bytes += request.weight();
+        if bytes > REQUESTS_BYTES_MAX {
+            break;
+        }
+        request.flags.set(Flags::BULK);
+        requests.push(request);
+    }
+    requests
+}
+
+pub(crate) fn without_content(request: &Envelope) -> Envelope {
+    let id = request.id.clone().filter(|id| id.len() <= 256);
+    Envelope { from: request.from.clone(), to: request.to.clone(), id, ..Envelope::new(request.kind) }
+}

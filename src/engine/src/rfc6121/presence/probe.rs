@@ -1,0 +1,49 @@
+//! Presence probes (RFC 6121 §4.3.2): a contact's server asks.
+
+use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaType};
+
+use super::broadcast::{send, show_to};
+use crate::api::hooks::Context;
+use crate::data::ports::Sessions;
+
+/// Answers a probe: with the last presence of each available resource to those who may see it. All others learn nothing, not
+/// even whether the account exists (T14, T31).
+pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions: &Sessions) {
+    let Some(from) = &probe.from else { return };
+    let account = context.account.jid.clone();
+    let visible = match context.presence_is_visible_to(from).await {
+        Ok(visible) => visible,
+        Err(error) => {
+            tracing::warn!(%account, %error, "cannot answer a presence probe; check the database");
+            return;
+        }
+    };
+    // One that comes late says nothing of what its sender believes by now, and the denial would end a request that was made since.
+    if !visible && probe.flags.has(Flags::REPEATED) {
+        return;
+    }
+    if !visible {
+        let denial = Envelope::new(StanzaType::Presence(PresenceType::Unsubscribed));
+        return send(context, denial.with_from(account).with_to(from.to_bare()));
+    }
+    if probe.flags.has(Flags::BULK) {
+        for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
+            let stanza = Envelope { flags: available.stanza.flags | Flags::BULK, ..Envelope::clone(&available.stanza) };
+            send(context, stanza.with_to(from.clone()));
+        }
+        return;
+    }
+    let shown = match probe.to.as_ref().and_then(Jid::resource) {
+        None => show_to(context, from),
+        Some(resource) => {
+            let asked = sessions.iter().find(|session| session.jid.resource() == resource);
+            let available = asked.and_then(|session| session.available.as_ref());
+            available.map(|available| send(context, (*available.stanza).clone().with_to(from.clone()))).is_some()
+        }
+    };
+    if !shown {
+        let absent = Envelope::new(StanzaType::Presence(PresenceType::Unavailable));
+        let whose = probe.to.clone().unwrap_or_else(|| account.into());
+        send(context, absent.with_from(whose).with_to(from.clone()));
+    }
+}

@@ -1,0 +1,31 @@
+//! Tells an account's sessions and contacts that its groups have changed.
+
+use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaType};
+
+use super::saving::push_items;
+use crate::api::groups::current;
+use crate::api::hooks::Context;
+use crate::data::store::StoreError;
+
+impl Context<'_> {
+    /// Loads the account's groups again, pushes the roster items of the `affected` contacts, and shows or withdraws its presence.
+    pub async fn groups_changed(&mut self, mut affected: Vec<Jid>) -> Result<(), StoreError> {
+        self.account.groups = None;
+        self.account.roster(self.ports).await?;
+        let groups = current(self).await?;
+        affected.retain(|contact| contact.as_str() != self.account.jid.as_str());
+        push_items(self, &affected, Flags::BULK);
+        affected.retain(|contact| !self.account.last_known_roster().is_some_and(|roster| roster.sees_us(contact)));
+        let (joined, left): (Vec<_>, Vec<_>) = affected.into_iter().partition(|contact| groups.contains(contact));
+        for session in self.sessions() {
+            let Some(available) = &session.available else { continue };
+            let unavailable =
+                Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
+            for (mut stanza, to) in [(Envelope::clone(&available.stanza), &joined), (unavailable, &left)] {
+                stanza.flags.set(Flags::BULK);
+                self.fan_out(stanza, to);
+            }
+        }
+        Ok(())
+    }
+}

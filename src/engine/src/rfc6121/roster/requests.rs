@@ -1,0 +1,145 @@
+//! A client reads and changes its roster (RFC 6121 §2.1–2.6). What it may not change, `subscription` and `ask`, is not even read
+//! (T30).
+
+use std::sync::Arc;
+
+use super::saving::{Push, check_room, save};
+use super::subscribing;
+use crate::api::groups;
+use crate::api::hooks::{Context, Forbidden, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
+use crate::data::roster::RosterItem;
+use crate::data::session::SessionChange;
+use async_trait::async_trait;
+use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
+
+/// Bytes of a name or of a group's name.
+const NAME_BYTES_MAX: usize = 1023;
+/// Groups of one item.
+const GROUPS_MAX: usize = 100;
+/// The average size of an item's address, name and groups in a full roster.
+const ITEM_BYTES: usize = 512;
+
+/// Registers the roster's handlers, and the stream features of versioning (§2.6.1) and pre-approval (§3.4.1).
+pub(crate) fn register(hooks: &mut Hooks) {
+    hooks.iq_get(ns::ROSTER, "query", Scope::OwnAccount, Arc::new(RosterRequests));
+    hooks.iq_set(ns::ROSTER, "query", Scope::OwnAccount, Arc::new(RosterRequests));
+    // §2.1.5.
+    hooks.iq_set(ns::ROSTER, "query", Scope::OtherAccount, Arc::new(Forbidden));
+    hooks.stream_feature(Element::new(ns::ROSTER_VERSIONING, "ver"));
+    hooks.stream_feature(Element::new(ns::PRE_APPROVAL, "sub"));
+}
+
+struct RosterRequests;
+
+#[async_trait]
+impl IqHandler for RosterRequests {
+    async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        let query = Query::parse(&request.payload()?)?;
+        if !request.is_set() {
+            return get(context, query).await;
+        }
+        // §2.3.3: one item in each set.
+        let Ok([item]) = <[Item; 1]>::try_from(query.items) else {
+            return Err(StanzaError::new(Condition::BadRequest).with_text("exactly one item is expected"));
+        };
+        match item.subscription {
+            Subscription::Remove => remove(context, item, request.stanza).await,
+            _ => set(context, item, request.stanza).await,
+        }
+    }
+}
+
+/// §2.2, §2.6.2: the roster, or an empty result for a client that has its current version.
+async fn get(context: &mut Context<'_>, query: Query) -> IqAnswer {
+    let ports = context.ports;
+    let groups = groups::current(context).await?;
+    let version = groups.version(context.account.roster(ports).await?.version);
+    if let Some(session) = context.session.filter(|session| !session.interested) {
+        ports.change(&context.account.jid, session.key, SessionChange::Interested).await?;
+    }
+    if query.version.as_ref() == Some(&version) {
+        return Ok(None);
+    }
+    let mates = groups.mates(&context.account.jid);
+    let roster = context.account.roster(ports).await?;
+    let personal = roster.items().filter_map(|item| groups.merge(&item.contact, item.shown()));
+    let shared = mates.iter().filter(|mate| roster.get(mate).is_none()).filter_map(|mate| groups.merge(mate, None));
+    let items = personal.chain(shared).collect();
+    let result = Query { version: query.version.map(|_| version), items };
+    Ok(Some(result.to_element()))
+}
+
+/// §2.3, §2.4: adds an item, or gives it another name and other groups.
+async fn set(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAnswer {
+    check(context, &wanted)?;
+    let mut item = context.account.roster(context.ports).await?.item(&wanted.jid);
+    check_room(context, &item).await?;
+    item.name = wanted.name;
+    // Clients send the shared groups back with every change.
+    let shared = groups::current(context).await?;
+    let is_own = |name: &String| item.groups.contains(name) || !shared.names_of(&wanted.jid).any(|it| it == name);
+    item.groups = wanted.groups.into_iter().filter(is_own).collect();
+    item.listed = true;
+    check_size(context, &item).await?;
+    save(context, item).await?.or_again(context, &wanted.jid, stanza).send(context);
+    Ok(None)
+}
+
+/// Refuses an item that grows the roster past [`ITEM_BYTES`] for each contact that it may have.
+async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
+    let size =
+        |it: &RosterItem| it.contact.as_str().len() + it.name.iter().chain(&it.groups).map(String::len).sum::<usize>();
+    let limit = context.settings.roster_items_max.max(3_000).saturating_mul(ITEM_BYTES);
+    let roster = context.account.roster(context.ports).await?;
+    let before = roster.get(&item.contact).filter(|it| it.listed).map_or(0, size);
+    if size(item) > before
+        && roster.items().filter(|it| it.listed).map(size).sum::<usize>() - before + size(item) > limit
+    {
+        return Err(
+            StanzaError::new(Condition::PolicyViolation).with_text(format!("the roster is full: {limit} bytes"))
+        );
+    }
+    Ok(())
+}
+
+/// §2.3.3: what is refused.
+fn check(context: &Context<'_>, wanted: &Item) -> Result<(), StanzaError> {
+    let refused = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
+    if wanted.jid.bare_str() == context.account.jid.as_str() {
+        return Err(StanzaError::new(Condition::NotAllowed).with_text("an account is no contact of itself"));
+    }
+    if wanted.name.as_ref().is_some_and(|name| name.len() > NAME_BYTES_MAX) {
+        return refused("the name is too long");
+    }
+    if wanted.groups.len() > GROUPS_MAX {
+        return refused("too many groups");
+    }
+    if wanted.groups.iter().any(|group| group.is_empty() || group.len() > NAME_BYTES_MAX) {
+        return refused("a group's name is empty or too long");
+    }
+    Ok(())
+}
+
+/// §2.5: takes an item away; the subscriptions end.
+async fn remove(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAnswer {
+    let is_shared = groups::current(context).await?.contains(&wanted.jid);
+    let roster = context.account.roster(context.ports).await?;
+    let Some(item) = roster.get(&wanted.jid).filter(|item| item.listed).cloned() else {
+        if is_shared {
+            return Err(StanzaError::new(Condition::NotAllowed)
+                .with_text("This contact is in a group that an administrator manages."));
+        }
+        if !stanza.flags.has(Flags::REPEATED) {
+            return Err(Condition::ItemNotFound.into());
+        }
+        subscribing::cancel_again(context, &wanted.jid);
+        Push::NONE.or_again(context, &wanted.jid, stanza).send(context);
+        return Ok(None);
+    };
+    let push = save(context, RosterItem::new(wanted.jid)).await?;
+    subscribing::cancel(context, &item);
+    push.send(context);
+    Ok(None)
+}

@@ -1,0 +1,105 @@
+//! One roster item is changed: first in the store, then in the cache, then before the client's eyes (RFC 6121 §2.1.6).
+
+use std::sync::Arc;
+
+use crate::api::groups;
+use crate::api::hooks::Context;
+use crate::data::ports::Sessions;
+use crate::data::roster::RosterItem;
+use crate::data::store::{Change, StoreError};
+use crate::rfc6121::routing::deliver;
+use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
+
+/// A change that the interested resources are to be told of, if it is one that they can see.
+#[must_use]
+pub(crate) struct Push(Option<Jid>);
+
+/// Saves an item. A blank one is taken away.
+///
+/// # Errors
+/// The store's; nothing is changed then.
+pub(crate) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<Push, StoreError> {
+    groups::load(context).await?;
+    let (ports, account) = (context.ports, context.account.jid.clone());
+    let roster = context.account.roster(ports).await?;
+    let before = roster.get(&item.contact);
+    let unchanged = before.map_or(item.is_blank(), |before| *before == item);
+    if unchanged {
+        return Ok(Push::NONE);
+    }
+    let visible = before.and_then(RosterItem::shown) != item.shown();
+    let version = roster.version + u64::from(visible);
+    let change = if item.is_blank() {
+        Change::RosterRemove { version, contact: item.contact.clone() }
+    } else {
+        Change::RosterPut { version, item: item.clone() }
+    };
+    if let Err(error) = ports.heed(ports.store().write(ports.fence(), &account, vec![change]).await) {
+        context.account.doubt_roster();
+        return Err(error);
+    }
+    roster.version = version;
+    let contact = item.contact.clone();
+    if item.is_blank() {
+        roster.items.remove(&contact);
+    } else {
+        roster.items.insert(contact.clone(), item);
+    }
+    Ok(Push(visible.then_some(contact)))
+}
+
+impl Push {
+    /// Nothing to be told.
+    pub(crate) const NONE: Self = Self(None);
+
+    /// Where nothing has changed now, and `cause` is [repeated](Flags::REPEATED): the contact's item as it is, since it may have before.
+    pub(crate) fn or_again(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
+        let again = || {
+            let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::REPEATED))?;
+            let shown = roster.get(contact).and_then(RosterItem::shown);
+            // No subscription stanza takes an item away.
+            let is_request = matches!(cause.kind, StanzaType::Iq(_));
+            (shown.is_some() || is_request).then(|| contact.clone())
+        };
+        Self(self.0.or_else(again))
+    }
+
+    /// Tells the account's interested resources.
+    pub(crate) fn send(self, context: &Context<'_>) {
+        push_items(context, self.0.as_slice(), Flags::default());
+    }
+}
+
+/// Pushes these contacts' current items to the interested resources.
+pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) {
+    let Some(roster) = context.account.last_known_roster().filter(|_| !contacts.is_empty()) else { return };
+    let interested: Sessions = context.sessions().into_iter().filter(|session| session.interested).collect();
+    let groups = groups::cached(context);
+    let version = groups.version(roster.version);
+    for (number, contact) in contacts.iter().enumerate() {
+        let item = groups.merge(contact, roster.get(contact).and_then(RosterItem::shown));
+        let item = item.unwrap_or_else(|| Item { subscription: Subscription::Remove, ..Item::new(contact.clone()) });
+        // A client that misses the later pushes must not hold the current version.
+        let version = if number + 1 < contacts.len() { format!("{version}-part{number}") } else { version.clone() };
+        let query = Query { version: Some(version), items: vec![item] }.to_element();
+        let push = Envelope::iq(IqType::Set, &context.ports.random_id(), Some(&query));
+        if !context.hooks.roster_observers.is_empty() {
+            let copy = push.clone().with_from(context.account.jid.clone());
+            context.send(crate::data::delivery_class::DeliveryClass::BestEffort, copy, &context.hooks.roster_observers);
+        }
+        deliver(context, &interested, Arc::new(Envelope { flags, ..push }));
+    }
+}
+
+/// Refuses an item that would be listed anew in a full roster (T33).
+pub(crate) async fn check_room(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
+    let limit = context.settings.roster_items_max;
+    if !item.listed && context.account.roster(context.ports).await?.count(true) >= limit {
+        return Err(
+            StanzaError::new(Condition::PolicyViolation).with_text(format!("the roster is full: {limit} items"))
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,151 @@
+//! The second stage: decides by RFC 6121 §8 where a stanza goes and which sessions get it.
+
+use std::sync::Arc;
+
+use vesta_xmpp::payload::stanza_id::StanzaId;
+use vesta_xmpp::{Envelope, Jid, MessageType, StanzaError, StanzaType};
+
+use super::rules;
+use super::rules::{Situation, Verdict};
+use crate::api::hooks::{Context, Flow, UndeliverableMessage};
+use crate::data::log::LogId;
+use crate::data::ports::Sessions;
+use crate::data::session::Session;
+
+/// Where an address is, seen from the event's account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Destination {
+    /// The account itself: its bare JID or one of its full JIDs, or no address at all.
+    OwnAccount,
+    /// The domain of the account's own virtual host.
+    Server,
+    /// Any other address that has a route.
+    Elsewhere,
+    /// A domain without a route.
+    Nowhere,
+}
+
+pub(crate) fn destination(context: &Context<'_>, to: Option<&Jid>) -> Destination {
+    let Some(to) = to else { return Destination::OwnAccount };
+    if to.bare_str() == context.account.jid.as_str() {
+        Destination::OwnAccount
+    } else if to.local().is_none() && to.domain() == context.account.jid.domain() {
+        Destination::Server
+    } else if context.ports.domain_kind(to.domain()).is_some() {
+        Destination::Elsewhere
+    } else {
+        Destination::Nowhere
+    }
+}
+
+/// The row of the rule table that applies, and the sessions that the address selects.
+pub(crate) fn situation(stanza: &Envelope, sessions: &Sessions) -> (Situation, Sessions) {
+    if let Some(resource) = stanza.to.as_ref().and_then(Jid::resource) {
+        let found = sessions.iter().find(|session| session.jid.resource() == resource);
+        let targets: Sessions = found.cloned().into_iter().collect();
+        return (if targets.is_empty() { Situation::NoMatch } else { Situation::Match }, targets);
+    }
+    let takes: fn(&Session) -> bool = match stanza.kind {
+        StanzaType::Message(_) => Session::takes_messages,
+        StanzaType::Presence(_) | StanzaType::Iq(_) => |session| session.available.is_some(),
+    };
+    let targets: Sessions = sessions.iter().filter(|session| takes(session)).cloned().collect();
+    (if targets.is_empty() { Situation::NoTakers } else { Situation::Takers }, targets)
+}
+
+/// Which kind of session a message reaches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reach {
+    Nobody,
+    /// A session that has sent no presence yet. It may still get the offline messages.
+    Connected,
+    /// A session with a negative priority, which gets no offline messages.
+    Aside,
+    /// Sessions that take messages to the bare JID. They have been sent the offline messages.
+    Takers,
+}
+
+impl Reach {
+    pub(super) fn of(targets: &Sessions) -> Self {
+        let all = |is_so: fn(&Session) -> bool| targets.iter().all(|session| is_so(session));
+        match targets.is_empty() {
+            true => Reach::Nobody,
+            _ if all(Session::takes_messages) => Reach::Takers,
+            _ if all(|session| session.available.is_some()) => Reach::Aside,
+            _ => Reach::Connected,
+        }
+    }
+}
+
+pub(super) fn reach(context: &Context<'_>, stanza: &Envelope) -> Reach {
+    Reach::of(&takers(context, stanza).1)
+}
+
+/// The sessions that get an accepted message. It is not bounced if its resource has gone since. Sessions that have read
+/// it from the archive are left out.
+pub(super) fn takers(context: &Context<'_>, stanza: &Envelope) -> (Verdict, Sessions) {
+    let (situation, targets) = situation(stanza, &context.sessions());
+    let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && situation == Situation::NoMatch;
+    let verdict = if accepted { Verdict::AsBare } else { rules::verdict(stanza.kind, situation) };
+    let (verdict, mut targets) = resolve(context, stanza, verdict, targets);
+    if targets.iter().any(|session| has_read(session, stanza)) && is_archived(context, stanza) {
+        targets.retain(|session| !has_read(session, stanza));
+    }
+    (verdict, targets)
+}
+
+/// Whether the session's client has read past the message in the archive. Delivering it now would be out of order (P3).
+fn has_read(session: &Session, stanza: &Envelope) -> bool {
+    let was_there = |newest| LogId(stanza.logged) <= newest;
+    stanza.logged > 0 && session.reads_archive.is_some_and(was_there)
+}
+
+/// Resolves [`Verdict::AsBare`] to the verdict and the sessions for the bare JID.
+pub(super) fn resolve(
+    context: &Context<'_>,
+    stanza: &Envelope,
+    verdict: Verdict,
+    targets: Sessions,
+) -> (Verdict, Sessions) {
+    match verdict {
+        Verdict::ToResource | Verdict::ToTakers => (verdict, targets),
+        Verdict::AsBare => {
+            let takers: Sessions = context.sessions().into_iter().filter(|session| session.takes_messages()).collect();
+            let situation = if takers.is_empty() { Situation::NoTakers } else { Situation::Takers };
+            (rules::verdict(stanza.kind, situation), takers)
+        }
+        _ => (verdict, Sessions::new()),
+    }
+}
+
+/// What happens to a message that no session takes (RFC 6121 §8.5.2.2.1).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Fate {
+    /// It is stored offline.
+    Waits,
+    /// A module has handled it.
+    Dropped,
+    /// No module wants it.
+    Unwanted,
+    /// It is refused, and must not be stored.
+    Refused(StanzaError),
+}
+
+/// Asks the modules about a message that no session takes.
+pub(super) async fn fate(context: &mut Context<'_>, stanza: &Arc<Envelope>, account_exists: bool) -> Fate {
+    // The unacked messages of a removed account's sessions come here too.
+    let account_exists = account_exists && !context.account.is_known_missing();
+    let mut event = UndeliverableMessage { stanza: stanza.clone(), account_exists, waits: false };
+    let point = &context.hooks.undeliverable_message;
+    match point.run(context, &mut event).await {
+        Flow::Continue if event.waits => Fate::Waits,
+        Flow::Continue => Fate::Unwanted,
+        Flow::Handled => Fate::Dropped,
+        Flow::Reject(error) => Fate::Refused(error),
+    }
+}
+
+/// Whether a stored message is in the archive, which gives the owner's copy a stanza id.
+pub(super) fn is_archived(context: &Context<'_>, stanza: &Envelope) -> bool {
+    stanza.to_element().is_ok_and(|element| StanzaId::of(&element, context.account.jid.as_str()).is_some())
+}

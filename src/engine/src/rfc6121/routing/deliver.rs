@@ -1,0 +1,76 @@
+//! The fourth stage: puts stanzas into sessions' outboxes, and sends responses.
+
+use std::sync::Arc;
+
+use smallvec::SmallVec;
+use vesta_xmpp::{Envelope, Flags, StanzaError};
+
+use super::copy;
+use super::decide::takers;
+use super::rules::Verdict;
+use crate::api::hooks::Context;
+use crate::data::log::{LogId, bear_id};
+use crate::data::session::{Session, SessionKey};
+use crate::data::writes::Entry;
+
+pub(crate) fn deliver(context: &Context<'_>, targets: &[Arc<Session>], stanza: Arc<Envelope>) {
+    if !targets.is_empty() {
+        let keys: SmallVec<[SessionKey; 4]> = targets.iter().map(|session| session.key).collect();
+        context.ports.deliver(&context.account.jid, &keys, stanza);
+    }
+}
+
+/// Answers a stanza with an error, unless it is a response itself.
+pub(crate) fn bounce(context: &Context<'_>, stanza: &Envelope, error: &StanzaError) {
+    if let Some(answer) = stanza.error(error) {
+        reply(context, answer);
+    }
+}
+
+/// Sends a response: directly if it is for the event's session, otherwise by routing.
+pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
+    match (context.session, &answer.to) {
+        // A session that ends with this event cannot wait for a deferred answer.
+        (Some(session), Some(to)) if *to == *session.jid && context.parting.is_some() => {
+            context.ports.deliver(&context.account.jid, &[session.key], Arc::new(answer));
+        }
+        (Some(session), Some(to)) if *to == *session.jid => {
+            context.ports.answer(&context.account.jid, session.key, Arc::new(answer));
+        }
+        (_, Some(_)) => context.ports.relay(Arc::new(answer)),
+        (_, None) => tracing::debug!("dropped a response that has no recipient"),
+    }
+}
+
+/// Adds a delay stamp to a stored message that is delivered late (XEP-0198 §4).
+pub(super) fn with_its_time(context: &Context<'_>, mut stanza: Arc<Envelope>) -> Arc<Envelope> {
+    if stanza.logged > 0 && !stanza.flags.has(Flags::COPY) {
+        let came = LogId(stanza.logged);
+        came.stamp(Arc::make_mut(&mut stanza), &context.account.jid, None);
+    }
+    stanza
+}
+
+/// The owner's copy of a stored message.
+pub(crate) fn with_stanza_id(context: &Context<'_>, mut stanza: Arc<Envelope>, entry: Entry) -> Arc<Envelope> {
+    bear_id(Arc::make_mut(&mut stanza), &context.account.jid, context.ports.archive_ids(), entry.id, entry.archived);
+    stanza
+}
+
+/// Delivers a message to the sessions that take it now, and has it copied. If none does, the verdict says what to do.
+pub(super) async fn to_takers(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Verdict {
+    let (verdict, targets) = takers(context, stanza);
+    if !targets.is_empty() {
+        deliver(context, &targets, stanza.clone());
+        copy::delivered(context, stanza.clone(), targets).await;
+        copy::watch(context, stanza).await;
+    }
+    verdict
+}
+
+impl Context<'_> {
+    /// Sends the response to a request.
+    pub fn respond(&self, response: Envelope) {
+        reply(self, response);
+    }
+}

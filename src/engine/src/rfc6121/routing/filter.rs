@@ -1,0 +1,71 @@
+//! The first stage: applies the account's [filters](crate::hooks::Filter).
+
+use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType};
+
+use super::deliver::{bounce, reply};
+use crate::api::hooks::{Context, Direction, RuleSet, Ruling};
+use crate::data::store::StoreError;
+
+/// Whether a stanza goes on. If not, its sender has been answered as the rules say.
+pub(crate) async fn passes(context: &mut Context<'_>, direction: Direction, stanza: &Envelope) -> bool {
+    // Boxed, because the future of every event is as large as the largest.
+    if context.account.rules.is_none() && !Box::pin(load_for(context, stanza)).await {
+        return false;
+    }
+    let Some(rules) = &context.account.rules else { return true };
+    match rules.check(&context.account.jid, direction, stanza) {
+        Ruling::Pass => return true,
+        Ruling::Drop => {}
+        Ruling::Refuse(error) => reply(context, *error),
+    }
+    false
+}
+
+/// Loads the rules if the stanza needs them. `false`: that failed, and the stanza was bounced.
+///
+/// A connected account loads its rules with its first stanza. If the shard's leader changes during a database outage, its stanzas
+/// pass unfiltered until the database is back, so that the outage does not stop its live traffic.
+async fn load_for(context: &mut Context<'_>, stanza: &Envelope) -> bool {
+    if context.ports.session_count(&context.account.jid) > 0 {
+        try_load(context).await;
+        return true;
+    }
+    // Without a session, these reach nobody.
+    if let StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable)
+    | StanzaType::Message(MessageType::Headline) = stanza.kind
+    {
+        return true;
+    }
+    match load(context).await {
+        Err(error) if matches!(stanza.kind, StanzaType::Message(_)) => {
+            bounce(context, stanza, &error.into());
+            false
+        }
+        // Other stanzas fail at their own next use of the database.
+        _ => true,
+    }
+}
+
+/// Loads the rules unless they are cached or the database is unavailable.
+pub(crate) async fn try_load(context: &mut Context<'_>) {
+    if context.account.rules.is_none()
+        && !context.ports.store().is_away()
+        && let Err(error) = load(context).await
+    {
+        tracing::warn!(account = %context.account.jid, %error, "cannot load the account's filters, so its stanzas pass; check the database");
+    }
+}
+
+pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
+    let mut all = Vec::new();
+    for filter in &context.hooks.filters {
+        all.extend(filter.load(context).await?);
+    }
+    let mut is_watched = false;
+    for watcher in &context.hooks.watchers {
+        is_watched |= watcher.watches(context).await?;
+    }
+    context.account.is_watched = is_watched;
+    context.account.rules = Some(RuleSet(all.into()));
+    Ok(())
+}

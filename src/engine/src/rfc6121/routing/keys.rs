@@ -1,0 +1,41 @@
+//! The deduplication keys of a message.
+
+use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaType};
+
+use crate::api::hooks::Context;
+use crate::data::host::DomainKind;
+use crate::data::log::Mark;
+use crate::data::recent::Marks;
+
+pub(super) fn marks(context: &Context<'_>, stanza: &Envelope) -> Marks {
+    Marks { ingress: context.ports.ingress(), origin: origin(context, stanza) }
+}
+
+/// The keys of an entity's message: those of the stanza that it was made from, whatever its type.
+pub(super) fn marks_of_asked(context: &Context<'_>, asked: &Envelope) -> Marks {
+    Marks { ingress: context.ports.ingress(), origin: origin_key(context, asked, Jid::as_str) }
+}
+
+/// The key by which a client's retransmission of a `chat` or `normal` message is recognised, also from a new session.
+pub(super) fn origin(context: &Context<'_>, stanza: &Envelope) -> Option<Mark> {
+    let is_direct = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
+    is_direct.then(|| origin_key(context, stanza, Jid::as_str))?
+}
+
+/// The key that all copies of a room's private message share. A room sends one copy to each device behind a nickname.
+pub(super) fn shared_key(context: &Context<'_>, stanza: &Envelope) -> Option<Mark> {
+    let is_copy = is_from_occupant(context, stanza) && stanza.to.as_ref().is_some_and(Jid::is_full);
+    is_copy.then(|| origin_key(context, stanza, Jid::bare_str))?
+}
+
+fn origin_key(context: &Context<'_>, stanza: &Envelope, recipient: fn(&Jid) -> &str) -> Option<Mark> {
+    let (from, to) = (stanza.from.as_ref()?, stanza.to.as_ref()?);
+    // A client's resource may change between two transmissions. An occupant's resource is its identity.
+    let sender = if is_from_occupant(context, stanza) { from.as_str() } else { from.bare_str() };
+    Mark::origin(sender, recipient(to), stanza)
+}
+
+fn is_from_occupant(context: &Context<'_>, stanza: &Envelope) -> bool {
+    stanza.flags.has(Flags::MUC_USER)
+        && stanza.from.as_ref().is_some_and(|from| context.ports.domain_kind(from.domain()) != Some(DomainKind::Host))
+}

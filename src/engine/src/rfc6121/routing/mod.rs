@@ -1,0 +1,32 @@
+//! The stages through which `message` takes a message to an account, by RFC 6121 §8:
+//!
+//! | stage | files | does |
+//! |---|---|---|
+//! | filter | `size`, `filter` | checks the size, and applies the account's filters |
+//! | decide | `decide`, `rules` | selects the sessions by RFC 6121 §8.5 |
+//! | store | `store`, `offline`, `keys` | deduplicates, and writes to the archive or offline storage |
+//! | deliver | `deliver` | fills the sessions' outboxes |
+//! | copy | `copy` | lets modules copy it to other sessions |
+//!
+//! `iq` answers requests to the server and to accounts. `entity` stores and orders the messages of services.
+
+pub(crate) mod copy;
+pub(crate) mod decide;
+pub(crate) mod deliver;
+pub(crate) mod entity;
+pub(crate) mod filter;
+pub(crate) mod iq;
+mod keys;
+pub(crate) mod message;
+pub(crate) mod offline;
+pub(crate) mod rules;
+pub(crate) mod size;
+pub(crate) mod store;
+#[cfg(test)]
+mod store_tests;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use decide::{Destination, destination};
+pub(crate) use deliver::{bounce, deliver};
+pub(crate) use iq::register;

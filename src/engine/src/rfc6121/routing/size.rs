@@ -1,0 +1,54 @@
+//! Keeps a stanza that is too large from ending its recipient's session (P7).
+
+use std::sync::Arc;
+
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, IqType, StanzaError, StanzaType};
+
+use super::bounce;
+use crate::api::hooks::Context;
+
+/// The content of a response. A service's lists can be longer than any stanza that it was sent.
+const RESPONSE_BYTES_MAX: usize = 3 << 20;
+
+/// The stanza, or an error in place of a response that is too large. `None`: it is refused.
+pub(crate) fn checked(context: &mut Context<'_>, stanza: Arc<Envelope>) -> Option<Arc<Envelope>> {
+    let limits = context.limits();
+    let Err(error) = limits.check_message(&stanza) else { return Some(stanza) };
+    // Nobody waits for a response whose id is this long.
+    let is_awaited = stanza.size() - stanza.content.len() <= limits.stanza_bytes / 2;
+    if stanza.kind != StanzaType::Iq(IqType::Result) || !is_awaited {
+        bounce(context, &stanza, &error);
+        return None;
+    }
+    let limit = RESPONSE_BYTES_MAX.max(limits.message_bytes());
+    if stanza.content.len() <= limit {
+        return Some(stanza);
+    }
+    let mut content = Vec::new();
+    StanzaError::new(Condition::PolicyViolation)
+        .with_text(format!("The response has more than {limit} bytes."))
+        .write(&mut content);
+    let (from, to, id) = (stanza.from.clone(), stanza.to.clone(), stanza.id.clone());
+    Some(Arc::new(Envelope { from, to, id, content: content.into(), ..Envelope::new(StanzaType::Iq(IqType::Error)) }))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::World;
+
+    #[test]
+    fn a_long_response_arrives_and_one_that_is_too_long_becomes_an_error() {
+        let world = World::new(Vec::new());
+        world.remote_domain("capulet.example");
+        let romeo = world.online("romeo@example.net/orchard");
+        let outcomes = [2 << 20, 4 << 20].map(|bytes| {
+            let list = format!("<list xmlns='urn:example'>{}</list>", "x".repeat(bytes));
+            world.remote_sends(&format!(
+                "<iq from='capulet.example' to='romeo@example.net/orchard' type='result' id='1'>{list}</iq>"
+            ));
+            romeo.takes().expect("a response").kind.attribute()
+        });
+        assert_eq!(outcomes, [Some("result"), Some("error")]);
+    }
+}
