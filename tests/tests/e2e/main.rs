@@ -12,6 +12,7 @@ mod faults;
 mod federation;
 mod grants;
 mod hosting;
+mod imports;
 mod kubernetes;
 mod ledger;
 mod library;
