@@ -55,12 +55,7 @@ impl IqHandler for BridgeReports {
         let report = Some(request.payload()?.to_bytes(""))
             .filter(|it| it.len() <= REPORT_BYTES_MAX)
             .ok_or(Condition::PolicyViolation)?;
-        let sql = "INSERT INTO bridge_reports (domain, report, reported_at) VALUES ($1, $2, $3) \
-                   ON CONFLICT (domain) DO UPDATE SET report = excluded.report, reported_at = excluded.reported_at";
-        admin
-            .store
-            .query(sql, &[request.from.as_str().into(), String::from_utf8_lossy(&report).as_ref().into(), now().into()])
-            .await?;
+        admin.store.put_bridge_report(request.from.as_str(), &String::from_utf8_lossy(&report), now()).await?;
         Ok(None)
     }
 }
@@ -90,9 +85,8 @@ struct Bridge {
 
 async fn list(call: Call, _: Nothing) -> Result<Page<Bridge>> {
     let mut bridges = Vec::new();
-    for row in call.store.query("SELECT domain, report, reported_at FROM bridge_reports ORDER BY domain", &[]).await? {
-        let (bridge, report, reported) =
-            (row.text("domain")?, parse_document(&row.text("report")?)?, row.number("reported_at")?);
+    for (bridge, report, reported) in call.store.bridge_reports().await? {
+        let report = parse_document(&report)?;
         let text = |name| report.attribute(name).unwrap_or_default().to_owned();
         let [received, sent, dropped] = ["received", "sent", "dropped"].map(|name| text(name).parse().unwrap_or(0));
         let status = if now().saturating_sub(reported) > SILENCE_MS { "silent".into() } else { text("status") };

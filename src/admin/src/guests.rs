@@ -1,11 +1,10 @@
 //! Removes the guest accounts that no session's end has removed: the guest never bound a resource, or the server was killed.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use vesta_engine::login::identity_key;
 use vesta_wire::administration::AccountAction;
-use vesta_xmpp::BareJid;
 
 use crate::Admin;
 use crate::error::{Result, optional};
@@ -28,10 +27,8 @@ async fn sweep(admin: &Admin, host: &str) -> Result<()> {
     if admin.count(&format!("guests {host}"), INTERVAL.as_secs()).await? > 1 {
         return Ok(());
     }
-    let sql = "SELECT a.account FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = 'identity:anonymous' \
-               WHERE a.domain = $1 AND a.created_at < $2";
-    let rows = admin.store.query(sql, &[host.into(), (now() - INTERVAL.as_millis() as u64).into()]).await?;
-    let accounts: BTreeSet<_> = rows.iter().filter_map(|row| BareJid::parse(&row.text("account").ok()?).ok()).collect();
+    let created_before = now() - INTERVAL.as_millis() as u64;
+    let accounts = admin.store.older_accounts_with(host, &identity_key("anonymous"), created_before).await?;
     for account in &accounts {
         // The account's own leader answers, so an unreachable router cannot make a guest look offline.
         let sessions = optional(

@@ -8,6 +8,7 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_storage::administration::settings::StoredSetting;
 
 use crate::Admin;
 use crate::access::tokens::digest;
@@ -46,17 +47,8 @@ impl Entry {
     /// # Errors
     /// The database's.
     pub async fn read_all(store: &vesta_storage::SqlStore) -> std::result::Result<Vec<Self>, vesta_engine::StoreError> {
-        let rows =
-            store.query("SELECT scope, key, value, changed_at FROM runtime_settings ORDER BY scope, key", &[]).await?;
-        let entry = |row: &vesta_storage::sql::Record| {
-            Ok(Self {
-                scope: row.text("scope")?,
-                key: row.text("key")?,
-                value: row.text("value")?,
-                changed_at: row.number("changed_at")?,
-            })
-        };
-        rows.iter().map(entry).collect()
+        let entry = |StoredSetting { scope, key, value, changed_at }| Self { scope, key, value, changed_at };
+        Ok(store.settings().await?.into_iter().map(entry).collect())
     }
 
     /// The row as connection managers get it: they hold no secrets, and need only the plug-ins' namespaces.
@@ -158,10 +150,8 @@ impl Current {
 pub(crate) async fn follow(admin: Arc<Admin>) {
     let mut seen = None;
     loop {
-        let sql = "SELECT COUNT(*) AS count, CAST(COALESCE(SUM(changed_at), 0) AS BIGINT) AS sum FROM runtime_settings";
         let poll = async {
-            let row = admin.store.query(sql, &[]).await?.pop().ok_or_else(|| missing("row"))?;
-            let summary = Some((row.number("count")?, row.number("sum")?));
+            let summary = Some(admin.store.settings_summary().await?);
             if summary != seen {
                 admin.refresh_settings().await?;
             }
@@ -240,19 +230,7 @@ impl Admin {
                 .map_err(|cause| ErrorKind::Conflict.because(cause))?;
         }
         for &(key, value) in changes {
-            let put = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \
-                       ON CONFLICT (scope, key) DO UPDATE SET value = excluded.value, changed_at = excluded.changed_at";
-            match value {
-                Some(value) => self.store.query(put, &[scope.into(), key.into(), value.into(), now().into()]).await?,
-                None => {
-                    self.store
-                        .query(
-                            "DELETE FROM runtime_settings WHERE scope = $1 AND key = $2",
-                            &[scope.into(), key.into()],
-                        )
-                        .await?
-                }
-            };
+            self.store.put_setting(scope, key, value, now()).await?;
         }
         self.refresh_settings().await
     }

@@ -13,6 +13,7 @@ use vesta_engine::store::{Change, Credentials};
 use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_modules::stored::{self, WholeNode};
 use vesta_storage::SqlStore;
+use vesta_storage::administration::values::AccountValue;
 use vesta_storage::import::{Row, UNFINISHED};
 use vesta_xmpp::sasl::{Hash, scram};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaType};
@@ -338,12 +339,9 @@ impl Importer {
     }
 
     fn save_settings(&mut self) -> Result<()> {
-        let sql = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \
-                   ON CONFLICT (scope, key) DO UPDATE SET value = excluded.value, changed_at = excluded.changed_at";
         for ((domain, key), value) in std::mem::take(&mut self.settings) {
             if let Some(store) = self.store.as_ref().filter(|_| !self.options.dry_run) {
-                let params = [domain.as_str().into(), key.into(), value.as_str().into(), self.options.now.0.into()];
-                self.runtime.block_on(store.query(sql, &params))?;
+                self.runtime.block_on(store.put_setting(&domain, key, Some(&value), self.options.now.0))?;
             }
             self.report.setting(&domain, key, &value);
         }
@@ -392,19 +390,17 @@ fn derive(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch {
 }
 
 async fn existing(store: &SqlStore, source: &str) -> std::result::Result<HashMap<BareJid, State>, StoreError> {
-    let sql = "SELECT a.account, a.created_at, COALESCE((SELECT value FROM account_data d WHERE d.account = a.account AND d.key = $2), $3) AS source \
-               FROM accounts a WHERE a.account > $1 ORDER BY a.account LIMIT 10000";
     let (mut accounts, mut after) = (HashMap::new(), String::new());
     loop {
-        let rows = store.query(sql, &[after.as_str().into(), UNFINISHED.into(), b""[..].into()]).await?;
+        let rows = store.all_accounts_with(UNFINISHED, &after).await?;
         if rows.is_empty() {
             break;
         }
-        for row in rows {
-            after = row.text("account")?;
-            let state = match row.bytes("source")? {
+        for AccountValue { account, created_at, value } in rows {
+            after = account;
+            let state = match value {
                 other if other.is_empty() => State::Exists,
-                own if own == source.as_bytes() => State::Unfinished(Timestamp(row.number("created_at")?)),
+                own if own == source.as_bytes() => State::Unfinished(Timestamp(created_at)),
                 _ => State::UnfinishedByOther,
             };
             accounts.insert(

@@ -51,12 +51,9 @@ impl<'a> RoomMessages<'a> {
     /// The next part, which may be empty. Every room has at least one.
     pub async fn next(&mut self) -> std::result::Result<Option<(BareJid, Vec<LoggedMessage>)>, StoreError> {
         if self.after.is_none() {
-            let sql =
-                "SELECT account, value FROM account_data WHERE key = 'room' AND account > $1 ORDER BY account LIMIT 1";
             let last = self.room.as_ref().map_or("", |(room, _)| room.as_str());
-            let Some(row) = self.store.query(sql, &[last.into()]).await?.pop() else { return Ok(None) };
-            let name = row.text("account")?;
-            let room = BareJid::from_prepared(&name).ok().zip(occupant_id_in(&row.bytes("value")?, self.account));
+            let Some((name, value)) = self.store.next_value("room", last).await? else { return Ok(None) };
+            let room = BareJid::from_prepared(&name).ok().zip(occupant_id_in(&value, self.account));
             self.room = Some(room.ok_or_else(|| StoreError::Broken(format!("the room {name} is corrupt")))?);
         }
         let Some((room, id)) = &self.room else { return Ok(None) };
@@ -117,15 +114,13 @@ fn elsewhere(exporter: &Exporter<'_>, account: &BareJid, out: &mut dyn Write) ->
     writeln!(out, "<elsewhere xmlns='{OWN}'>")?;
     let mut line = |element: Element| out.write_all(&[&element.to_bytes(OWN)[..], b"\n"].concat());
     let mut memberships = Vec::new();
-    let sql = "SELECT d.account, COALESCE((SELECT value FROM account_data g WHERE g.account = d.account AND g.key = 'group'), d.value) AS head \
-               FROM account_data d WHERE d.key = $1 ORDER BY d.account";
     for (kind, prefix) in [("group", "group:member:"), ("room", "person:"), ("pubsub", "pubsub:member:")] {
-        for row in runtime.block_on(store.query(sql, &[format!("{prefix}{account}").as_str().into()]))? {
+        for (holder, head) in runtime.block_on(store.holders_of(&format!("{prefix}{account}"), "group"))? {
             memberships.push(
                 Element::new(OWN, "membership")
                     .with("kind", kind)
-                    .with("in", row.text("account")?)
-                    .with_children(Element::parse(&row.bytes("head")?).ok()),
+                    .with("in", holder)
+                    .with_children(Element::parse(&head).ok()),
             );
         }
     }

@@ -6,6 +6,7 @@ use vesta_xmpp::BareJid;
 use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::Fault;
+use crate::sql::Record;
 
 /// Entries that one statement of a search looks at.
 const SEARCH_STEP: u64 = 500;
@@ -27,6 +28,25 @@ pub struct Entry {
     pub subjects: Option<String>,
 }
 
+/// An entry as it is listed.
+#[derive(Clone, Debug)]
+pub struct Listed {
+    /// Its number. Later entries have higher ones.
+    pub id: u64,
+    /// Milliseconds since 1970.
+    pub at: u64,
+    /// As [`Entry::actor`].
+    pub actor: String,
+    /// The front end.
+    pub via: String,
+    /// As [`Entry::command`].
+    pub command: String,
+    /// As [`Entry::input`].
+    pub input: String,
+    /// As [`Entry::outcome`].
+    pub outcome: String,
+}
+
 fn read(row: &Row) -> Result<(u64, Entry), Fault> {
     let entry = Entry {
         actor: row.get("actor")?,
@@ -40,6 +60,39 @@ fn read(row: &Row) -> Result<(u64, Entry), Fault> {
 }
 
 impl SqlStore {
+    /// The entries up to the id `last` that contain `text`, newest first. An empty domain means all.
+    pub async fn audit_page(&self, domain: &str, text: &str, last: u64, limit: u64) -> Result<Vec<Listed>, StoreError> {
+        macro_rules! select {
+        ($condition:literal) => {
+            concat!(
+                "SELECT id, at, actor, via, command, input, outcome FROM audit_log WHERE ",
+                $condition,
+                " AND id <= $2 AND (actor || ' ' || command || ' ' || input) LIKE $3 ESCAPE '!' ORDER BY id DESC LIMIT $4"
+            )
+        };
+    }
+        let sql = if !domain.is_empty() { select!("domain = $1") } else { select!("$1 = ''") };
+        let pattern = format!("%{}%", text.replace('!', "!!").replace('%', "!%").replace('_', "!_"));
+        let entry = |row: &Record| {
+            let [actor, via, command, input, outcome] =
+                ["actor", "via", "command", "input", "outcome"].map(|it| row.text(it));
+            Ok(Listed {
+                id: row.number("id")?,
+                at: row.number("at")?,
+                actor: actor?,
+                via: via?,
+                command: command?,
+                input: input?,
+                outcome: outcome?,
+            })
+        };
+        self.query(sql, &[domain.into(), last.into(), pattern.as_str().into(), limit.into()])
+            .await?
+            .iter()
+            .map(entry)
+            .collect()
+    }
+
     /// Appends an entry and returns its id. It is not retried while the database is unavailable.
     pub async fn append_audit_entry(&self, at: u64, via: &str, entry: &Entry) -> Result<u64, StoreError> {
         let sql = "INSERT INTO audit_log (at, actor, via, command, domain, input, outcome, subjects) \

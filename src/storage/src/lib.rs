@@ -11,7 +11,7 @@
 //! | `access`, `grants` | credential generations, locks and links to providers; who has granted something to an account |
 //! | [`roles`], [`tokens`] | administrators' roles; API tokens and console sessions |
 //! | [`search`] | the optional full-text index of the archives |
-//! | [`sql`] | statements of the administration layer, which owns its tables |
+//! | [`administration`], `sql` | the statements of administration, imports and exports; how they are run |
 //! | [`import`], `copy`, `erasure` | bulk writes of imports; snapshots and the copy into PostgreSQL; deleting an account's traces |
 //! | [`audit`] | the audit log |
 //! | [`traces`], `purge` | scans for an erased account's name; removes deleted text from SQLite's files |
@@ -35,6 +35,7 @@
 //! [`PostgresOptions::patience`] they fail as `Unavailable`, and from then on at once. Connections come back by themselves.
 
 mod access;
+pub mod administration;
 pub mod audit;
 mod checkpoint;
 mod collections;
@@ -56,7 +57,7 @@ mod queue;
 mod reader;
 pub mod roles;
 pub mod search;
-pub mod sql;
+mod sql;
 mod store;
 pub mod tokens;
 pub mod traces;

@@ -37,6 +37,11 @@ impl SqlStore {
         self.role_by("SELECT role, domain FROM admin_roles WHERE account = $1", account).await
     }
 
+    /// The role that an administrator has granted.
+    pub async fn granted_role(&self, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
+        self.role_by("SELECT role, domain FROM admin_roles WHERE account = $1 AND source = ''", account).await
+    }
+
     /// The roles of one account or of all, limited to one domain or not. Each has the provider that manages it, or an empty string.
     pub async fn roles(
         &self,

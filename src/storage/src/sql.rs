@@ -1,4 +1,4 @@
-//! Runs the administration layer's statements. Its tables are not fenced, because no shard owns them.
+//! Runs a statement that needs no fence and no retry.
 
 use vesta_engine::StoreError;
 
@@ -7,7 +7,7 @@ use crate::database::{Database, Row, Value};
 
 /// A statement's parameter.
 #[derive(Clone, Copy)]
-pub struct Param<'a>(Value<'a>);
+pub(crate) struct Param<'a>(Value<'a>);
 
 impl<'a> From<&'a str> for Param<'a> {
     fn from(text: &'a str) -> Self {
@@ -34,39 +34,39 @@ impl From<u64> for Param<'_> {
 }
 
 /// A row of a result. Each getter fails if the column is missing or has another type.
-pub struct Record(Row);
+pub(crate) struct Record(Row);
 
 impl Record {
     /// A `TEXT` column.
-    pub fn text(&self, column: &'static str) -> Result<String, StoreError> {
+    pub(crate) fn text(&self, column: &'static str) -> Result<String, StoreError> {
         Ok(self.0.get(column)?)
     }
 
     /// A `TEXT` column that may be NULL.
-    pub fn optional(&self, column: &'static str) -> Result<Option<String>, StoreError> {
+    pub(crate) fn optional(&self, column: &'static str) -> Result<Option<String>, StoreError> {
         Ok(self.0.get(column)?)
     }
 
     /// A `BIGINT` column.
-    pub fn number(&self, column: &'static str) -> Result<u64, StoreError> {
+    pub(crate) fn number(&self, column: &'static str) -> Result<u64, StoreError> {
         Ok(self.0.number(column)?)
     }
 
     /// A binary column.
-    pub fn bytes(&self, column: &'static str) -> Result<Vec<u8>, StoreError> {
+    pub(crate) fn bytes(&self, column: &'static str) -> Result<Vec<u8>, StoreError> {
         Ok(self.0.get(column)?)
     }
 }
 
 impl SqlStore {
     /// Runs one statement in a transaction of its own. It is not retried while the database is unavailable.
-    pub async fn query(&self, sql: &'static str, params: &[Param<'_>]) -> Result<Vec<Record>, StoreError> {
+    pub(crate) async fn query(&self, sql: &'static str, params: &[Param<'_>]) -> Result<Vec<Record>, StoreError> {
         let values: Vec<_> = params.iter().map(|param| param.0).collect();
         Ok(self.reader.ready()?.rows(sql, &values).await?.into_iter().map(Record).collect())
     }
 
     /// Chooses between two spellings of a statement.
-    pub fn dialect(&self, postgres: &'static str, sqlite: &'static str) -> &'static str {
+    pub(crate) fn dialect(&self, postgres: &'static str, sqlite: &'static str) -> &'static str {
         if matches!(*self.database, Database::Postgres(_)) { postgres } else { sqlite }
     }
 }

@@ -75,6 +75,36 @@ impl SqlStore {
         Ok(self.reader.ready()?.rows(sql, &[Value::Text(hash)]).await?.first().map(read).transpose()?)
     }
 
+    /// The API tokens of one domain, or all if it is empty.
+    pub async fn api_tokens(&self, domain: &str) -> Result<Vec<StoredToken>, StoreError> {
+        let sql = "SELECT hash, kind, name, account, generation, parent, role, domain, expires_at, used_at \
+                   FROM admin_tokens WHERE kind = 'api' AND $1 IN ('', domain)";
+        Ok(self.reader.ready()?.rows(sql, &[Value::Text(domain)]).await?.iter().map(read).collect::<Result<_, _>>()?)
+    }
+
+    /// Records when a token was used.
+    pub async fn touch_token(&self, hash: &str, now: u64) -> Result<(), StoreError> {
+        let sql = "UPDATE admin_tokens SET used_at = $2 WHERE hash = $1";
+        self.query(sql, &[hash.into(), now.into()]).await.map(drop)
+    }
+
+    /// Returns whether it existed.
+    pub async fn delete_token(&self, hash: &str) -> Result<bool, StoreError> {
+        let sql = "DELETE FROM admin_tokens WHERE hash = $1 RETURNING kind";
+        Ok(!self.query(sql, &[hash.into()]).await?.is_empty())
+    }
+
+    /// Deletes the API token whose hash begins with the 12 digits of `id`, and returns its name. An empty domain means any.
+    pub async fn delete_api_token(&self, id: &str, domain: &str) -> Result<Option<String>, StoreError> {
+        let sql = "DELETE FROM admin_tokens WHERE kind = 'api' AND substr(hash, 1, 12) = $1 AND $2 IN ('', domain) RETURNING name";
+        self.query(sql, &[id.into(), domain.into()]).await?.pop().map(|row| row.text("name")).transpose()
+    }
+
+    /// Deletes the tokens that expired before this time.
+    pub async fn delete_tokens_before(&self, time: u64) -> Result<(), StoreError> {
+        self.query("DELETE FROM admin_tokens WHERE expires_at < $1", &[time.into()]).await.map(drop)
+    }
+
     /// Deletes the tokens whose parents are gone, and so on downwards.
     pub async fn delete_orphaned_tokens(&self) -> Result<(), StoreError> {
         let sql = "DELETE FROM admin_tokens WHERE parent IS NOT NULL \

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
 use vesta_engine::login::{Cause, Generation};
 use vesta_storage::roles::StoredRole;
-use vesta_storage::sql::Record;
 use vesta_xmpp::{BareJid, Element};
 
 pub use self::rights::ConfiguredAdministrators;
@@ -52,11 +51,6 @@ pub(crate) struct Grant {
 
 impl Grant {
     pub(crate) const ALL: Grant = Grant { role: Role::Administrator, domain: None };
-
-    /// From the columns `role` and `domain`.
-    pub(crate) fn read(row: &Record) -> Result<Self> {
-        Self::from_stored(&StoredRole { role: row.text("role")?, domain: row.text("domain")? })
-    }
 
     pub(crate) fn from_stored(stored: &StoredRole) -> Result<Self> {
         let role = serde_json::from_value(stored.role.as_str().into());
@@ -144,11 +138,7 @@ impl Admin {
 
     /// Counts an event, and returns how many there have been since the counter began. It begins again after `seconds`.
     pub(crate) async fn count(&self, name: &str, seconds: u64) -> Result<u64> {
-        let sql = "INSERT INTO admin_counters AS c (name, count, until) VALUES ($1, 1, $3) ON CONFLICT (name) DO UPDATE SET \
-                   count = CASE WHEN c.until <= $2 THEN 1 ELSE c.count + 1 END, \
-                   until = CASE WHEN c.until <= $2 THEN $3 ELSE c.until END RETURNING count";
         let now = crate::types::now();
-        let rows = self.store.query(sql, &[name.into(), now.into(), (now + seconds * 1000).into()]).await?;
-        Ok(rows.first().map_or(Ok(u64::MAX), |row| row.number("count"))?)
+        Ok(self.store.raise_counter(name, now, now + seconds * 1000).await?)
     }
 }

@@ -53,8 +53,7 @@ impl Admin {
 
     pub(super) async fn login_succeeded(&self, attempt: Attempt) -> Result<()> {
         for counter in &attempt.counters {
-            let sql = "UPDATE admin_counters SET count = count - 1 WHERE name = $1 AND count > 0";
-            self.store.query(sql, &[counter.as_str().into()]).await?;
+            self.store.lower_counter(counter).await?;
         }
         Ok(())
     }

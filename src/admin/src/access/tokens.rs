@@ -91,16 +91,14 @@ impl Admin {
 
     async fn touch(&self, token: &StoredToken) -> Result<()> {
         if token.used_at + TOUCH_MS < now() {
-            let sql = "UPDATE admin_tokens SET used_at = $2 WHERE hash = $1";
-            self.store.query(sql, &[token.hash.as_str().into(), now().into()]).await?;
+            self.store.touch_token(&token.hash, now()).await?;
         }
         Ok(())
     }
 
     /// Deletes a secret. Returns whether it was there.
     pub(crate) async fn revoke(&self, secret: &str) -> Result<bool> {
-        let sql = "DELETE FROM admin_tokens WHERE hash = $1 RETURNING kind";
-        Ok(!self.store.query(sql, &[digest(secret).as_str().into()]).await?.is_empty())
+        Ok(self.store.delete_token(&digest(secret)).await?)
     }
 
     /// An account's token works only in the generation that created it, and while the account has at least its role.

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::login::Cause;
-use vesta_storage::sql::Record;
+use vesta_storage::tokens::StoredToken;
 
 use super::{Nothing, OneAccount, or_empty, users};
 use crate::access::Role::{self, Administrator};
@@ -158,21 +158,19 @@ struct Token {
 }
 
 async fn list_tokens(call: Call, List { domain, paging }: List) -> Result<Page<Token>> {
-    let sql = "SELECT hash, name, account, role, domain, expires_at, used_at FROM admin_tokens WHERE kind = 'api' AND $1 IN ('', domain)";
-    let token = |row: &Record| {
-        let Grant { role, domain } = Grant::read(row)?;
+    let token = |stored: StoredToken| {
+        let Grant { role, domain } = Grant::from_stored(&stored.role)?;
         Ok(Token {
-            name: row.text("name")?,
-            id: row.text("hash")?.chars().take(ID_DIGITS).collect(),
+            name: stored.name,
+            id: stored.hash.chars().take(ID_DIGITS).collect(),
             role,
             domain,
-            creator: row.optional("account")?,
-            expires: Time(row.number("expires_at")?),
-            last_used: Some(row.number("used_at")?).filter(|time| *time > 0).map(Time),
+            creator: stored.account.map(|account| account.to_string()),
+            expires: Time(stored.expires_at),
+            last_used: Some(stored.used_at).filter(|time| *time > 0).map(Time),
         })
     };
-    let tokens =
-        call.store.query(sql, &[or_empty(&domain).into()]).await?.iter().map(token).collect::<Result<Vec<_>>>()?;
+    let tokens = call.store.api_tokens(or_empty(&domain)).await?.into_iter().map(token).collect::<Result<Vec<_>>>()?;
     Ok(paging.select(tokens, |token| format!("{} {}", token.name, token.id)))
 }
 
@@ -223,10 +221,9 @@ struct OneToken {
 }
 
 async fn revoke_token(call: Call, OneToken { id, domain }: OneToken) -> Result<Done> {
-    let sql = "DELETE FROM admin_tokens WHERE kind = 'api' AND substr(hash, 1, 12) = $1 AND $2 IN ('', domain) RETURNING name";
-    let row = call.store.query(sql, &[id.as_str().into(), or_empty(&domain).into()]).await?.pop();
+    let name = call.store.delete_api_token(&id, or_empty(&domain)).await?;
     call.store.delete_orphaned_tokens().await?;
-    done(format!("Revoked the token {:?}.", row.ok_or_else(|| missing(format!("token {id:?}")))?.text("name")?))
+    done(format!("Revoked the token {:?}.", name.ok_or_else(|| missing(format!("token {id:?}")))?))
 }
 
 #[derive(Serialize, JsonSchema)]

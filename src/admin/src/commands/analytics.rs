@@ -62,12 +62,8 @@ struct Figures {
 
 async fn daily(call: Call, range: Range) -> Result<Page<Figures>> {
     call.check_host(range.domain.as_str())?;
-    let sql = "SELECT day, metric, value FROM statistics WHERE domain = $1 AND day >= $2 AND metric IN \
-               ('daily_active', 'monthly_active', 'messages', 'logins', 'new_accounts', 'accounts', 'storage')";
-    let (first, mut values) = (range.first_day(), std::collections::BTreeMap::new());
-    for row in call.store.query(sql, &[range.domain.as_str().into(), first.into()]).await? {
-        values.insert((row.number("day")?, row.text("metric")?), row.number("value")?);
-    }
+    let first = range.first_day();
+    let values = call.store.daily_figures(range.domain.as_str(), first).await?;
     let figures = |day| {
         let value = |metric: &str| values.get(&(day, metric.to_owned())).copied().unwrap_or(0);
         Figures {
@@ -93,10 +89,8 @@ struct Room {
 
 async fn rooms(call: Call, range: Range) -> Result<Page<Room>> {
     call.check_host(range.domain.as_str())?;
-    let sql = "SELECT subject, CAST(SUM(value) AS BIGINT) AS total FROM statistics WHERE domain = $1 AND metric = 'room' AND day >= $2 \
-               GROUP BY subject ORDER BY total DESC, subject LIMIT 20";
-    let rows = call.store.query(sql, &[range.domain.as_str().into(), range.first_day().into()]).await?;
-    rows.iter().map(|row| Ok(Room { room: row.text("subject")?, messages: row.number("total")? })).collect()
+    let rooms = call.store.busiest_rooms(range.domain.as_str(), range.first_day()).await?;
+    Ok(rooms.into_iter().map(|(room, messages)| Room { room, messages }).collect())
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -107,10 +101,8 @@ struct Client {
 
 async fn clients(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<Client>> {
     call.check_host(domain.as_str())?;
-    let sql = "SELECT subject, value FROM statistics WHERE domain = $1 AND metric = 'client' \
-               AND day = (SELECT MAX(day) FROM statistics WHERE domain = $1 AND metric = 'client') ORDER BY value DESC, subject";
-    let rows = call.store.query(sql, &[domain.as_str().into()]).await?;
-    rows.iter().map(|row| Ok(Client { client: row.text("subject")?, users: row.number("value")? })).collect()
+    let clients = call.store.client_counts(domain.as_str()).await?;
+    Ok(clients.into_iter().map(|(client, users)| Client { client, users }).collect())
 }
 
 async fn refresh(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_storage::sql::Record;
+use vesta_storage::audit::Listed;
 
 use super::access::List;
 use super::or_empty;
@@ -38,31 +38,17 @@ struct Entry {
 }
 
 async fn audit(call: Call, AuditSearch { search, list: List { domain, paging } }: AuditSearch) -> Result<Page<Entry>> {
-    macro_rules! select {
-        ($condition:literal) => {
-            concat!(
-                "SELECT id, at, actor, via, command, input, outcome FROM audit_log WHERE ",
-                $condition,
-                " AND id <= $2 AND (actor || ' ' || command || ' ' || input) LIKE $3 ESCAPE '!' ORDER BY id DESC LIMIT $4"
-            )
-        };
-    }
-    let sql = if domain.is_some() { select!("domain = $1") } else { select!("$1 = ''") };
-    let pattern =
-        format!("%{}%", search.unwrap_or_default().trim().replace('!', "!!").replace('%', "!%").replace('_', "!_"));
-    let params =
-        [or_empty(&domain).into(), paging.start_number()?.into(), pattern.as_str().into(), paging.fetch().into()];
-    let entry = |row: &Record| {
-        Ok(Entry {
-            time: Time(row.number("at")?),
-            actor: row.text("actor")?,
-            via: row.text("via")?,
-            command: row.text("command")?,
-            input: row.text("input")?,
-            outcome: row.text("outcome")?,
-            id: row.number("id")?,
-        })
+    let text = search.as_deref().unwrap_or_default().trim();
+    let rows = call.store.audit_page(or_empty(&domain), text, paging.start_number()?, paging.fetch()).await?;
+    let entry = |Listed { id, at, actor, via, command, input, outcome }| Entry {
+        time: Time(at),
+        actor,
+        via,
+        command,
+        input,
+        outcome,
+        id,
     };
-    let entries = call.store.query(sql, &params).await?.iter().map(entry).collect::<Result<_>>()?;
+    let entries = rows.into_iter().map(entry).collect();
     Ok(paging.page(entries, |entry| entry.id.to_string()))
 }

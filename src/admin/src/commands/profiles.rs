@@ -171,12 +171,7 @@ pub(super) struct Properties {
 }
 
 pub(super) async fn load_properties(call: &Call, of: &BareJid) -> Result<Properties> {
-    let row = call
-        .store
-        .query("SELECT properties FROM account_properties WHERE account = $1", &[of.as_str().into()])
-        .await?
-        .pop();
-    let text = row.map_or_else(|| Ok("{}".into()), |row| row.text("properties"))?;
+    let text = call.store.properties(of).await?.unwrap_or_else(|| "{}".into());
     serde_json::from_str(&text).map_err(|error| invalid(format!("the stored properties are corrupt: {error}")))
 }
 
@@ -184,9 +179,7 @@ pub(super) async fn save_properties(call: &Call, of: &BareJid, properties: &Prop
     if let Some(wrong) = properties.properties.iter().find(|property| !property.contains('=')) {
         return Err(invalid(format!("{wrong:?} is not written KEY=VALUE")));
     }
-    let sql = "INSERT INTO account_properties (account, properties) VALUES ($1, $2) \
-               ON CONFLICT (account) DO UPDATE SET properties = excluded.properties";
-    call.store.query(sql, &[of.as_str().into(), serde_json::json!(properties).to_string().as_str().into()]).await?;
+    call.store.put_properties(of, &serde_json::json!(properties).to_string()).await?;
     Ok(())
 }
 

@@ -59,22 +59,17 @@ struct Row {
 }
 
 async fn list(call: Call, List { domain, search, paging }: List) -> Result<Page<Row>> {
-    let sql = "SELECT a.account, a.created_at, d.value FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = 'room' \
-               WHERE a.domain = $1 AND a.account >= $2 AND a.account < $3 ORDER BY a.account LIMIT $4";
     call.service("muc", domain.as_str())?;
     let ((from, to), mut rows, mut rooms) = (paging.range(search.as_deref()), Vec::new(), Vec::new());
     for service in call.room_services(domain.as_str())? {
-        let params = [service.as_str().into(), from.as_str().into(), to.as_str().into(), paging.fetch().into()];
-        rows.extend(call.store.query(sql, &params).await?);
+        rows.extend(call.store.values_at(service.as_str(), "room", from.as_str()..to.as_str(), paging.fetch()).await?);
     }
     for row in rows {
-        let form = Element::parse(&row.bytes("value")?)
-            .ok()
-            .and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
+        let form = Element::parse(&row.value).ok().and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
         let value = |name| form.as_ref().and_then(|form| form.value(&format!("{PREFIX}{name}"))).unwrap_or_default();
         let [public, members_only, persistent] =
             ["publicroom", "membersonly", "persistentroom"].map(|name| matches!(value(name), "1" | "true"));
-        let (room, created) = (row.text("account")?, Time(row.number("created_at")?));
+        let (room, created) = (row.account, Time(row.created_at));
         rooms.push(Row { room, title: value("roomname").into(), public, members_only, persistent, created });
     }
     Ok(paging.select(rooms, |row| row.room.clone()))

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::login::{Cause, INTERNAL};
-use vesta_storage::sql::Record;
+use vesta_storage::administration::users::StoredUser;
 use vesta_wire::administration::AccountAction;
 use vesta_xmpp::Element;
 
@@ -79,37 +79,27 @@ struct User {
     client: Option<String>,
 }
 
-macro_rules! select_users {
-    ($rest:literal) => {
-        concat!(
-            "SELECT a.account, a.created_at, COALESCE(s.seen_at, 0) AS seen_at, s.client, l.account AS locked FROM accounts a \
-             LEFT JOIN account_activity s ON s.account = a.account LEFT JOIN account_locks l ON l.account = a.account WHERE ",
-            $rest
-        )
-    };
-}
-
-fn user(row: &Record) -> Result<User> {
-    Ok(User {
-        account: row.text("account")?,
-        status: if row.optional("locked")?.is_some() { "locked" } else { "active" },
-        created: Time(row.number("created_at")?),
-        last_seen: Some(row.number("seen_at")?).filter(|time| *time > 0).map(Time),
-        client: row.optional("client")?,
-    })
+fn user(stored: StoredUser) -> User {
+    User {
+        account: stored.account,
+        status: if stored.is_locked { "locked" } else { "active" },
+        created: Time(stored.created_at),
+        last_seen: stored.seen_at.map(Time),
+        client: stored.client,
+    }
 }
 
 async fn list(call: Call, List { domain, search, locked, paging }: List) -> Result<Page<User>> {
     call.check_host(domain.as_str())?;
-    let sql = match locked {
-        true => {
-            select_users!("(a.domain || '') = $1 AND l.account >= $2 AND l.account < $3 ORDER BY l.account LIMIT $4")
-        }
-        false => select_users!("a.domain = $1 AND a.account >= $2 AND a.account < $3 ORDER BY a.account LIMIT $4"),
-    };
+
     let (from, to) = paging.range(search.as_deref());
-    let params = [domain.as_str().into(), from.as_str().into(), to.as_str().into(), paging.fetch().into()];
-    let users = call.store.query(sql, &params).await?.iter().map(user).collect::<Result<_>>()?;
+    let users = call
+        .store
+        .users(domain.as_str(), from.as_str()..to.as_str(), locked, paging.fetch())
+        .await?
+        .into_iter()
+        .map(user)
+        .collect();
     Ok(paging.page(users, |user| user.account.clone()))
 }
 
@@ -121,10 +111,8 @@ struct Count {
 
 async fn count(call: Call, OneDomain { domain }: OneDomain) -> Result<Count> {
     call.check_host(domain.as_str())?;
-    let sql = "SELECT COUNT(*) AS users, COUNT(l.account) AS locked FROM accounts a \
-               LEFT JOIN account_locks l ON l.account = a.account WHERE a.domain = $1";
-    let row = call.store.query(sql, &[domain.as_str().into()]).await?.pop().ok_or_else(|| missing("count"))?;
-    Ok(Count { users: row.number("users")?, locked: row.number("locked")? })
+    let (users, locked) = call.store.count_users(domain.as_str()).await?;
+    Ok(Count { users, locked })
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -139,16 +127,14 @@ struct Details {
 }
 
 /// Fails unless the account exists. Rooms and other entities are in the same table.
-pub(super) async fn check(call: &Call, account: &Account) -> Result<Record> {
-    let row = call.store.query(select_users!("a.account = $1"), &[account.as_str().into()]).await?.pop();
-    row.filter(|_| call.check_host(account.domain()).is_ok()).ok_or_else(|| missing(format!("account {account}")))
+pub(super) async fn check(call: &Call, account: &Account) -> Result<StoredUser> {
+    let stored = call.store.user(account).await?;
+    stored.filter(|_| call.check_host(account.domain()).is_ok()).ok_or_else(|| missing(format!("account {account}")))
 }
 
 async fn show(call: Call, OneAccount { account }: OneAccount) -> Result<Details> {
-    let user = user(&check(&call, &account).await?)?;
-    let sql = "SELECT COUNT(*) AS count FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting";
-    let offline_messages =
-        call.store.query(sql, &[account.as_str().into()]).await?.first().map_or(Ok(0), |it| it.number("count"))?;
+    let user = user(check(&call, &account).await?);
+    let offline_messages = call.store.count_offline_messages(&account).await?;
     let stored = call.roles(Some(&account), "").await?.into_iter().map(|held| held.grant.role);
     let role = stored.chain(call.config.admins.contains(&account).then_some(Role::Administrator)).max();
     let access = call.store.access(&account).await?.unwrap_or_default();

@@ -89,8 +89,7 @@ async fn synchronize_if_due(admin: &Admin, host: String, interval: Duration) {
 }
 
 pub(crate) async fn state(admin: &Admin, host: &str) -> Result<State> {
-    let row = admin.store.query("SELECT state FROM directory_state WHERE domain = $1", &[host.into()]).await?.pop();
-    let text = row.map_or_else(|| Ok("{}".into()), |row| row.text("state"))?;
+    let text = admin.store.directory_state(host).await?.unwrap_or_else(|| "{}".into());
     serde_json::from_str(&text)
         .map_err(|error| invalid(format!("the stored state of the directory is corrupt: {error}")))
 }
@@ -115,7 +114,6 @@ pub(crate) async fn synchronize(admin: &Admin, host: &str) -> Result<Report> {
         tracing::warn!(host, problems = ?state.report.problems, "the directory synchronization is incomplete; run `vesta ctl ldap test`");
     }
     state.report.finished = Some(Time(now()));
-    let sql = "INSERT INTO directory_state (domain, state) VALUES ($1, $2) ON CONFLICT (domain) DO UPDATE SET state = excluded.state";
-    admin.store.query(sql, &[host.into(), serde_json::json!(state).to_string().as_str().into()]).await?;
+    admin.store.put_directory_state(host, &serde_json::json!(state).to_string()).await?;
     Ok(state.report)
 }

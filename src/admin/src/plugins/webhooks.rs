@@ -9,11 +9,11 @@ use vesta_plugins::config::Webhook;
 use vesta_plugins::hub::{Event, Events, Reserve};
 use vesta_plugins::webhook::{self, Sender};
 use vesta_plugins::{Config, metrics};
-use vesta_storage::sql::Record;
+use vesta_storage::administration::webhooks::Claimed;
 
 use crate::Admin;
 use crate::access::tokens::digest;
-use crate::error::{Result, missing};
+use crate::error::Result;
 use crate::types::now;
 
 /// The most undelivered events per webhook (P7). Further ones are dropped.
@@ -51,36 +51,16 @@ pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
     }
 }
 
-pub(crate) async fn count(admin: &Admin, webhook: &str, status: &str) -> Result<u64> {
-    let sql = "SELECT COUNT(*) AS count FROM webhook_deliveries WHERE webhook = $1 AND status = $2";
-    Ok(admin
-        .store
-        .query(sql, &[webhook.into(), status.into()])
-        .await?
-        .pop()
-        .ok_or_else(|| missing("row"))?
-        .number("count")?)
-}
-
 async fn store(admin: &Admin, webhook: &Webhook, events: &[(String, &Event)], reserve: &mut Reserve) -> Result<()> {
-    let mut pending = count(admin, &webhook.name, "pending").await?;
+    let mut pending = admin.store.count_deliveries(&webhook.name, "pending").await?;
     for (id, event) in events {
         if pending >= PENDING_MAX || !reserve.admits(event, pending as usize, PENDING_MAX as usize) {
             metrics::delivery(&webhook.name, "dropped");
             continue;
         }
         pending += 1;
-        let sql = "INSERT INTO webhook_deliveries (webhook, id, event, body, status, attempts, created_at, due_at, response) \
-                   VALUES ($1, $2, $3, $4, 'pending', 0, $5, $5, '') ON CONFLICT DO NOTHING";
         let body = webhook::body(webhook, event);
-        let values = [
-            webhook.name.as_str().into(),
-            id.as_str().into(),
-            event.kind.name().into(),
-            body.as_str().into(),
-            event.time.into(),
-        ];
-        admin.store.query(sql, &values).await?;
+        admin.store.queue_delivery(&webhook.name, id, event.kind.name(), &body, event.time).await?;
     }
     Ok(())
 }
@@ -100,29 +80,28 @@ pub(super) async fn deliver(admin: Arc<Admin>, webhook: Webhook, config: Config)
 
 /// Returns whether anything was due.
 async fn deliver_due(admin: &Admin, name: &str, sender: &std::result::Result<Sender, String>) -> Result<bool> {
-    // The outer condition is checked again after a concurrent claim.
-    let claim = "UPDATE webhook_deliveries SET due_at = $3, attempts = attempts + 1 WHERE webhook = $1 AND due_at <= $2 AND id IN \
-                 (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status = 'pending' AND due_at <= $2 ORDER BY due_at LIMIT 16) \
-                 RETURNING id, body, attempts";
     let lease = now() + 2 * webhook::TIMEOUT.as_millis() as u64;
-    let rows = admin.store.query(claim, &[name.into(), now().into(), lease.into()]).await?;
+    let rows = admin.store.claim_deliveries(name, now(), lease).await?;
     if rows.is_empty() {
         return Ok(false);
     }
     join_all(rows.iter().map(|row| attempt(admin, name, sender, row))).await.into_iter().collect::<Result<()>>()?;
-    let prune = "DELETE FROM webhook_deliveries WHERE webhook = $1 AND status <> 'pending' AND id <= \
-                 (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status <> 'pending' ORDER BY id DESC LIMIT 1 OFFSET $2)";
-    admin.store.query(prune, &[name.into(), HISTORY_MAX.into()]).await?;
+    admin.store.prune_deliveries(name, HISTORY_MAX).await?;
     Ok(true)
 }
 
-async fn attempt(admin: &Admin, name: &str, sender: &std::result::Result<Sender, String>, row: &Record) -> Result<()> {
-    let (id, body) = (row.text("id")?, row.text("body")?);
+async fn attempt(
+    admin: &Admin,
+    name: &str,
+    sender: &std::result::Result<Sender, String>,
+    claimed: &Claimed,
+) -> Result<()> {
+    let Claimed { id, body, attempts } = claimed;
     let outcome = match sender {
-        Ok(sender) => sender.send(&id, &body, now()).await,
+        Ok(sender) => sender.send(id, body, now()).await,
         Err(error) => Err(error.clone()),
     };
-    let pause = PAUSES.get(row.number("attempts")?.saturating_sub(1) as usize);
+    let pause = PAUSES.get(attempts.saturating_sub(1) as usize);
     let (status, body, response) = match outcome {
         Ok(response) => ("delivered", "", response),
         Err(error) if pause.is_some() => ("pending", body.as_str(), error),
@@ -136,14 +115,6 @@ async fn attempt(admin: &Admin, name: &str, sender: &std::result::Result<Sender,
         }
     };
     metrics::delivery(name, if status == "pending" { "retried" } else { status });
-    let sql = "UPDATE webhook_deliveries SET status = $3, body = $4, response = $5, due_at = $6 WHERE webhook = $1 AND id = $2";
     let due = now() + 1000 * pause.unwrap_or(&0);
-    admin
-        .store
-        .query(
-            sql,
-            &[name.into(), id.as_str().into(), status.into(), body.into(), response.as_str().into(), due.into()],
-        )
-        .await?;
-    Ok(())
+    Ok(admin.store.finish_attempt(name, id, status, body, &response, due).await?)
 }

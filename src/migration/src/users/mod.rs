@@ -118,11 +118,10 @@ fn update(importer: &mut Importer, user: &User) -> Result<()> {
     Ok(importer.runtime.block_on(async {
         let old = store.data(&user.account, stored::VCARD).await?.and_then(|value| Element::parse(&value).ok());
         if let Some(card) = user.vcard(old) {
-            let sql = "INSERT INTO account_data (account, key, value) VALUES ($1, $2, $3) ON CONFLICT (account, key) DO UPDATE SET value = excluded.value";
-            store.query(sql, &[user.account.as_str().into(), stored::VCARD.into(), card.to_bytes(ns::CLIENT)[..].into()]).await?;
+            store.put_value_unfenced(&user.account, stored::VCARD, Some(&card.to_bytes(ns::CLIENT))).await?;
         }
         // No FAST token outlives the old password.
-        store.query("DELETE FROM account_data WHERE account = $1 AND key = 'devices'", &[user.account.as_str().into()]).await.map(drop)
+        store.put_value_unfenced(&user.account, "devices", None).await
     })?)
 }
 

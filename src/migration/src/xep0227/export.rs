@@ -10,8 +10,8 @@ use vesta_engine::store::{AccountRecord, Verifier};
 use vesta_engine::{Store, StoreError};
 use vesta_modules::stored;
 use vesta_storage::SqlStore;
+use vesta_storage::administration::values::StoredItem;
 use vesta_storage::import::UNFINISHED;
-use vesta_storage::sql::Record;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{Hash, encode_base64};
@@ -121,13 +121,11 @@ impl Exporter<'_> {
         })
     }
 
-    fn query(&self, sql: &'static str, owner: &BareJid) -> Result<Vec<Record>> {
-        Ok(self.runtime.block_on(self.store.query(sql, &[owner.as_str().into()]))?)
-    }
-
     fn properties(&self, owner: &BareJid) -> Result<Option<Element>> {
-        let row = self.query("SELECT properties FROM account_properties WHERE account = $1", owner)?.pop();
-        row.map(|row| Ok(Element::new(OWN, "properties").with_text(row.text("properties")?))).transpose()
+        Ok(self
+            .runtime
+            .block_on(self.store.properties(owner))?
+            .map(|text| Element::new(OWN, "properties").with_text(text)))
     }
 
     fn entity(
@@ -145,9 +143,11 @@ impl Exporter<'_> {
                 line(out, &with_value(Element::new(OWN, "value").with("key", key), value), OWN)?;
             }
             self.properties(account)?.map_or(Ok(()), |properties| line(out, &properties, OWN))?;
-            for row in self.query("SELECT collection, key, place, value FROM collection_items WHERE account = $1 ORDER BY collection, place", account)? {
-                let item = Element::new(OWN, "item").with("collection", row.text("collection")?).with("key", row.text("key")?);
-                line(out, &with_value(item.with("position", row.number("place")?.to_string()), &row.bytes("value")?), OWN)?;
+            for StoredItem { collection, key, position, value } in
+                self.runtime.block_on(self.store.all_items(account))?
+            {
+                let item = Element::new(OWN, "item").with("collection", collection).with("key", key);
+                line(out, &with_value(item.with("position", position.to_string()), &value), OWN)?;
             }
             self.messages(out, account, View::Archived, OWN)
         })
@@ -186,18 +186,15 @@ impl Exporter<'_> {
 
     /// The credentials and `<account/>`. A locked account's credentials are inside that, so that other servers do not unlock it.
     fn state(&self, account: &BareJid) -> Result<Vec<Element>> {
-        let sql = "SELECT a.created_at, l.account AS locked, r.role, r.domain, COALESCE(s.seen_at, 0) AS seen_at FROM accounts a \
-                   LEFT JOIN account_locks l ON l.account = a.account LEFT JOIN admin_roles r ON r.account = a.account AND r.source = '' \
-                   LEFT JOIN account_activity s ON s.account = a.account WHERE a.account = $1";
-        let row =
-            self.query(sql, account)?.pop().ok_or_else(|| Error::Input(format!("there is no account {account}")))?;
-        let is_locked = row.optional("locked")?.is_some();
+        let user = self.runtime.block_on(self.store.user(account))?;
+        let user = user.ok_or_else(|| Error::Input(format!("there is no account {account}")))?;
+        let (is_locked, role) = (user.is_locked, self.runtime.block_on(self.store.granted_role(account))?);
         let state = Element::new(OWN, "account")
-            .with("created", row.number("created_at")?.to_string())
-            .with_optional("seen", Some(row.number("seen_at")?).filter(|time| *time > 0).map(|time| time.to_string()))
+            .with("created", user.created_at.to_string())
+            .with_optional("seen", user.seen_at.map(|time| time.to_string()))
             .with_optional("locked", is_locked.then_some("true"))
-            .with_optional("role", row.optional("role")?)
-            .with_optional("role-domain", row.optional("domain")?.filter(|domain| !domain.is_empty()))
+            .with_optional("role", role.as_ref().map(|it| &it.role))
+            .with_optional("role-domain", role.as_ref().map(|it| &it.domain).filter(|domain| !domain.is_empty()))
             .with_children(self.properties(account)?);
         let credentials = if self.dialect == Dialect::Personal { Vec::new() } else { self.credentials(account)? };
         Ok(if is_locked {
@@ -209,31 +206,12 @@ impl Exporter<'_> {
 
     /// SHA-1 comes first, because ejabberd reads only the first.
     fn credentials(&self, account: &BareJid) -> Result<Vec<Element>> {
-        let sql = "SELECT salt, iterations, stored_key, server_key, COALESCE(alternative_keys, substr(salt, 1, 0)) AS alternatives \
-                   FROM credentials WHERE account = $1 ORDER BY hash";
-        let element = |row: &Record| {
-            let (stored_key, server_key) = (row.bytes("stored_key")?, row.bytes("server_key")?);
-            let hash =
-                [Hash::Sha1, Hash::Sha256, Hash::Sha512].into_iter().find(|hash| hash.output_len() == stored_key.len());
-            let hash = hash.ok_or_else(|| StoreError::Broken(format!("a verifier of {account} is corrupt")))?;
-            let keys = |(stored, server): (&[u8], &[u8])| Keys {
-                stored_key: Secret::new(stored),
-                server_key: Secret::new(server),
-            };
-            let verifier = Verifier {
-                salt: row.bytes("salt")?,
-                iterations: row.number("iterations")? as u32,
-                stored_key: Secret::new(stored_key),
-                server_key: Secret::new(server_key),
-                alternatives: row
-                    .bytes("alternatives")?
-                    .chunks_exact(2 * hash.output_len())
-                    .map(|it| keys(it.split_at(hash.output_len())))
-                    .collect(),
-            };
-            Ok(credentials::write(hash, &verifier, self.dialect == Dialect::Ejabberd23))
-        };
-        self.query(sql, account)?.iter().map(element).collect()
+        let mut elements = Vec::new();
+        for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
+            let verifier = self.runtime.block_on(self.store.verifier(account, hash))?;
+            elements.extend(verifier.map(|it| credentials::write(hash, &it, self.dialect == Dialect::Ejabberd23)));
+        }
+        Ok(elements)
     }
 
     fn messages(&self, out: &mut dyn Write, owner: &BareJid, view: View, outer: &str) -> Result<()> {

@@ -86,14 +86,8 @@ impl ExportArguments {
         hosts.retain(|domain, _| self.domain.as_ref().is_none_or(|wanted| wanted.eq_ignore_ascii_case(domain)));
         let mut empty = Vec::new();
         for domain in hosts.keys() {
-            let count = async {
-                exporter
-                    .store
-                    .query("SELECT COUNT(*) AS count FROM accounts WHERE domain = $1", &[domain.as_str().into()])
-                    .await?[0]
-                    .number("count")
-            };
-            let count = exporter.runtime.block_on(count).map_err(ComposeError::from)?;
+            let (count, _) =
+                exporter.runtime.block_on(exporter.store.count_users(domain)).map_err(ComposeError::from)?;
             empty.extend((count == 0).then(|| domain.clone()));
             total += count;
         }

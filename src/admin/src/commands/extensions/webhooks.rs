@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use vesta_plugins::config::Webhook;
 use vesta_plugins::webhook::{Sender, new_secret};
-use vesta_storage::sql::Record;
+use vesta_storage::administration::webhooks::StoredDelivery;
 
 use super::{List, Named, add, remove, replace, switch};
 use crate::access::Role::Administrator;
 use crate::commands::Nothing;
 use crate::commands::federation::Step;
 use crate::error::{Result, invalid, missing};
-use crate::plugins::webhooks::{count, new_id};
+use crate::plugins::webhooks::new_id;
 use crate::registry::{Call, Registry};
 use crate::types::{Done, Page, Paging, Password, Time, done, now};
 
@@ -97,7 +97,7 @@ async fn create(call: Call, form: Form) -> Result<Created> {
 async fn delete(call: Call, Named { name }: Named) -> Result<Done> {
     let store = call.store.clone();
     let removed = remove::<Webhooks>(call, Named { name: name.clone() }).await?;
-    store.query("DELETE FROM webhook_deliveries WHERE webhook = $1", &[name.as_str().into()]).await?;
+    store.delete_deliveries(&name).await?;
     Ok(removed)
 }
 
@@ -124,7 +124,8 @@ struct Row {
 async fn list(call: Call, _: Nothing) -> Result<Page<Row>> {
     let mut rows = Vec::new();
     for Webhook { name, enabled, url, events, include_body, .. } in call.configuration.plugins().webhooks {
-        let (pending, failed) = (count(&call, &name, "pending").await?, count(&call, &name, "failed").await?);
+        let (pending, failed) =
+            (call.store.count_deliveries(&name, "pending").await?, call.store.count_deliveries(&name, "failed").await?);
         rows.push(Row { name, enabled, url, events, include_body, pending, failed });
     }
     Ok(rows.into_iter().collect())
@@ -160,31 +161,15 @@ struct Delivery {
 
 async fn deliveries(call: Call, History { name, paging }: History) -> Result<Page<Delivery>> {
     find(&call, &name)?;
-    let sql = "SELECT id, event, status, attempts, created_at, due_at, response FROM webhook_deliveries \
-               WHERE webhook = $1 AND id <= $2 ORDER BY id DESC LIMIT $3";
-    let rows = call
-        .store
-        .query(sql, &[name.as_str().into(), paging.cursor.as_deref().unwrap_or("~").into(), paging.fetch().into()])
-        .await?;
-    let delivery = |row: &Record| {
-        Ok(Delivery {
-            created: Time(row.number("created_at")?),
-            event: row.text("event")?,
-            status: row.text("status")?,
-            attempts: row.number("attempts")?,
-            response: row.text("response")?,
-            next_attempt: (row.text("status")? == "pending").then_some(Time(row.number("due_at")?)),
-            id: row.text("id")?,
-        })
+    let rows = call.store.deliveries(&name, paging.cursor.as_deref().unwrap_or("~"), paging.fetch()).await?;
+    let delivery = |StoredDelivery { id, event, status, attempts, created_at, due_at, response }| {
+        let next_attempt = (status == "pending").then_some(Time(due_at));
+        Delivery { created: Time(created_at), event, status, attempts, response, next_attempt, id }
     };
-    Ok(paging.page(rows.iter().map(delivery).collect::<Result<_>>()?, |it| it.id.clone()))
+    Ok(paging.page(rows.into_iter().map(delivery).collect(), |it| it.id.clone()))
 }
 
 async fn retry(call: Call, Named { name }: Named) -> Result<Done> {
     find(&call, &name)?;
-    let sql = "UPDATE webhook_deliveries SET status = 'pending', due_at = $2 WHERE webhook = $1 AND status <> 'delivered' RETURNING id";
-    done(format!(
-        "Events to send again: {}.",
-        call.store.query(sql, &[name.as_str().into(), now().into()]).await?.len()
-    ))
+    done(format!("Events to send again: {}.", call.store.retry_deliveries(&name, now()).await?))
 }

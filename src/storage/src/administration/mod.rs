@@ -1,0 +1,17 @@
+//! The statements of administration, imports and exports. They are not fenced, because no shard owns their tables, and they are not retried
+//! while the database is unavailable.
+//!
+//! | file | subject |
+//! |---|---|
+//! | [`users`], [`values`] | accounts as administrators see them; modules' values across their owners |
+//! | [`settings`] | run-time settings, domains and bans |
+//! | [`webhooks`] | the webhooks' queue |
+//! | `statistics`, `counters`, `reports` | daily figures; shared counters; the states of bridges and directories |
+
+mod counters;
+mod reports;
+pub mod settings;
+mod statistics;
+pub mod users;
+pub mod values;
+pub mod webhooks;

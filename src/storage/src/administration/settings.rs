@@ -1,0 +1,58 @@
+//! The run-time settings, domains and bans.
+
+use vesta_engine::StoreError;
+
+use crate::SqlStore;
+use crate::sql::Record;
+
+/// One row.
+#[derive(Clone, Debug)]
+pub struct StoredSetting {
+    /// The domain that it applies to, or empty for all.
+    pub scope: String,
+    /// Its key.
+    pub key: String,
+    /// Its value, as text.
+    pub value: String,
+    /// Milliseconds since 1970.
+    pub changed_at: u64,
+}
+
+impl SqlStore {
+    /// All rows, by scope and key.
+    pub async fn settings(&self) -> Result<Vec<StoredSetting>, StoreError> {
+        let setting = |row: &Record| {
+            Ok(StoredSetting {
+                scope: row.text("scope")?,
+                key: row.text("key")?,
+                value: row.text("value")?,
+                changed_at: row.number("changed_at")?,
+            })
+        };
+        let sql = "SELECT scope, key, value, changed_at FROM runtime_settings ORDER BY scope, key";
+        self.query(sql, &[]).await?.iter().map(setting).collect()
+    }
+
+    /// Two numbers that change whenever a row does.
+    pub async fn settings_summary(&self) -> Result<(u64, u64), StoreError> {
+        let sql = "SELECT COUNT(*) AS count, CAST(COALESCE(SUM(changed_at), 0) AS BIGINT) AS sum FROM runtime_settings";
+        self.query(sql, &[]).await?.first().map_or(Ok((0, 0)), |row| Ok((row.number("count")?, row.number("sum")?)))
+    }
+
+    /// Writes a row, or deletes it if there is no value.
+    pub async fn put_setting(&self, scope: &str, key: &str, value: Option<&str>, now: u64) -> Result<(), StoreError> {
+        let Some(value) = value else {
+            let sql = "DELETE FROM runtime_settings WHERE scope = $1 AND key = $2";
+            return self.query(sql, &[scope.into(), key.into()]).await.map(drop);
+        };
+        let sql = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \
+                       ON CONFLICT (scope, key) DO UPDATE SET value = excluded.value, changed_at = excluded.changed_at";
+        self.query(sql, &[scope.into(), key.into(), value.into(), now.into()]).await.map(drop)
+    }
+
+    /// Deletes the bans that ended before this time.
+    pub async fn delete_bans_before(&self, time: u64) -> Result<(), StoreError> {
+        let sql = "DELETE FROM runtime_settings WHERE key = 'ban' AND CAST(CASE key WHEN 'ban' THEN value END AS BIGINT) < $1";
+        self.query(sql, &[time.into()]).await.map(drop)
+    }
+}

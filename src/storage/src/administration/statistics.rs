@@ -1,0 +1,113 @@
+//! Daily figures per virtual host. A day is the number of days since 1970.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use vesta_engine::StoreError;
+
+use crate::SqlStore;
+
+const DAY_MS: u64 = 86_400_000;
+/// Rows per statement.
+const BATCH: usize = 500;
+
+impl SqlStore {
+    /// Adds to a day's figures. Each count has its host, metric and subject.
+    pub async fn add_counts(&self, day: u64, counts: &[(String, &str, String, u64)]) -> Result<(), StoreError> {
+        let sql = self.dialect(
+        "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e ->> 0, e ->> 1, $2, e ->> 2, (e ->> 3)::bigint \
+         FROM json_array_elements($1::json) e ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = s.value + excluded.value",
+        "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e.value ->> 0, e.value ->> 1, $2, e.value ->> 2, e.value ->> 3 \
+         FROM json_each($1) e WHERE true ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = s.value + excluded.value",
+    );
+        for rows in counts.chunks(BATCH) {
+            self.query(sql, &[json!(rows).to_string().as_str().into(), day.into()]).await?;
+        }
+        Ok(())
+    }
+
+    /// Records that these accounts were seen at `now`, each with its client.
+    pub async fn mark_active(&self, clients: &[(String, String)], now: u64) -> Result<(), StoreError> {
+        let sql = self.dialect(
+        "INSERT INTO account_activity (account, domain, seen_at, client) SELECT a.account, a.domain, $2, e ->> 1 \
+         FROM json_array_elements($1::json) e JOIN accounts a ON a.account = e ->> 0 \
+         ON CONFLICT (account) DO UPDATE SET seen_at = excluded.seen_at, client = excluded.client",
+        "INSERT INTO account_activity (account, domain, seen_at, client) SELECT a.account, a.domain, $2, e.value ->> 1 \
+         FROM json_each($1) e CROSS JOIN accounts a WHERE a.account = e.value ->> 0 \
+         ON CONFLICT (account) DO UPDATE SET seen_at = excluded.seen_at, client = excluded.client",
+    );
+        for rows in clients.chunks(BATCH) {
+            self.query(sql, &[json!(rows).to_string().as_str().into(), now.into()]).await?;
+        }
+        Ok(())
+    }
+
+    /// Computes a host's totals of `today`.
+    pub async fn roll_up_statistics(&self, host: &str, today: u64) -> Result<(), StoreError> {
+        // Yesterday's new accounts too, because the last ones came after its last roll-up.
+        let sql = "INSERT INTO statistics (domain, metric, day, subject, value) SELECT * FROM ( \
+        SELECT $1, 'accounts', $2, '', COUNT(*) FROM accounts WHERE domain = $1 \
+        UNION ALL SELECT $1, 'new_accounts', $2, '', COUNT(*) FROM accounts WHERE domain = $1 AND created_at >= $3 \
+        UNION ALL SELECT $1, 'new_accounts', $2 - 1, '', COUNT(*) FROM accounts \
+            WHERE domain = $1 AND created_at >= $3 - 86400000 AND created_at < $3 \
+        UNION ALL SELECT $1, 'daily_active', $2, '', COUNT(*) FROM account_activity WHERE domain = $1 AND seen_at >= $3 \
+        UNION ALL SELECT $1, 'monthly_active', $2, '', COUNT(*) FROM account_activity WHERE domain = $1 AND seen_at >= $4 \
+        ) AS totals WHERE true ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";
+        let month = (today - 29) * DAY_MS;
+        self.query(sql, &[host.into(), today.into(), (today * DAY_MS).into(), month.into()]).await?;
+        let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'client' AND day = $2";
+        self.query(sql, &[host.into(), today.into()]).await?;
+        let sql = "INSERT INTO statistics (domain, metric, day, subject, value) SELECT * FROM ( \
+        SELECT $1, 'client', $2, client, COUNT(*) AS users FROM account_activity WHERE domain = $1 AND seen_at >= $3 \
+        GROUP BY client ORDER BY users DESC LIMIT 100) AS clients WHERE true ON CONFLICT DO NOTHING";
+        self.query(sql, &[host.into(), today.into(), month.into()]).await?;
+        // Of the finished days, only the busiest rooms are kept.
+        let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 AND subject NOT IN \
+        (SELECT subject FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 ORDER BY value DESC LIMIT 100)";
+        self.query(sql, &[host.into(), (today - 1).into()]).await?;
+        Ok(())
+    }
+
+    /// The last of a domain's next 100 accounts, and the size of their messages, values and items. `None`: no account follows `after`.
+    pub async fn stored_bytes_after(&self, domain: &str, after: &str) -> Result<Option<(String, u64)>, StoreError> {
+        let sql = "SELECT a.account, CAST( \
+        COALESCE((SELECT SUM(length(e.stanza)) FROM log_entries e WHERE e.owner = (SELECT number FROM logs WHERE account = a.account)), 0) \
+        + COALESCE((SELECT SUM(length(value)) FROM account_data WHERE account = a.account), 0) \
+        + COALESCE((SELECT SUM(length(value)) FROM collection_items WHERE account = a.account), 0) AS BIGINT) AS bytes \
+        FROM accounts a WHERE a.domain = $1 AND a.account > $2 ORDER BY a.account LIMIT 100";
+        let rows = self.query(sql, &[domain.into(), after.into()]).await?;
+        let bytes = rows.iter().map(|row| row.number("bytes")).sum::<Result<u64, _>>()?;
+        rows.last().map(|last| Ok((last.text("account")?, bytes))).transpose()
+    }
+
+    /// Sets the size of a host's data on a day.
+    pub async fn set_storage_figure(&self, host: &str, day: u64, bytes: u64) -> Result<(), StoreError> {
+        let sql = "INSERT INTO statistics (domain, metric, day, subject, value) VALUES ($1, 'storage', $2, '', $3) \
+               ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";
+        self.query(sql, &[host.into(), day.into(), bytes.into()]).await.map(drop)
+    }
+
+    /// A host's totals since a day, by day and metric.
+    pub async fn daily_figures(&self, host: &str, since: u64) -> Result<BTreeMap<(u64, String), u64>, StoreError> {
+        let sql = "SELECT day, metric, value FROM statistics WHERE domain = $1 AND day >= $2 AND metric IN \
+               ('daily_active', 'monthly_active', 'messages', 'logins', 'new_accounts', 'accounts', 'storage')";
+        let rows = self.query(sql, &[host.into(), since.into()]).await?;
+        rows.iter().map(|row| Ok(((row.number("day")?, row.text("metric")?), row.number("value")?))).collect()
+    }
+
+    /// The 20 rooms with the most messages since a day.
+    pub async fn busiest_rooms(&self, host: &str, since: u64) -> Result<Vec<(String, u64)>, StoreError> {
+        let sql = "SELECT subject, CAST(SUM(value) AS BIGINT) AS total FROM statistics WHERE domain = $1 AND metric = 'room' AND day >= $2 \
+               GROUP BY subject ORDER BY total DESC, subject LIMIT 20";
+        let rows = self.query(sql, &[host.into(), since.into()]).await?;
+        rows.iter().map(|row| Ok((row.text("subject")?, row.number("total")?))).collect()
+    }
+
+    /// Each client's number of users at the last roll-up, the largest first.
+    pub async fn client_counts(&self, host: &str) -> Result<Vec<(String, u64)>, StoreError> {
+        let sql = "SELECT subject, value FROM statistics WHERE domain = $1 AND metric = 'client' \
+               AND day = (SELECT MAX(day) FROM statistics WHERE domain = $1 AND metric = 'client') ORDER BY value DESC, subject";
+        let rows = self.query(sql, &[host.into()]).await?;
+        rows.iter().map(|row| Ok((row.text("subject")?, row.number("value")?))).collect()
+    }
+}

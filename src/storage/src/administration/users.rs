@@ -1,0 +1,101 @@
+//! Accounts as administrators see them.
+
+use std::ops::Range;
+
+use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::sql::Record;
+
+/// An account. Times are milliseconds since 1970.
+#[derive(Clone, Debug)]
+pub struct StoredUser {
+    /// Its address.
+    pub account: String,
+    /// Whether an administrator has locked it.
+    pub is_locked: bool,
+    /// When it was created.
+    pub created_at: u64,
+    /// When it was last active.
+    pub seen_at: Option<u64>,
+    /// The client that it used then.
+    pub client: Option<String>,
+}
+
+macro_rules! select_users {
+    ($rest:literal) => {
+        concat!(
+            "SELECT a.account, a.created_at, COALESCE(s.seen_at, 0) AS seen_at, s.client, l.account AS locked FROM accounts a \
+             LEFT JOIN account_activity s ON s.account = a.account LEFT JOIN account_locks l ON l.account = a.account WHERE ",
+            $rest
+        )
+    };
+}
+
+fn read(row: &Record) -> Result<StoredUser, StoreError> {
+    Ok(StoredUser {
+        account: row.text("account")?,
+        is_locked: row.optional("locked")?.is_some(),
+        created_at: row.number("created_at")?,
+        seen_at: Some(row.number("seen_at")?).filter(|time| *time > 0),
+        client: row.optional("client")?,
+    })
+}
+
+impl SqlStore {
+    /// One account.
+    pub async fn user(&self, account: &BareJid) -> Result<Option<StoredUser>, StoreError> {
+        self.query(select_users!("a.account = $1"), &[account.as_str().into()]).await?.first().map(read).transpose()
+    }
+
+    /// A domain's first accounts in a range of addresses.
+    pub async fn users(
+        &self,
+        domain: &str,
+        range: Range<&str>,
+        only_locked: bool,
+        limit: u64,
+    ) -> Result<Vec<StoredUser>, StoreError> {
+        let sql = match only_locked {
+            true => {
+                select_users!(
+                    "(a.domain || '') = $1 AND l.account >= $2 AND l.account < $3 ORDER BY l.account LIMIT $4"
+                )
+            }
+            false => select_users!("a.domain = $1 AND a.account >= $2 AND a.account < $3 ORDER BY a.account LIMIT $4"),
+        };
+        self.query(sql, &[domain.into(), range.start.into(), range.end.into(), limit.into()])
+            .await?
+            .iter()
+            .map(read)
+            .collect()
+    }
+
+    /// How many accounts a domain has, and how many of them are locked.
+    pub async fn count_users(&self, domain: &str) -> Result<(u64, u64), StoreError> {
+        let sql = "SELECT COUNT(*) AS users, COUNT(l.account) AS locked FROM accounts a \
+               LEFT JOIN account_locks l ON l.account = a.account WHERE a.domain = $1";
+        let rows = self.query(sql, &[domain.into()]).await?;
+        rows.first().map_or(Ok((0, 0)), |row| Ok((row.number("users")?, row.number("locked")?)))
+    }
+
+    /// How many offline messages an account has.
+    pub async fn count_offline_messages(&self, account: &BareJid) -> Result<u64, StoreError> {
+        let sql = "SELECT COUNT(*) AS count FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting";
+        self.query(sql, &[account.as_str().into()]).await?.first().map_or(Ok(0), |row| row.number("count"))
+    }
+
+    /// The properties that administrators have given an account or a group, as JSON.
+    pub async fn properties(&self, owner: &BareJid) -> Result<Option<String>, StoreError> {
+        let sql = "SELECT properties FROM account_properties WHERE account = $1";
+        self.query(sql, &[owner.as_str().into()]).await?.first().map(|row| row.text("properties")).transpose()
+    }
+
+    /// Replaces them.
+    pub async fn put_properties(&self, owner: &BareJid, properties: &str) -> Result<(), StoreError> {
+        let sql = "INSERT INTO account_properties (account, properties) VALUES ($1, $2) \
+               ON CONFLICT (account) DO UPDATE SET properties = excluded.properties";
+        self.query(sql, &[owner.as_str().into(), properties.into()]).await.map(drop)
+    }
+}

@@ -1,0 +1,112 @@
+//! Accounts' and entities' values, across their owners. The keys and formats are the modules'.
+
+use std::ops::Range;
+
+use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::sql::Record;
+
+/// An account or entity, with one of its values.
+#[derive(Clone, Debug)]
+pub struct AccountValue {
+    /// Its address.
+    pub account: String,
+    /// When it was created, in milliseconds since 1970.
+    pub created_at: u64,
+    /// The value.
+    pub value: Vec<u8>,
+}
+
+/// An item of an ordered collection.
+#[derive(Clone, Debug)]
+pub struct StoredItem {
+    /// The collection's name.
+    pub collection: String,
+    /// The item's key.
+    pub key: String,
+    /// Its place in the collection.
+    pub position: u64,
+    /// Its content.
+    pub value: Vec<u8>,
+}
+
+fn read(row: &Record) -> Result<AccountValue, StoreError> {
+    Ok(AccountValue {
+        account: row.text("account")?,
+        created_at: row.number("created_at")?,
+        value: row.bytes("value")?,
+    })
+}
+
+impl SqlStore {
+    /// A domain's first owners of a value, in a range of addresses.
+    pub async fn values_at(
+        &self,
+        domain: &str,
+        key: &str,
+        range: Range<&str>,
+        limit: u64,
+    ) -> Result<Vec<AccountValue>, StoreError> {
+        let sql = "SELECT a.account, a.created_at, d.value FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = $5 \
+                   WHERE a.domain = $1 AND a.account >= $2 AND a.account < $3 ORDER BY a.account LIMIT $4";
+        let params = [domain.into(), range.start.into(), range.end.into(), limit.into(), key.into()];
+        self.query(sql, &params).await?.iter().map(read).collect()
+    }
+
+    /// The next 10,000 accounts and entities of all domains. The value is empty for those that lack it.
+    pub async fn all_accounts_with(&self, key: &str, after: &str) -> Result<Vec<AccountValue>, StoreError> {
+        let sql = "SELECT a.account, a.created_at, COALESCE((SELECT value FROM account_data d WHERE d.account = a.account AND d.key = $2), $3) AS value \
+               FROM accounts a WHERE a.account > $1 ORDER BY a.account LIMIT 10000";
+        self.query(sql, &[after.into(), key.into(), b""[..].into()]).await?.iter().map(read).collect()
+    }
+
+    /// A domain's owners of a value that were created before a time.
+    pub async fn older_accounts_with(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError> {
+        let sql = "SELECT a.account FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = $3 \
+                   WHERE a.domain = $1 AND a.created_at < $2 ORDER BY a.account";
+        let rows = self.query(sql, &[domain.into(), before.into(), key.into()]).await?;
+        Ok(rows.iter().filter_map(|row| BareJid::parse(&row.text("account").ok()?).ok()).collect())
+    }
+
+    /// The first owner of a value behind an address, with that value.
+    pub async fn next_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError> {
+        let sql = "SELECT account, value FROM account_data WHERE key = $2 AND account > $1 ORDER BY account LIMIT 1";
+        let rows = self.query(sql, &[after.into(), key.into()]).await?;
+        rows.first().map(|row| Ok((row.text("account")?, row.bytes("value")?))).transpose()
+    }
+
+    /// All owners of a value under `key`. Each comes with its value under `preferred`, or else with that one.
+    pub async fn holders_of(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
+        let sql = "SELECT d.account, COALESCE((SELECT value FROM account_data g WHERE g.account = d.account AND g.key = $2), d.value) AS head \
+                   FROM account_data d WHERE d.key = $1 ORDER BY d.account";
+        let rows = self.query(sql, &[key.into(), preferred.into()]).await?;
+        rows.iter().map(|row| Ok((row.text("account")?, row.bytes("head")?))).collect()
+    }
+
+    /// The items of all of an owner's collections, in order.
+    pub async fn all_items(&self, owner: &BareJid) -> Result<Vec<StoredItem>, StoreError> {
+        let sql =
+            "SELECT collection, key, place, value FROM collection_items WHERE account = $1 ORDER BY collection, place";
+        let item = |row: &Record| {
+            Ok(StoredItem {
+                collection: row.text("collection")?,
+                key: row.text("key")?,
+                position: row.number("place")?,
+                value: row.bytes("value")?,
+            })
+        };
+        self.query(sql, &[owner.as_str().into()]).await?.iter().map(item).collect()
+    }
+
+    /// Writes or deletes a value past the account's leader, which keeps what it has cached. Only for imports.
+    pub async fn put_value_unfenced(&self, owner: &BareJid, key: &str, value: Option<&[u8]>) -> Result<(), StoreError> {
+        let Some(value) = value else {
+            let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";
+            return self.query(sql, &[owner.as_str().into(), key.into()]).await.map(drop);
+        };
+        let sql = "INSERT INTO account_data (account, key, value) VALUES ($1, $2, $3) ON CONFLICT (account, key) DO UPDATE SET value = excluded.value";
+        self.query(sql, &[owner.as_str().into(), key.into(), value.into()]).await.map(drop)
+    }
+}
