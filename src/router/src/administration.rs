@@ -1,42 +1,30 @@
 //! What operators and other routers may ask of a router.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use tokio::sync::oneshot;
 use tracing::instrument;
-use vesta_engine::StoreError;
-use vesta_engine::engine::{AdminCommand, AdminError};
 use vesta_wire::administration::{
-    AccountAction, AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, DatabaseStatus,
-    GroupStatus, ManagerStatus, Outcome, RouterStatus, SessionRecord, UserRecord,
+    AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, DatabaseStatus, GroupStatus,
+    ManagerStatus, Outcome, RouterStatus, SessionRecord, UserRecord,
 };
-use vesta_wire::attach::{Leader, RouterInfo, ToManager};
+use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor, Identity, SessionHandOver, ShardChange};
-use vesta_wire::ids::shard_of;
 use vesta_wire::{ShardId, Term};
-use vesta_xmpp::stanza_error::{Condition, ErrorType};
-use vesta_xmpp::{BareJid, StanzaError};
+use vesta_xmpp::BareJid;
 
 use crate::clock;
-use crate::meta;
-use crate::meta::shards::term_of;
 use crate::meta::state::{MetaCommand, MetaOutcome, Placement, RouterEntry, Standing};
 use crate::raft::{Group, Machine, ProposeError};
-use crate::router::{Acceptor, Router};
-use crate::shard::leader::{Refused, Work};
+use crate::router::Router;
+use crate::routing::commands::{LEADER_PATIENCE, LOOK_EVERY, unavailable};
+use crate::shard::state::term_of;
+use crate::start::Acceptor;
+use crate::{cluster, meta};
 
 /// The most rows that one question may bring.
 const ROWS_MAX: u32 = 10_000;
-/// How long a command waits for its account's shard to be led: longer than elections take.
-const LEADER_PATIENCE: Duration = Duration::from_secs(10);
-/// The first protocol version with [`ToManager::TraceAccount`].
-const TRACE_ACCOUNT_VERSION: u32 = 6;
-/// How often it is looked who leads.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
-
 /// A router's administration, for the gRPC service.
 pub struct RouterAdministration {
     /// The router.
@@ -45,59 +33,7 @@ pub struct RouterAdministration {
     pub database_note: Arc<dyn Fn() -> String + Send + Sync>,
 }
 
-fn unavailable(text: impl Into<String>) -> AdministrationError {
-    AdministrationError::Unavailable(text.into())
-}
-
 impl Router {
-    /// Carries an account's command out, if this node leads its shard.
-    async fn administer_here(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        let AccountCommand { account, action } = command;
-        let is_asked = matches!(action, AccountAction::Ask { .. });
-        let command = match action {
-            AccountAction::Create { password } => AdminCommand::Create { password },
-            AccountAction::SetPassword { password } => AdminCommand::SetPassword { password },
-            AccountAction::Remove => AdminCommand::Remove,
-            AccountAction::CloseSessions { resource } => AdminCommand::CloseSessions { resource },
-            AccountAction::Ask { is_set, payload } => AdminCommand::Ask { is_set, payload },
-            AccountAction::Trace { seconds } => return self.trace_account(account, seconds),
-        };
-        let is_served = self.engine().routes().is_host(account.domain())
-            || (is_asked && self.engine().routes().is_local(account.domain()));
-        if !is_served {
-            let text = format!("the domain {} is not served here: add it to the configuration", account.domain());
-            return Err(AdministrationError::Invalid(text));
-        }
-        if account.local().is_none() && !is_asked {
-            return Err(AdministrationError::Invalid(format!("{account} has no localpart: user@domain is wanted")));
-        }
-        let shard = shard_of(account.as_str(), self.shards());
-        let leading = self.leading(shard).ok_or(AdministrationError::NoLeader)?;
-        let (reply, outcome) = oneshot::channel();
-        let work = Work::Administer { command, reply };
-        match leading.submit(&account, work) {
-            Ok(()) => {}
-            Err(Refused::Over(_)) => return Err(AdministrationError::NoLeader),
-            Err(Refused::Full(_)) => return Err(unavailable("the account has too much to do just now")),
-        }
-        match outcome.await {
-            Ok(Ok(answer)) => Ok(answer.map_or(Outcome::Done, Outcome::Answered)),
-            Ok(Err(error)) => Err(translate(error)),
-            Err(_) => Err(unavailable("the account's shard has lost its leader: it may have been done or not")),
-        }
-    }
-
-    /// Tells all connection managers, where traces begin. Each of them is linked to every router.
-    fn trace_account(&self, account: BareJid, seconds: u32) -> Result<Outcome, AdministrationError> {
-        if !self.engine().routes().is_local(account.domain()) {
-            return Err(AdministrationError::Invalid(format!("the domain {} is not served here", account.domain())));
-        }
-        for link in self.managers.links().iter().filter(|link| link.version >= TRACE_ACCOUNT_VERSION) {
-            link.send(ToManager::TraceAccount { account: account.clone(), seconds });
-        }
-        Ok(Outcome::Done)
-    }
-
     fn sessions_here(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {
         let limit = limit.min(ROWS_MAX) as usize;
         let mut rows = Vec::new();
@@ -191,52 +127,6 @@ impl Router {
     }
 }
 
-fn translate(error: AdminError) -> AdministrationError {
-    match error {
-        AdminError::Exists => AdministrationError::Exists,
-        AdminError::NotFound(_) => AdministrationError::NotFound(error.to_string()),
-        AdminError::Refused(StanzaError { condition: Condition::ItemNotFound, .. }) => {
-            AdministrationError::NotFound("there is no such thing".into())
-        }
-        AdminError::Refused(StanzaError { kind: ErrorType::Wait, .. }) => unavailable(error.to_string()),
-        AdminError::UnknownHost(_) | AdminError::Password(_) | AdminError::Refused(_) => {
-            AdministrationError::Invalid(error.to_string())
-        }
-        AdminError::Store(StoreError::Fenced) => unavailable("the account's shard has just got another leader"),
-        AdminError::Store(_) | AdminError::Undecided(_) => unavailable(error.to_string()),
-    }
-}
-
-impl Router {
-    /// Runs a command on the leader of its account's shard, and waits for the shard to have one.
-    pub(crate) async fn administer(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        let deadline = clock::instant() + LEADER_PATIENCE;
-        loop {
-            match self.pass_on(command.clone()).await {
-                Err(AdministrationError::NoLeader) if clock::instant() < deadline => {
-                    tokio::time::sleep(LOOK_EVERY).await;
-                }
-                outcome => return outcome,
-            }
-        }
-    }
-
-    /// Has a command carried out by the account's leader, here or elsewhere.
-    async fn pass_on(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        let shard = shard_of(command.account.as_str(), self.shards());
-        let leader = self.leader(shard).node.filter(|node| *node != self.node());
-        let Some(leader) = leader.and_then(|node| self.router(node)) else {
-            return self.administer_here(command).await;
-        };
-        // One that has died is found out before it could have got the command: that must not be carried out twice.
-        if self.dialers.cluster.identify(&leader.address).await.is_err() {
-            return Err(AdministrationError::NoLeader);
-        }
-        let outcome = self.dialers.cluster.administer(&leader.address, command).await;
-        outcome.unwrap_or_else(|error| Err(unavailable(error.to_string())))
-    }
-}
-
 #[async_trait]
 impl Administration for RouterAdministration {
     #[instrument(name = "administration", skip_all, fields(rpc.method = command.action.name()))]
@@ -307,7 +197,7 @@ impl Administration for RouterAdministration {
         let mut groups = vec![Router::group_status(meta, None, None)];
         groups.extend(state.placements().map(|(shard, placement)| router.shard_status(shard, placement)));
         let is_lost = |node| routers.iter().any(|router| router.node == node && !router.reachable);
-        let situation = meta::placer::situation(router, &state, is_lost);
+        let situation = cluster::placer::situation(router, &state, is_lost);
         Ok(ClusterStatus {
             cluster: format!("{:016x}", cluster.0),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -360,15 +250,15 @@ impl ClusterAcceptor for Acceptor {
 
     async fn tell(&self, leaders: Vec<Leader>) -> Vec<Leader> {
         leaders.into_iter().for_each(|leader| self.0.learn_leader(leader));
-        meta::leaders::own_leaders(&self.0)
+        cluster::leaders::own_leaders(&self.0)
     }
 
     async fn change_shard(&self, change: ShardChange) -> Result<Outcome, AdministrationError> {
-        meta::shards::change(&self.0, change).await
+        cluster::shards::change(&self.0, change).await
     }
 
     async fn hand_over(&self, sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
-        crate::shard::failover::accept_hand_over(&self.0, sessions)
+        self.0.accept_hand_over(sessions)
     }
 
     async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {

@@ -66,8 +66,8 @@ mod rim {
 
     /// From then on with the timers.
     pub(super) fn since_1970() -> Duration {
-        static BEGUN: LazyLock<Instant> = LazyLock::new(super::instant);
-        Duration::from_secs(SHOWS.load(Ordering::Relaxed)) + super::instant().saturating_duration_since(*BEGUN)
+        static BEGUN: LazyLock<Instant> = LazyLock::new(crate::clock::instant);
+        Duration::from_secs(SHOWS.load(Ordering::Relaxed)) + crate::clock::instant().saturating_duration_since(*BEGUN)
     }
 
     /// The wall clock jumps forth, or back.

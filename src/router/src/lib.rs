@@ -1,19 +1,26 @@
 //! The session-routing tier: who is connected, with which presence, and where each stanza goes.
 //!
+//! Each row uses only those below it, and a test checks that no import cycle crosses a folder.
+//!
 //! | module | subject |
 //! |---|---|
-//! | [`raft`] | many Raft groups on one node, on openraft |
-//! | [`meta`] | group 0: the cluster's routers, and the placement of shards |
+//! | `start`, [`administration`], [`views`], [`sampler`] | the router's tasks; requests of operators and other routers; gauges |
+//! | [`cluster`] | joining the cluster, placing shards, leaderships |
+//! | `links`, `login` | the links to connection managers and other routers; SASL |
+//! | `sweep`, `retention`, `leftovers`, `removals` | periodic work |
+//! | [`router`] | the node, with its replicas and leaderships |
 //! | `shard` | a shard's sessions and entities, and the work of its leader |
-//! | `links` | links to connection managers and other routers |
-//! | [`router`] | the node: its membership, its shards, and the other shards' leaders |
-//! | `routing` | a stanza's way from shard to shard |
-//! | `retention`, `leftovers` | cleanup of expired messages and of temporary entities |
-//! | [`administration`] | requests of operators and other routers |
+//! | `federation` | the queues for other servers and components |
+//! | `routing` | a stanza's way from shard to shard, and the state that all of the above share |
+//! | [`meta`], [`inspection`] | the state of group 0; usage counts and traced stanzas |
+//! | [`raft`] | many Raft groups on one node, on openraft |
+//! | [`metrics`], [`config`], `clock` | the basics |
 
 pub mod administration;
 mod clock;
+pub mod cluster;
 pub mod config;
+mod federation;
 pub mod inspection;
 mod leftovers;
 mod links;
@@ -25,17 +32,17 @@ mod removals;
 mod retention;
 pub mod router;
 mod routing;
+pub mod sampler;
 mod shard;
+mod start;
 mod sweep;
 #[cfg(test)]
 mod tests;
+mod unreadable;
+pub mod views;
 
 pub use config::{LogPlace, RouterConfig};
 pub use metrics::RouterMetrics;
-pub use router::{Acceptor, Dialers, Parts, Router};
-
-/// Exits, because skipping an undecodable entry would make this replica diverge.
-fn unreadable(error: &dyn std::fmt::Display) -> ! {
-    tracing::error!(%error, "cannot decode a Raft entry from a newer version; exiting. Upgrade this router");
-    std::process::exit(70);
-}
+pub use router::Router;
+pub use routing::{Dialers, Parts, RouterCore};
+pub use start::Acceptor;

@@ -1,23 +1,62 @@
-//! Serves [`ToRouter::Login`](vesta_wire::attach::ToRouter::Login).
+//! Serves the steps of SASL and of a login, which run beside their account's other events.
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use vesta_engine::Slot;
-use vesta_engine::login::{Generation, Verification};
-use vesta_telemetry::{Span, Trace, Value};
-use vesta_wire::attach::{LOGIN_VERSION, RequestId, ToManager};
-use vesta_xmpp::sasl::SaslCondition;
+use vesta_engine::login::Verification;
+use vesta_telemetry::{Level, Span, Trace, Value};
+use vesta_wire::attach::{RequestId, ToManager};
 use vesta_xmpp::sasl::login::{Attempt, Verdict};
+use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
 
-use crate::links::managers::ManagerHandle;
 use crate::metrics::queues;
-use crate::router::Router;
+use crate::router::{ASKED_MAX, Router};
+use crate::routing::UNAVAILABLE;
+use crate::routing::managers::ManagerHandle;
 use crate::shard::leader::{ShardLeader, ShardPorts, Work, contain, run_inline};
 
-pub(crate) const UNAVAILABLE: Verdict = Verdict::Denied(SaslCondition::TemporaryAuthFailure);
-
 impl Router {
+    /// Answers a step of SASL. Runs beside the account's other events: deriving keys takes milliseconds.
+    pub fn authenticate(
+        self: &Arc<Self>,
+        leading: Arc<ShardLeader>,
+        manager: Arc<ManagerHandle>,
+        request: RequestId,
+        question: Question,
+        trace: Trace,
+    ) {
+        let Ok(asked) = self.asked.clone().try_acquire_owned() else {
+            self.metrics.authentication("overloaded");
+            queues::AUTHENTICATION.overflowed();
+            let answer = Answer::Denied(SaslCondition::TemporaryAuthFailure);
+            return manager.send(ToManager::Answered { request, answer, generation: None });
+        };
+        let (router, span, step) = (self.clone(), Span::child_of(trace), question.name());
+        let work = Box::pin(async move {
+            // The semaphore is never closed.
+            let _turn = router.asking.acquire().await;
+            let ports = ShardPorts::new(&leading);
+            let answer = contain("a step of SASL", router.engine().authenticate_stream(question, &ports)).await;
+            let (answer, generation) = answer.unwrap_or((Answer::Denied(SaslCondition::TemporaryAuthFailure), None));
+            router.metrics.authentication(match &answer {
+                Answer::Salt { .. } => "salt",
+                Answer::Accepted { .. } => "accepted",
+                Answer::Denied(condition) => condition.name(),
+            });
+            let error = if let Answer::Denied(condition) = &answer { Some(condition.name()) } else { None };
+            span.end("authenticate", error, &[("xmpp.sasl.step", Value::Text(step))]);
+            manager.send(ToManager::Answered { request, answer, generation: generation.map(|it| it.0) });
+            drop(asked);
+        });
+        if let Some(rest) = run_inline(work) {
+            self.spawn(rest);
+        }
+    }
+
+    /// The SASL steps that wait or are in progress.
+    pub fn authentication_level(&self) -> Level {
+        Level::of(ASKED_MAX - self.asked.available_permits(), ASKED_MAX)
+    }
+
     /// Verifies an attempt, and then queues its second step. Providers limit their own concurrency.
     pub(crate) fn log_in(
         self: &Arc<Self>,
@@ -52,26 +91,5 @@ impl Router {
         if let Some(rest) = run_inline(work) {
             self.spawn(rest);
         }
-    }
-
-    pub(crate) fn send_verdict(
-        &self,
-        manager: &ManagerHandle,
-        request: RequestId,
-        verdict: Verdict,
-        generation: Option<Generation>,
-    ) {
-        self.metrics.authentication(match &verdict {
-            Verdict::Salt { .. } => "salt",
-            Verdict::Granted(_) => "accepted",
-            Verdict::Denied(condition) => condition.name(),
-            Verdict::Redirect(_) => "redirected",
-        });
-        manager.send(ToManager::Verdict { request, verdict: Box::new(verdict), generation: generation.map(|it| it.0) });
-    }
-
-    /// A session's login slot, or nothing while a router cannot replicate it.
-    pub(crate) fn replicable(&self, login: Bytes) -> Bytes {
-        if self.feature_level() >= LOGIN_VERSION && login.len() <= Slot::BYTES_MAX { login } else { Bytes::new() }
     }
 }

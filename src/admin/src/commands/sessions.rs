@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Session;
 use vesta_engine::login::SessionLogin;
-use vesta_router::inspection::SessionView;
+use vesta_router::views::SessionView;
 use vesta_wire::administration::AccountAction;
 use vesta_xmpp::{Element, ns};
 

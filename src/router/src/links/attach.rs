@@ -10,16 +10,16 @@ use vesta_engine::hooks::Activity;
 use vesta_wire::attach::{Announced, Inbound, OLDEST, Relay, RelayKind, RequestId, ToManager, ToRouter, VERSION};
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::RouterLink;
-use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
+use vesta_wire::{Epoch, Sequence, SessionId, Term};
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::{BareJid, FullJid};
 
-use super::managers::{ManagerHandle, Next};
 use crate::clock;
+use crate::federation::Caller;
 use crate::router::Router;
+use crate::routing::managers::{ManagerHandle, Next};
 use crate::shard::delivery::{Announcement, Arrival, Progress};
 use crate::shard::failover::{Event, Resume};
-use crate::shard::leader::peers::Caller;
 use crate::shard::leader::{ShardLeader, Work};
 
 const BATCH: usize = 256;
@@ -340,12 +340,5 @@ fn welcome(router: &Router) -> ToManager {
 pub fn tell_routers(router: &Router) {
     for link in router.managers.links() {
         link.send(welcome(router));
-    }
-}
-
-pub fn tell_leader(router: &Router, shard: ShardId) {
-    let leader = router.leader(shard);
-    for link in router.managers.links() {
-        link.send(ToManager::Leaders(vec![leader]));
     }
 }

@@ -1,264 +1,30 @@
-//! Forwards stanzas to the leaders of their shards, through one [`Lane`] per shard.
-//!
-//! A local leader gets them at once, and one task sends the rest to other routers. Refused and lost stanzas are
-//! retransmitted in order, and bounced after a timeout.
+//! The task that sends the queued stanzas of the [`Lanes`] to their shards' leaders. Refused and lost stanzas are retransmitted in order,
+//! and bounced after a timeout.
 
-use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
-use tokio::sync::{Notify, mpsc};
-use vesta_telemetry::Level;
+use tokio::sync::mpsc;
 use vesta_wire::attach::VERSION;
 use vesta_wire::forward::{FromOwner, ToOwner};
 use vesta_wire::{NodeId, ShardId, Term};
+use vesta_xmpp::StanzaError;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Jid, StanzaError};
 
-use super::lane::{Lane, Place};
-use super::parcel::{self, Parcel, Pending};
 use crate::clock;
-use crate::metrics::{Copies, queues};
+use crate::metrics::Copies;
 use crate::router::Router;
-use crate::shard::delivery::{AckGuard, Arrived};
+use crate::routing::AckGuard;
+use crate::routing::lane::Place;
+use crate::routing::lanes::{BATCH, Lanes};
+use crate::routing::parcel::{self, Parcel, Pending};
 use crate::shard::leader::ShardLeader;
 
-/// The limit for all lanes together (P7). Further stanzas are bounced.
-pub const PENDING_MAX: usize = 65_536;
-/// The load at which optional work is deferred or dropped.
-const CROWD: usize = PENDING_MAX / 4;
 /// The interval of timeouts, reconnections and retransmissions.
 const TICK: Duration = Duration::from_millis(250);
 /// How many ticks a new link waits for leaderships to be [`out_of_doubt`].
 const DOUBT_TICKS: u32 = 4;
-/// Frames to local leaders are numbered from here, which no link reaches.
-const OWN_NUMBERS: u64 = 1 << 63;
-const BATCH: usize = 256;
-
-#[derive(Debug, Default)]
-pub struct Lanes {
-    lanes: RwLock<Vec<Way>>,
-    /// The stanzas that are queued or with other routers.
-    total: AtomicUsize,
-    emptied: Notify,
-    sent_own: AtomicU64,
-    /// Shards whose lanes may be able to continue.
-    stirred: Mutex<Vec<ShardId>>,
-    /// Deferred presence probes.
-    questions: Mutex<BTreeSet<(Jid, Jid)>>,
-    wake: Notify,
-}
-
-#[derive(Debug, Default)]
-struct Way {
-    lane: Mutex<Lane<Pending>>,
-    /// [`Lane::pending`], to be read without the lock.
-    pending: AtomicUsize,
-}
-
-impl Lanes {
-    fn with<R>(&self, shard: ShardId, act: impl FnOnce(&mut Lane<Pending>) -> R) -> R {
-        let at = shard.0 as usize;
-        let mut lanes = self.lanes.read();
-        if lanes.len() <= at {
-            drop(lanes);
-            let mut grown = self.lanes.write();
-            let count = grown.len().max(at + 1);
-            grown.resize_with(count, Way::default);
-            lanes = RwLockWriteGuard::downgrade(grown);
-        }
-        let Way { lane, pending } = &lanes[at];
-        let mut lane = lane.lock();
-        let before = lane.pending();
-        let result = act(&mut lane);
-        let after = lane.pending();
-        if after != before {
-            pending.store(after, Ordering::SeqCst);
-            // Wraps around for a decrease, which gives the right sum.
-            let change = after.wrapping_sub(before);
-            if self.total.fetch_add(change, Ordering::SeqCst).wrapping_add(change) == 0 {
-                self.emptied.notify_waiters();
-            }
-        }
-        result
-    }
-
-    fn all(&self) -> impl Iterator<Item = ShardId> + use<> {
-        (0..self.lanes.read().len() as u32).map(ShardId)
-    }
-
-    /// Whether a stanza for a shard would overtake nothing.
-    pub fn is_idle(&self, shard: ShardId) -> bool {
-        self.lanes.read().get(shard.0 as usize).is_none_or(|way| way.pending.load(Ordering::SeqCst) == 0)
-    }
-
-    /// The pending stanzas, and the deferred presence probes.
-    pub fn levels(&self) -> (Level, Level) {
-        (Level::of(self.total.load(Ordering::Relaxed), PENDING_MAX), Level::of(self.questions.lock().len(), CROWD))
-    }
-
-    pub fn is_crowded(&self) -> bool {
-        self.total.load(Ordering::Relaxed) > CROWD
-    }
-
-    /// Whether this number of additional probes would be sent, now or later.
-    pub fn takes_questions(&self, count: usize) -> bool {
-        !self.is_crowded() || self.questions.lock().len() + count <= CROWD
-    }
-
-    /// Defers a probe, or drops it if too many are deferred (P7).
-    pub fn put_off(&self, from: Jid, to: Jid) {
-        let mut questions = self.questions.lock();
-        if questions.len() < CROWD {
-            questions.insert((from, to));
-        } else {
-            queues::PRESENCE_PROBE.overflowed();
-        }
-    }
-
-    /// Some of the deferred probes, if there is capacity for them.
-    fn take_questions(&self) -> Vec<(Jid, Jid)> {
-        if self.is_crowded() {
-            return Vec::new();
-        }
-        let mut questions = self.questions.lock();
-        std::iter::from_fn(|| questions.pop_first()).take(BATCH).collect()
-    }
-
-    /// Queues a parcel, or returns it if the lanes are full.
-    pub fn push(&self, shard: ShardId, parcel: Parcel) -> Result<(), Parcel> {
-        if self.total.load(Ordering::SeqCst) >= PENDING_MAX {
-            queues::FORWARD.overflowed();
-            return Err(parcel);
-        }
-        self.with(shard, |lane| lane.push(Pending::new(parcel)));
-        self.stir(shard);
-        Ok(())
-    }
-
-    /// Queues what an ended local leadership held, ahead of newer stanzas.
-    pub fn push_left(&self, shard: ShardId, arrived: Arrived) {
-        self.with(shard, |lane| lane.push_left(Pending::new(Parcel::One(arrived))));
-        self.stir(shard);
-    }
-
-    /// Passes a parcel to the local leader, with a guard that has the lane retransmit it. Returns it if others must go
-    /// first.
-    pub fn pass(self: &Arc<Self>, leading: &ShardLeader, parcel: Parcel) -> Result<Parcel, Parcel> {
-        self.with(leading.shard, |lane| {
-            if !lane.is_clear_for(own_place(leading)) {
-                return Err(parcel);
-            }
-            Ok(self.send_own(leading, lane, Pending::new(parcel)))
-        })
-    }
-
-    fn next_own(self: &Arc<Self>, leading: &ShardLeader) -> Option<Parcel> {
-        self.with(leading.shard, |lane| {
-            lane.next_for(own_place(leading))?;
-            let pending = lane.take_next()?;
-            Some(self.send_own(leading, lane, pending))
-        })
-    }
-
-    fn send_own(self: &Arc<Self>, leading: &ShardLeader, lane: &mut Lane<Pending>, pending: Pending) -> Parcel {
-        let number = OWN_NUMBERS + self.sent_own.fetch_add(1, Ordering::Relaxed);
-        let (lanes, shard, is_let_go) = (Arc::downgrade(self), leading.shard, AtomicBool::new(false));
-        let guard = AckGuard::of_lane(Own { lanes, shard, number, is_let_go }, pending.parcel.guard().trace());
-        let parcel = pending.for_leader(guard);
-        lane.sent(own_place(leading), number, pending.leaves());
-        parcel
-    }
-
-    fn refused(&self, shard: ShardId, number: u64) {
-        self.with(shard, |lane| {
-            lane.sent_mut(number).into_iter().for_each(Pending::comes_back);
-            lane.refused(number);
-        });
-    }
-
-    /// Drops the matching queued stanzas without completing their guards.
-    pub fn discard(&self, is_it: impl Fn(&Arrived) -> bool) {
-        let is_it = |pending: &Pending| matches!(&pending.parcel, Parcel::One(arrived) if is_it(arrived));
-        // Repeated, because dropping a guard can put its cause back into a lane.
-        while self.all().flat_map(|shard| self.with(shard, |lane| lane.take_if(is_it))).count() > 0 {}
-    }
-
-    pub async fn drained(&self) {
-        loop {
-            let mut emptied = std::pin::pin!(self.emptied.notified());
-            emptied.as_mut().enable();
-            if self.total.load(Ordering::SeqCst) == 0 {
-                return;
-            }
-            emptied.await;
-        }
-    }
-
-    /// Wakes the task for a shard.
-    pub fn stir(&self, shard: ShardId) {
-        let mut stirred = self.stirred.lock();
-        if stirred.last() != Some(&shard) {
-            stirred.push(shard);
-        }
-        drop(stirred);
-        self.wake.notify_one();
-    }
-}
-
-fn own_place(leading: &ShardLeader) -> Place {
-    Place { node: None, term: leading.state.term() }
-}
-
-/// A stanza on its way to a local leader.
-#[derive(Debug)]
-pub struct Own {
-    /// Weak, because the lanes may hold the stanzas that it causes.
-    lanes: Weak<Lanes>,
-    pub shard: ShardId,
-    number: u64,
-    is_let_go: AtomicBool,
-}
-
-impl Own {
-    /// It now waits only for stanzas that it has caused.
-    pub fn let_go(&self) {
-        if !self.is_let_go.swap(true, Ordering::Relaxed) {
-            self.tell(|lane| lane.let_go(self.number));
-        }
-    }
-
-    pub fn done(&self) {
-        if let Some(Some(pending)) = self.tell(|lane| lane.answered(self.number)) {
-            pending.parcel.done();
-        }
-    }
-
-    /// Removes it from the lane, and returns the guard that it had before.
-    pub fn take_back(&self) -> AckGuard {
-        let pending = self.tell(|lane| lane.answered(self.number)).flatten();
-        pending.map(|pending| pending.parcel.into_guard()).unwrap_or_default()
-    }
-
-    /// It is retransmitted with the next tick or to the next leader.
-    pub fn refuse(&self) {
-        if let Some(lanes) = self.lanes.upgrade() {
-            lanes.refused(self.shard, self.number);
-        }
-    }
-
-    fn tell<R>(&self, act: impl FnOnce(&mut Lane<Pending>) -> R) -> Option<R> {
-        let lanes = self.lanes.upgrade()?;
-        let (result, is_followed) = lanes.with(self.shard, |lane| (act(lane), lane.is_followed()));
-        if is_followed {
-            lanes.stir(self.shard);
-        }
-        Some(result)
-    }
-}
 
 enum Event {
     Up(NodeId, mpsc::Sender<ToOwner>),
@@ -293,14 +59,10 @@ pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
         tokio::select! {
             biased;
             Some(event) = events.recv() => task.event(event),
-            () = lanes.wake.notified() => {
-                // Outside the lock, because sending may wake other lanes.
-                let stirred = std::mem::take(&mut *lanes.stirred.lock());
-                task.go_on(stirred);
-            }
+            stirred = lanes.stirred_shards() => task.go_on(stirred),
             _ = tick.tick() => task.tick(clock::instant()),
         }
-        task.router.metrics.forward_queue.set(lanes.total.load(Ordering::Relaxed) as i64);
+        task.router.metrics.forward_queue.set(lanes.pending() as i64);
     }
 }
 
@@ -329,7 +91,7 @@ impl Task {
     }
 
     fn submit_next(&mut self, leading: &Arc<ShardLeader>) -> Sent {
-        let is_taken = self.lanes.next_own(leading).is_some_and(|parcel| self.router.submit(leading, parcel));
+        let is_taken = self.lanes.next_own(&**leading).is_some_and(|parcel| leading.take_parcel(parcel));
         if is_taken { Sent::OnItsWay } else { Sent::NotNow }
     }
 
@@ -520,32 +282,5 @@ async fn out_of_doubt(router: &Router) {
             return;
         }
         tokio::time::sleep(TICK).await;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use vesta_xmpp::{Envelope, PresenceType, StanzaType};
-
-    use super::*;
-
-    /// Else somebody who has gone is seen for ever.
-    #[test]
-    fn what_somebody_has_missed_is_asked_for_when_less_is_pending() {
-        let (lanes, shard) = (Lanes::default(), ShardId(0));
-        let probe = || Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Probe)));
-        for _ in 0..=CROWD {
-            let arrived = Arrived { stanza: probe(), ingress: None, guard: AckGuard::none() };
-            lanes.push(shard, Parcel::One(arrived)).expect("room");
-        }
-        let jid = |text: &str| Jid::parse(text).expect("a JID");
-        let question = (jid("juliet@example.com/balcony"), jid("coven@rooms.example.com/firstwitch"));
-        for _ in 0..2 {
-            lanes.put_off(question.0.clone(), question.1.clone());
-        }
-        assert!(lanes.take_questions().is_empty());
-        drop(lanes.with(shard, |lane| lane.take_if(|_| true)));
-        assert_eq!(lanes.take_questions(), [question]);
-        assert!(lanes.take_questions().is_empty());
     }
 }

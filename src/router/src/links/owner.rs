@@ -2,98 +2,21 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
-use tokio::sync::Notify;
 use vesta_wire::attach::{Leader, OLDEST};
 use vesta_wire::forward::{FromOwner, ToOwner};
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::OwnerLink;
-use vesta_wire::{NodeId, ShardId, Term};
-use vesta_xmpp::hash::HashSet;
+use vesta_wire::{NodeId, Term};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError, StanzaType};
 
-use super::forward::PENDING_MAX;
 use crate::router::Router;
-use crate::shard::delivery::{AckGuard, Arrived, Broadcast};
-use crate::shard::leader::{Refused, Work, overloaded};
+use crate::routing::answers::Answers;
+use crate::routing::overloaded;
+use crate::routing::{AckGuard, Arrived, Broadcast};
+use crate::shard::leader::{Refused, Work};
 
 const BATCH: usize = 256;
-/// How many unanswered stanzas of one router are a crowd: a 64th of [`PENDING_MAX`].
-const CROWD: usize = PENDING_MAX / 64;
-
-/// The answers queued for one link, bounded by the other router's lanes.
-pub struct Answers {
-    router: Arc<Router>,
-    state: Mutex<State>,
-    wake: Notify,
-}
-
-#[derive(Default)]
-struct State {
-    queue: Vec<FromOwner>,
-    /// Shards with a refused frame. Their later frames are refused too, until the lane restarts.
-    refusing: HashSet<ShardId>,
-}
-
-impl State {
-    fn add(&mut self, answer: FromOwner) {
-        match (self.queue.last_mut(), &answer) {
-            (Some(FromOwner::Done { numbers }), FromOwner::Done { numbers: next })
-                if numbers.end().checked_add(1) == Some(*next.start()) =>
-            {
-                *numbers = *numbers.start()..=*next.end();
-            }
-            _ => self.queue.push(answer),
-        }
-    }
-}
-
-impl Answers {
-    fn new(router: Arc<Router>) -> Arc<Self> {
-        Arc::new(Self { router, state: Mutex::default(), wake: Notify::new() })
-    }
-
-    /// Each unanswered frame's guard holds a reference.
-    pub fn is_crowded(self: &Arc<Self>) -> bool {
-        Arc::strong_count(self) > CROWD
-    }
-
-    pub fn done(&self, number: u64) {
-        self.send(FromOwner::Done { numbers: number..=number });
-    }
-
-    /// Refuses a frame, and its shard's later ones.
-    pub fn refuse(&self, number: u64, shard: ShardId) {
-        let leader = self.router.leader(shard);
-        self.state.lock().refusing.insert(shard);
-        self.send(FromOwner::NotLeader { number, leader });
-    }
-
-    fn send(&self, answer: FromOwner) {
-        self.state.lock().add(answer);
-        self.wake.notify_one();
-    }
-
-    fn takes(&self, shard: ShardId, restarts: bool) -> bool {
-        let mut state = self.state.lock();
-        if restarts {
-            state.refusing.remove(&shard);
-        }
-        !state.refusing.contains(&shard)
-    }
-
-    async fn next(&self) -> Vec<FromOwner> {
-        self.wake.notified().await;
-        std::mem::take(&mut self.state.lock().queue)
-    }
-}
-
-impl std::fmt::Debug for Answers {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.debug_struct("Answers").field("waiting", &self.state.lock().queue.len()).finish_non_exhaustive()
-    }
-}
 
 pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String>) {
     let Some(ToOwner::Hello { node, version }) = link.receiver.recv().await else {
@@ -105,7 +28,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
         return;
     }
     tracing::info!(%node, ?peer, version, "router linked");
-    let answers = Answers::new(router.clone());
+    let answers = Answers::new(router.core.clone());
     let writer = async {
         loop {
             for answer in answers.next().await {

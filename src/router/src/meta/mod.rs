@@ -1,28 +1,14 @@
-//! Group 0, `meta`: who belongs to the cluster and which routers hold which shard; and what follows from it on each node.
+//! Group 0, `meta`: who belongs to the cluster, and which routers hold which shard. [`crate::cluster`] acts on it.
 //!
 //! | file | subject |
 //! |---|---|
 //! | [`state`], [`codec`] | the replicated state, and how it is written |
-//! | [`join`] | how a router founds a cluster, is admitted to one, or comes back |
 //! | [`plan`] | where each shard should be, and the next steps there |
-//! | [`placer`] | what the leader of `meta` does: carries the plan out, lets routers go |
-//! | [`shards`] | what each router does with the placement: replicas, leaderships |
-//! | [`leaders`] | how routers tell each other who leads |
-//! | `located`, [`addresses`] | where the members of Raft groups are reached |
-//! | [`readiness`] | whether this router is reachable and has caught up |
-//!
-//! Nothing is remembered by whoever carries a step out. What is under way stands in the replicated state, where it is brought to its end by
-//! whoever leads `meta` then; the truth about a shard's voters is in the shard's own log.
+//! | [`addresses`] | routers' new addresses that are not committed yet |
 
 pub mod addresses;
 pub mod codec;
-pub mod join;
-pub mod leaders;
-mod located;
-pub mod placer;
 pub mod plan;
-pub mod readiness;
-pub mod shards;
 pub mod state;
 
 use bytes::Bytes;
@@ -41,7 +27,7 @@ impl Machine for MetaMachine {
     fn apply(&mut self, index: u64, command: &[u8]) -> Bytes {
         match MetaCommand::decode(command) {
             Ok(command) => self.0.apply(index, command).encode(),
-            Err(error) => crate::unreadable(&error),
+            Err(error) => crate::unreadable::exit(&error),
         }
     }
 

@@ -376,12 +376,12 @@ fn ordinal(name: &str) -> u64 {
 pub(super) mod tests {
     use super::*;
 
-    pub(in super::super) fn router(name: &str, disk: u64) -> RouterEntry {
+    pub(crate) fn router(name: &str, disk: u64) -> RouterEntry {
         let info = RouterInfo { node: FOUNDER, name: name.into(), address: "localhost:1".into() };
         RouterEntry { info, disk, zone: "a".into(), standing: Standing::Stays, version: 1 }
     }
 
-    pub(in super::super) fn founded() -> MetaState {
+    pub(crate) fn founded() -> MetaState {
         let mut state = MetaState::default();
         let found = MetaCommand::Found { cluster: ClusterId(9), generation: 6, shards: 4, founder: router("sr-0", 1) };
         state.apply(2, found);

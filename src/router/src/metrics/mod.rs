@@ -4,12 +4,12 @@
 //! |---|---|
 //! | [`queues`] | the bounded queues |
 //! | `raft` | commits, the log and snapshots of all Raft groups |
-//! | [`sampler`] | the task that samples queue depths and the cluster's health |
+//! | `health`, `peers` | the cluster's health; the queues for other servers |
 
+pub(crate) mod health;
 mod peers;
 pub mod queues;
 pub(crate) mod raft;
-pub mod sampler;
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
@@ -78,7 +78,7 @@ impl Default for FanOut {
 pub struct RouterMetrics {
     fan_out: FanOut,
     pub(crate) peers: peers::PeerMetrics,
-    sampled: sampler::Gauges,
+    pub(crate) sampled: health::Gauges,
     /// Shard leaderships that began on this router.
     pub leaderships: Counter,
     /// How long a session was detached before its client resumed it.

@@ -4,10 +4,10 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use vesta_engine::Timestamp;
 use vesta_telemetry::Level;
 
 use crate::clock;
-use crate::router::Router;
 
 const STATES: [&str; 4] = ["connected", "connecting", "failing", "idle"];
 
@@ -49,15 +49,17 @@ impl PeerMetrics {
         self.stanzas.get_or_create(&[("outcome", outcome)]).inc_by(stanzas as u64);
     }
 
-    pub(super) fn sample(&self, router: &Router) {
-        let (peers, limit) = (router.peers(), router.engine().settings().peers.queue_messages as usize);
-        let peers = || peers.iter().map(|(_, status)| status);
+    /// Takes each queue's state, its stored messages, and when its oldest stanza was queued.
+    pub(crate) fn sample(&self, queues: &[(&str, u64, Option<Timestamp>)], limit: usize) {
         for state in STATES {
-            self.queues.get_or_create(&[("state", state)]).set(peers().filter(|it| it.state == state).count() as i64);
+            self.queues
+                .get_or_create(&[("state", state)])
+                .set(queues.iter().filter(|(its, ..)| *its == state).count() as i64);
         }
-        self.messages.set(peers().map(|it| it.messages).sum::<u64>() as i64);
-        let oldest = peers().filter_map(|it| it.oldest).min();
+        self.messages.set(queues.iter().map(|(_, messages, _)| messages).sum::<u64>() as i64);
+        let oldest = queues.iter().filter_map(|(.., oldest)| *oldest).min();
         self.oldest.set(oldest.map_or(0, |since| clock::now().0.saturating_sub(since.0) / 1000) as i64);
-        super::queues::PEER.report(peers().map(|it| Level::of(it.messages as usize, limit)).collect());
+        super::queues::PEER
+            .report(queues.iter().map(|(_, messages, _)| Level::of(*messages as usize, limit)).collect());
     }
 }

@@ -21,7 +21,7 @@ use fjall::{CompressionType, Keyspace, KeyspaceCreateOptions, LsmError, PersistM
 use vesta_wire::raft::GroupId;
 
 use super::codec::{self, Damaged};
-use super::host::OpenError;
+use super::failure::OpenError;
 use super::marks::{self, Mark};
 use super::types::{Entry, LogId, Snapshot, Vote};
 

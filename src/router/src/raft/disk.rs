@@ -1,12 +1,15 @@
 //! The disk under all groups of a node: one database with one journal, and one thread that writes to it.
 //!
 //! The thread takes what all groups want written, up to a bound, puts it into one atomic batch, and syncs once for all of them:
-//! that one fsync is what a vote or an appended entry waits for. If it fails, the process ends ([`super::host::abort`]).
+//! that one fsync is what a vote or an appended entry waits for. If it fails, the process ends ([`super::failure::abort`]).
 //!
 //! fjall checks each batch of its journal, but where it can't make sense of a batch it drops that one and everything behind it, as
 //! it must do with a torn tail; and it doesn't check the numbers by which it orders batches. A flipped bit could so take durable
 //! entries with it, unseen. Therefore each batch opens with a mark ([`super::marks`]) that proves the loss; the directory is
 //! refused from then on.
+
+#[cfg(test)]
+pub(crate) mod testing;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,14 +25,11 @@ use vesta_wire::raft::GroupId;
 
 use super::codec;
 use super::database::{Changes, Database, Record, Recovered};
-use super::host::{FailureHandler, OpenError};
+use super::failure::{FailureHandler, OpenError};
 use super::marks::{self, Mark};
 use super::types::{Entry, LogId, Snapshot, Types, Vote};
 use crate::metrics::queues;
 use crate::metrics::raft::RAFT;
-
-#[cfg(test)]
-pub(crate) mod simulated;
 
 /// The disk of a node.
 pub(crate) struct Disk {

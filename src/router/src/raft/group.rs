@@ -19,7 +19,7 @@ use vesta_wire::raft::{
 use vesta_wire::{NodeId, Term};
 
 use super::convert;
-use super::host::FailureHandler;
+use super::failure::FailureHandler;
 use super::leadership::{HandingOver, Leadership, Observer};
 use super::log::{LogStore, commands_of};
 use super::machine::{Machine, Replica, StateMachine};

@@ -14,7 +14,7 @@ use std::io;
 use std::path::Path;
 
 use super::codec;
-use super::host::OpenError;
+use super::failure::OpenError;
 
 /// The key of the newest mark.
 pub(crate) const KEY: &[u8] = b"mark";

@@ -35,6 +35,7 @@ mod codec;
 mod convert;
 mod database;
 mod disk;
+mod failure;
 mod group;
 mod host;
 mod leadership;
@@ -50,8 +51,9 @@ mod pulse;
 mod settings;
 mod types;
 
+pub use failure::{FailureHandler, OpenError, abort};
 pub use group::{Group, GroupStatus};
-pub use host::{FailureHandler, OpenError, RaftHost, Remains, abort};
+pub use host::{RaftHost, Remains};
 pub use leadership::Leadership;
 pub use machine::{Machine, RestoreError};
 pub use members::ChangeError;
@@ -59,6 +61,6 @@ pub use proposals::ProposeError;
 pub use settings::{BadSettings, RaftSettings};
 
 #[cfg(test)]
-pub(crate) use disk::simulated;
+pub(crate) use disk::testing as simulated;
 #[cfg(test)]
 mod tests;

@@ -5,13 +5,12 @@
 //!    │
 //! failover   detached sessions, resumption, redelivery, deduplication, quorum recovery
 //!    │
-//! delivery   each session's inbox and outbox, and the ack guards that track a frame until its work is done
+//! delivery   each session's inbox and outbox
 //!
 //! state      what Raft replicates to every voter: sessions, entities' records, and what failover needs
 //! ```
 //!
-//! Each folder uses only those below it. `delivery` and `failover` call back into the leader through the traits
-//! [`delivery::FrameOwner`] and [`failover::Leader`].
+//! Each folder uses only those below it. `failover` calls back into the leader through the trait [`failover::Leader`].
 //!
 //! A client's frame enters its session's inbox, gets an ack guard, and becomes an event of its account. The engine processes the
 //! event, and its stanzas go to outboxes here or are routed to other shards, each with a clone of the guard. When the last clone is

@@ -13,7 +13,7 @@ use vesta_xmpp::{BareJid, PresenceType, Secret, StanzaType};
 use super::cast::Cast;
 use super::manager::{Manager, chat, printed};
 use super::world::{NAMES, SHARDS, World, shard, soon};
-use crate::meta::shards::{change, hand_over, set_acting};
+use crate::cluster::shards::{change, hand_over, set_acting};
 
 fn ids(count: usize) -> Vec<String> {
     (0..count).map(|number| number.to_string()).collect()
@@ -364,10 +364,12 @@ async fn hand_to(world: &World, shard: ShardId, heir: &str) {
     let leader = Some(world.router(heir).node());
     soon("it leads", async {
         while world.leader(shard) != Some(heir) {
-            if let Some(led) = world.leader(shard).and_then(|name| world.router(name).leading(shard)) {
+            if let Some(router) = world.leader(shard).map(|name| world.router(name))
+                && let Some(led) = router.leading(shard)
+            {
                 let voters = led.state.group.membership().members;
                 // Where that can't be yet, it is asked again.
-                let _ = change(&led.router, ShardChange { shard, voters, leader }).await;
+                let _ = change(&router, ShardChange { shard, voters, leader }).await;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }

@@ -13,9 +13,9 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, MessageType, PresenceType, Sta
 
 use super::manager::Manager;
 use super::world::{NAMES, SHARDS, World, shard, soon};
-use crate::links::forward::PENDING_MAX;
-use crate::links::parcel::Parcel;
-use crate::shard::delivery::{AckGuard, Arrived};
+use crate::routing::lanes::PENDING_MAX;
+use crate::routing::parcel::Parcel;
+use crate::routing::{AckGuard, Arrived};
 use crate::shard::leader::WAITING_MAX;
 
 /// A router of the test's own making, that forwards to Verona.

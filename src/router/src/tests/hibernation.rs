@@ -14,7 +14,7 @@ use super::manager::{Manager, chat};
 use super::resumption::DIGEST;
 use super::rooms::{configure, enter};
 use super::world::{NAMES, World, shard};
-use crate::meta::shards::hand_over_one;
+use crate::cluster::shards::hand_over_one;
 
 /// Longer than a session's ordinary resumption time.
 const NAP: Duration = Duration::from_secs(6);

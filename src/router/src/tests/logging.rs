@@ -9,7 +9,7 @@ use super::cast::Cast;
 use super::manager::{Manager, chat, printed};
 use super::module::LOG_BUG;
 use super::world::{NAMES, World, shard, soon};
-use crate::meta::shards::hand_over_one;
+use crate::cluster::shards::hand_over_one;
 
 fn ids(count: usize) -> Vec<String> {
     (0..count).map(|number| format!("log-{number}")).collect()

@@ -13,7 +13,7 @@ use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaType};
 
 use super::manager::{Manager, chat};
 use super::world::{GRACE, NAMES, World, shard};
-use crate::meta::shards::{hand_over_one, set_acting};
+use crate::cluster::shards::{hand_over_one, set_acting};
 use crate::shard::leader::ShardLeader;
 
 pub(super) const DIGEST: Digest = Digest([7; 32]);

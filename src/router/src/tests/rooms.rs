@@ -18,7 +18,7 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, MessageType, PresenceType, StanzaTy
 use super::manager::{Manager, printed};
 use super::resumption::DIGEST;
 use super::world::{NAMES, SHARDS, World, shard, soon};
-use crate::meta::shards::{hand_over, set_acting};
+use crate::cluster::shards::{hand_over, set_acting};
 
 /// A room with an occupant for each of some accounts, dealt out over two connection managers.
 struct Talk {

@@ -17,7 +17,8 @@ use super::manager::{Manager, chat};
 use super::module::BUG;
 use super::world::{NAMES, World, shard};
 use crate::administration::RouterAdministration;
-use crate::shard::delivery::{AckGuard, Arrival, Arrived, STANZAS_MAX, Unconfirmed};
+use crate::routing::{AckGuard, Arrived};
+use crate::shard::delivery::{Arrival, STANZAS_MAX, Unconfirmed};
 use crate::shard::leader::{ShardLeader, WAITING_MAX, Work};
 use crate::shard::state::Command;
 

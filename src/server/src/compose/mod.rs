@@ -87,7 +87,7 @@ pub enum ComposeError {
     Manager(#[from] vesta_connection_manager::StartError),
     /// The way into the cluster.
     #[error(transparent)]
-    Join(#[from] vesta_router::meta::join::JoinError),
+    Join(#[from] vesta_router::cluster::join::JoinError),
 }
 
 /// Which roles a process has.

@@ -11,7 +11,7 @@ use tokio_util::task::TaskTracker;
 use vesta_admin::{Admin, Health};
 use vesta_connection_manager::{ConnectionManager, Handle, Metrics};
 use vesta_engine::Engine;
-use vesta_router::meta::join::{JoinError, join};
+use vesta_router::cluster::join::{JoinError, join};
 use vesta_router::{Acceptor, Dialers, RouterMetrics};
 use vesta_wire::administration::Administration;
 use vesta_wire::grpc::{GrpcDialer, Services, bind_socket, serve, serve_socket};
@@ -211,7 +211,7 @@ impl Node {
     async fn adopt_router(&mut self, parts: &RouterParts) -> Result<Arc<dyn Administration>, ComposeError> {
         self.router = Some(parts.clone());
         readiness::watch_router(&self.health, parts);
-        parts.router.spawn(vesta_router::metrics::sampler::run(parts.router.clone()));
+        parts.router.spawn(vesta_router::sampler::run(parts.router.clone()));
         let (store, current) = (parts.store.clone(), secrets::storage(&self.settings)?);
         self.spawn(self.live.clone().follow("database credentials", current, secrets::storage, move |new| {
             store.set_postgres_url(&new.url, new.password.as_deref())
@@ -377,7 +377,7 @@ impl Node {
                 let timeout = self.settings.cluster.decommission_timeout.0;
                 scaling::finish_leaving(&parts, self.statefulset.as_ref(), timeout).await;
             }
-            vesta_router::meta::shards::hand_over(&parts.router).await;
+            vesta_router::cluster::shards::hand_over(&parts.router).await;
             parts.router.stop().await;
             self.stop.cancel();
             parts.raft.stop().await;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use vesta_engine::StoreError;
-use vesta_router::meta::join::{MARK, finds_member};
+use vesta_router::cluster::join::{MARK, finds_member};
 
 use super::router::RouterParts;
 use crate::clock;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use vesta_engine::Engine;
 use vesta_router::administration::RouterAdministration;
-use vesta_router::meta::join::stored_name;
+use vesta_router::cluster::join::stored_name;
 use vesta_router::raft::{RaftHost, RaftSettings, abort};
 use vesta_router::{Dialers, LogPlace, Parts, Router, RouterConfig, RouterMetrics};
 use vesta_storage::{Durability, PostgresOptions, SqlStore};
@@ -174,7 +174,7 @@ pub fn delete_raft_data(data: &Path) -> Result<(), ComposeError> {
 pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), ComposeError> {
     let store = open_store(settings, data, false).await?;
     delete_raft_data(data)?;
-    store.forget_deployment_secret(vesta_router::meta::join::MARK).await?;
+    store.forget_deployment_secret(vesta_router::cluster::join::MARK).await?;
     store.close().await;
     Ok(())
 }

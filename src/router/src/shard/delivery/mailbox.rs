@@ -13,8 +13,9 @@ use super::hibernation::Hibernation;
 use super::inbox::Inbox;
 use super::outbox::{Outbox, Released};
 use super::shares::SlowReader;
-use super::{AckGuard, Left, Progress, Unconfirmed};
-use crate::links::managers::ManagerHandle;
+use super::{Left, Progress, Unconfirmed};
+use crate::routing::AckGuard;
+use crate::routing::managers::ManagerHandle;
 
 /// Whether the shard holds a stream management checkpoint of the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]

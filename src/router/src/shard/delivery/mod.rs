@@ -2,21 +2,16 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `ack_guard` | tracks a frame until its work is done |
 //! | `inbox`, `outbox`, `csi` | one session's queues; `mailbox` combines them |
 //! | `shares` | one sender's share of an outbox, and one account's of the memory |
-//! | `message_id`, `fan_out` | a message's deduplication id; a stanza for many sessions |
 //! | `sending`, `receipts` | frames to managers, and their confirmation |
 //! | `resumption`, `hand_over`, `hibernation` | the mailbox's part in each of these |
 
-mod ack_guard;
 mod csi;
-mod fan_out;
 mod hand_over;
 mod hibernation;
 mod inbox;
 mod mailbox;
-mod message_id;
 mod outbox;
 mod receipts;
 mod resumption;
@@ -44,14 +39,14 @@ use self::inbox::Inbox;
 use self::mailbox::Mailbox;
 use self::outbox::{Released, Same, is_for_all};
 use self::shares::SlowReader;
-use crate::links::managers::{ManagerHandle, OnItsWay};
+use crate::routing::AckGuard;
+use crate::routing::managers::{ManagerHandle, OnItsWay};
 
-pub use ack_guard::{AckGuard, Arrived, FrameOwner};
-pub use fan_out::Broadcast;
 pub use hand_over::Snapshot;
 pub use inbox::Arrival;
-pub use message_id::MessageId;
-pub use outbox::{STANZAS_MAX, Unconfirmed, again, outlives_session};
+#[cfg(test)]
+pub use outbox::STANZAS_MAX;
+pub use outbox::{Unconfirmed, outlives_session};
 pub use resumption::Settled;
 
 /// The mailboxes of one leadership.

@@ -18,10 +18,11 @@ use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
 use vesta_xmpp::{Envelope, Flags, MessageType, Postmark, StanzaType};
 
 use self::thinning::is_placeholder;
-use super::{AckGuard, MessageId};
+use crate::routing::{AckGuard, MessageId};
 
 /// The limit (P7). A client that is further behind loses its session, and its stanzas are rerouted.
 pub const STANZAS_MAX: usize = 2_000;
+const _: () = assert!(STANZAS_MAX >= 2 * crate::routing::parcel::BROADCASTS_MAX);
 /// The limit in bytes of [`Envelope::weight`].
 pub const BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The limit including [bulk stanzas](comes_in_bulk), which also have `BYTES_MAX` of their own.
@@ -42,15 +43,6 @@ pub struct Unconfirmed {
 
 /// A map by address in memory, which the sessions' copies of one message share.
 pub type Same<T> = BTreeMap<*const Envelope, T>;
-
-/// Marks a stanza as a possible duplicate.
-pub fn again(mut stanza: Arc<Envelope>) -> Arc<Envelope> {
-    // A postmark is always checked.
-    if stanza.logged > 0 && !stanza.flags.has(Flags::AGAIN) {
-        Arc::make_mut(&mut stanza).flags.set(Flags::AGAIN);
-    }
-    stanza
-}
 
 /// Whether a stanza is rerouted if its session ends without receiving it.
 pub fn outlives_session(stanza: &Envelope) -> bool {

@@ -7,7 +7,7 @@ use vesta_engine::SessionKey;
 use vesta_wire::Sequence;
 
 use super::{Delivery, outlives_session};
-use crate::links::managers::ManagerHandle;
+use crate::routing::managers::ManagerHandle;
 
 impl Delivery {
     /// Whether each message has reached the manager of at least one session that it was `handed` to. If all those

@@ -14,8 +14,9 @@ use vesta_xmpp::Envelope;
 
 use super::inbox::Inbox;
 use super::mailbox::{CheckpointState, Mailbox};
-use super::{Delivery, MessageId, Progress, end_all};
-use crate::links::managers::ManagerHandle;
+use super::{Delivery, Progress, end_all};
+use crate::routing::MessageId;
+use crate::routing::managers::ManagerHandle;
 
 /// The counts of a session that has no frame in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,8 +12,9 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, Flags};
 
 use super::mailbox::Mailbox;
-use super::{AckGuard, Behind, Delivery, MessageId};
-use crate::links::managers::ManagerHandle;
+use super::{Behind, Delivery};
+use crate::routing::managers::ManagerHandle;
+use crate::routing::{AckGuard, MessageId};
 
 #[derive(Clone, Copy)]
 struct Outgoing<'a> {

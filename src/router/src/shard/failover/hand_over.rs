@@ -10,13 +10,12 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use vesta_engine::SessionKey;
-use vesta_wire::administration::{AdministrationError, Outcome};
+use vesta_wire::administration::AdministrationError;
 use vesta_wire::attach::ToRouter;
 use vesta_wire::cluster::{HandedOverSession, SessionHandOver};
 use vesta_wire::{Epoch, Sequence, SessionId};
 
 use super::Failover;
-use crate::router::Router;
 use crate::shard::delivery::{Progress, Snapshot};
 
 /// How long the old leader keeps sending. A router that stops waits for that.
@@ -31,18 +30,6 @@ const CALL_BYTES: usize = 1024 * 1024;
 /// The sessions from the previous leader that are not restored yet, by number. Bounded by that leader's mailboxes.
 #[derive(Debug, Default)]
 pub(super) struct HandedOver(Mutex<BTreeMap<u64, HandedOverSession>>);
-
-/// Takes sessions from a shard's previous leader.
-///
-/// # Errors
-/// [`AdministrationError::NoLeader`]: this router is not the shard's next leader, or not yet.
-pub fn accept_hand_over(router: &Router, hand_over: SessionHandOver) -> Result<Outcome, AdministrationError> {
-    // A leader in between would have made the sessions' counts obsolete.
-    let leader = router.holding(hand_over.shard).filter(|it| it.state.follows(hand_over.term));
-    let leader = leader.ok_or(AdministrationError::NoLeader)?;
-    leader.failover.handed_over.0.lock().extend(hand_over.sessions.into_iter().map(|it| (it.number, it)));
-    Ok(Outcome::Done)
-}
 
 /// The old leader's side.
 impl Failover {
@@ -73,7 +60,7 @@ impl Failover {
             let leader = router.leader(hand_over.shard);
             let answer = match leader.node.filter(|_| leader.term > hand_over.term).and_then(|node| router.router(node))
             {
-                Some(next) if next.node == router.node() => accept_hand_over(router, hand_over.clone()),
+                Some(next) if next.node == router.node() => router.accept_hand_over(hand_over.clone()),
                 Some(next) => {
                     let call = router.dialers.cluster.hand_over(&next.address, hand_over.clone());
                     call.await.map_err(|error| error.to_string())?
@@ -124,6 +111,15 @@ fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Op
 
 /// The new leader's side.
 impl Failover {
+    /// Takes sessions from the previous leader. `false`: a leader in between has made their counts obsolete.
+    pub fn accept_hand_over(&self, hand_over: SessionHandOver) -> bool {
+        let follows = self.state.follows(hand_over.term);
+        if follows {
+            self.handed_over.0.lock().extend(hand_over.sessions.into_iter().map(|it| (it.number, it)));
+        }
+        follows
+    }
+
     /// Whether the previous leader may still hand sessions over.
     pub(super) fn expects_hand_over(&self, now: Instant) -> bool {
         now.saturating_duration_since(self.active_since()) < EXPECT_FOR

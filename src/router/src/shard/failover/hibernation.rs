@@ -3,7 +3,7 @@
 //! Such a session hibernates when an ordinary one would end: when its resumption time is over, or when its outbox is full. The shard
 //! then replicates its [checkpoint](super::checkpoint), and its manager drops it. So it costs no periodic work, and outlives any
 //! number of managers and leaders. New stanzas queue at the leader, and messages to the account are
-//! [replicated](super::redelivery) as they come.
+//! [replicated](super::archived) as they come.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use vesta_xmpp::{BareJid, StreamError};
 
 use super::{Event, Failover};
 use crate::clock;
-use crate::links::managers::ManagerHandle;
+use crate::routing::managers::ManagerHandle;
 use crate::shard::state::{Checkpoint, Command, Record, Redelivery};
 
 /// The pause before messages whose proposal has failed are replicated again.

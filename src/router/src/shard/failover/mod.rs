@@ -7,18 +7,21 @@
 //! | `checkpoint` | stream management counts, replicated while no manager knows them |
 //! | `hand_over` | what a leader gives to the next one in a transfer |
 //! | `hibernation` | sessions that stay resumable for days |
-//! | `redelivery` | stanzas that only the leader holds |
+//! | `archived`, `unarchived` | messages that only the leader holds (P1): it replicates their ids, or else the stanzas |
+//! | `reordered` | messages left on a leader that was cut off, whose senders get an error |
 //! | `deduplication` | how far back a new leader recognises retransmitted stanzas |
 //! | [`quorum_recovery`] | a shard that has lost its majority permanently |
 
+mod archived;
 mod checkpoint;
 mod deduplication;
 mod detached;
 mod hand_over;
 mod hibernation;
 pub mod quorum_recovery;
-mod redelivery;
+mod reordered;
 mod resumption;
+mod unarchived;
 
 use std::future::Future;
 use std::sync::{Arc, Weak};
@@ -33,12 +36,11 @@ use vesta_wire::attach::Inbound;
 use vesta_xmpp::{BareJid, Envelope, StanzaError, StreamError};
 
 use crate::clock;
-use crate::router::Router;
+use crate::routing::RouterCore;
 use crate::shard::delivery::Delivery;
 use crate::shard::state::{Replicated, ShardState};
 
 pub use detached::Fate;
-pub use hand_over::accept_hand_over;
 pub use resumption::{Resume, made_resumable};
 
 /// Failover work that has to be ordered with the other events of an account.
@@ -88,7 +90,7 @@ pub trait Leader: Send + Sync {
 
 /// The failover logic of one leadership. Each field below `leader` belongs to the file of its name.
 pub struct Failover {
-    router: Arc<Router>,
+    router: Arc<RouterCore>,
     state: Arc<Replicated>,
     delivery: Arc<Delivery>,
     leader: Weak<dyn Leader>,
@@ -96,13 +98,13 @@ pub struct Failover {
     handed_over: hand_over::HandedOver,
     hibernating: hibernation::Hibernating,
     resumptions: resumption::Resumptions,
-    unacked: redelivery::UnackedSessions,
+    unacked: unarchived::UnackedSessions,
     pub window: deduplication::Window,
 }
 
 impl Failover {
     pub fn new(
-        router: Arc<Router>,
+        router: Arc<RouterCore>,
         state: Arc<Replicated>,
         delivery: Arc<Delivery>,
         recent: Arc<Recent>,

@@ -29,7 +29,7 @@ use vesta_xmpp::{BareJid, FullJid, StreamError};
 
 use super::{Event, Failover};
 use crate::clock;
-use crate::links::managers::ManagerHandle;
+use crate::routing::managers::ManagerHandle;
 use crate::shard::delivery::Settled;
 use crate::shard::state::{Command, Outcome, Record, Resumption};
 

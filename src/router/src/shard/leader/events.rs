@@ -17,7 +17,7 @@ use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType, StreamError};
 use super::process::process;
 use super::queues::{Phase, Pushed, Turn};
 use super::{ShardLeader, Work, contain, run_inline};
-use crate::shard::delivery::{AckGuard, FrameOwner};
+use crate::routing::{AckGuard, FrameOwner};
 use crate::shard::failover;
 use crate::shard::failover::Event;
 

@@ -18,7 +18,7 @@ use vesta_xmpp::{Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
 use super::queues::Phase;
 use super::{ShardLeader, Work};
-use crate::shard::delivery::{AckGuard, Arrived, Broadcast, again};
+use crate::routing::{AckGuard, Arrived, Broadcast, again};
 use crate::shard::state::ShardState;
 
 /// The leadership has ended or is suspended. The next leader gets the broadcast, which some sessions may have already.

@@ -8,9 +8,11 @@ use vesta_wire::attach::ToManager;
 use vesta_wire::ids::shard_of;
 use vesta_xmpp::{Flags, Jid, PresenceType, StanzaType};
 
-use super::{ShardLeader, Work, overloaded};
-use crate::links::parcel::Parcel;
-use crate::shard::delivery::{AckGuard, Arrived, Unconfirmed, again};
+use super::{ShardLeader, Work};
+use crate::routing::overloaded;
+use crate::routing::parcel::Parcel;
+use crate::routing::{AckGuard, Arrived, again};
+use crate::shard::delivery::Unconfirmed;
 use crate::shard::failover::Event;
 
 impl ShardLeader {
@@ -75,7 +77,7 @@ impl ShardLeader {
                 "bind"
             }
             Work::Admit { manager, request, .. } => {
-                self.router.send_verdict(&manager, request, crate::login::UNAVAILABLE, None);
+                self.router.send_verdict(&manager, request, crate::routing::UNAVAILABLE, None);
                 "login"
             }
             Work::Register { manager, request, stanza } => {

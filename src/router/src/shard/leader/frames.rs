@@ -11,9 +11,9 @@ use vesta_wire::{Epoch, Sequence, SessionId};
 use vesta_xmpp::{Envelope, Flags, IqType, Jid, MessageType, StanzaType};
 
 use super::{ShardLeader, Work};
-use crate::links::managers::ManagerHandle;
-use crate::router::Router;
-use crate::shard::delivery::AckGuard;
+use crate::routing::AckGuard;
+use crate::routing::RouterCore;
+use crate::routing::managers::ManagerHandle;
 
 impl ShardLeader {
     /// Processes a frame that the session's inbox has registered. `is_repeated`: an earlier leader may have processed part of it.
@@ -61,7 +61,7 @@ impl ShardLeader {
 }
 
 /// Gives a deduplication key to the stanzas that a client would act on twice (P2).
-pub(super) fn postmarked(router: &Router, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
+pub(super) fn postmarked(router: &RouterCore, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
     let comes_once = match stanza.kind {
         StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_fleeting(),
         StanzaType::Iq(IqType::Get | IqType::Set) => stanza.to.as_ref().is_some_and(Jid::is_full),

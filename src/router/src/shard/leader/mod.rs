@@ -5,16 +5,17 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `frames` | a client's frames as events |
+//! | `frames`, `arrivals` | a client's frames, and what the router passes on, as events |
 //! | `work`, `queues`, `events` | an account's events, their queue, and the loop that runs them |
 //! | `process`, `ports` | what each event does, and the engine's view of the cluster |
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
 //! | `fan_out`, `departures` | broadcasts; ended sessions |
 //! | `shares` | refusals for senders who flood a session; the limit on an account's outboxes |
-//! | `peers` | queues for other servers and components, and their stanzas |
+//! | `peer_calls` | stanzas from other servers and components |
 //! | `held` | stanzas that wait for a plug-in |
 //! | `forwarding` | what goes to the next leader |
 
+mod arrivals;
 mod departures;
 mod events;
 mod fan_out;
@@ -22,7 +23,7 @@ mod forwarding;
 mod frames;
 mod held;
 mod offline;
-pub mod peers;
+mod peer_calls;
 mod ports;
 mod process;
 mod queues;
@@ -45,8 +46,9 @@ use vesta_wire::ShardId;
 
 use self::queues::{Phase, Queues};
 use crate::clock;
+use crate::federation::Peers;
 use crate::raft::Group;
-use crate::router::Router;
+use crate::routing::RouterCore;
 use crate::shard::delivery::Delivery;
 use crate::shard::failover::Failover;
 use crate::shard::state::{Replicated, ShardMachine};
@@ -57,7 +59,7 @@ pub use ports::ShardPorts;
 #[cfg(test)]
 pub use queues::WAITING_MAX;
 pub use queues::{contain, run_inline};
-pub use work::{Work, overloaded};
+pub use work::Work;
 
 /// How long a suspended leadership keeps stanzas that another router may be able to take.
 const STRANDED_AFTER: Duration = Duration::from_secs(2);
@@ -65,7 +67,7 @@ const STRANDED_AFTER: Duration = Duration::from_secs(2);
 const END_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub struct ShardLeader {
-    pub router: Arc<Router>,
+    pub router: Arc<RouterCore>,
     pub shard: ShardId,
     pub state: Arc<Replicated>,
     pub delivery: Arc<Delivery>,
@@ -76,7 +78,7 @@ pub struct ShardLeader {
     held: held::Held,
     offline: offline::Deferred,
     writes: writes::Writes,
-    peers: peers::Peers,
+    pub peers: Peers,
 }
 
 struct Lifecycle {
@@ -95,7 +97,7 @@ struct Lifecycle {
 
 impl ShardLeader {
     /// Begins to lead. Redeliveries are queued first, so that no new stanza overtakes them (P3).
-    pub fn begin(router: Arc<Router>, fence: Fence, group: Group<ShardMachine>) -> Arc<Self> {
+    pub fn begin(router: Arc<RouterCore>, fence: Fence, group: Group<ShardMachine>) -> Arc<Self> {
         let (shard, recent) = (ShardId(fence.shard), Arc::<Recent>::default());
         let life = router.meta().map_or(fence.generation, |meta| meta.read(|meta| meta.0.founded_in()));
         let state = Arc::new(Replicated { shard, fence, life, group, over: CancellationToken::new() });
@@ -103,6 +105,7 @@ impl ShardLeader {
         let (hands_over, tasks, handed_on, handed_over) = Default::default();
         let (since, cancel) = (Mutex::new(clock::instant()), router.cancel.child_token());
         let leader = Arc::new_cyclic(|leader: &std::sync::Weak<Self>| Self {
+            peers: Peers::new(router.clone(), fence, state.over.clone(), recent.clone()),
             failover: Arc::new(Failover::new(router.clone(), state.clone(), delivery.clone(), recent, leader.clone())),
             lifecycle: Lifecycle { since, hands_over, tasks, cancel, handed_on, handed_over },
             queues: Queues::default(),
@@ -110,7 +113,6 @@ impl ShardLeader {
             held: Default::default(),
             offline: Default::default(),
             writes: Default::default(),
-            peers: Default::default(),
             router,
             shard,
             state,
@@ -119,7 +121,7 @@ impl ShardLeader {
         leader.failover.inherit_hibernating();
         leader.failover.redeliver_all();
         leader.flush_all_offline();
-        leader.recover_peer_queues();
+        leader.federation().recover();
         leader
     }
 

@@ -22,7 +22,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, Postmark, StreamError};
 use super::events::RETRY_AFTER;
 use super::{ShardLeader, Work};
 use crate::clock;
-use crate::shard::delivery::{AckGuard, Arrived, MessageId};
+use crate::routing::{AckGuard, Arrived, MessageId};
 use crate::shard::state::{Command, FLAG_SLOT, Outcome, Record, in_pieces};
 
 impl ShardLeader {

@@ -19,8 +19,9 @@ use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError, StanzaType, StreamError}
 
 use super::{ShardLeader, ShardPorts, Work, writes};
 use crate::clock;
-use crate::links::managers::ManagerHandle;
-use crate::shard::delivery::{AckGuard, Arrived, Unconfirmed, again};
+use crate::routing::managers::ManagerHandle;
+use crate::routing::{AckGuard, Arrived, again};
+use crate::shard::delivery::Unconfirmed;
 use crate::shard::failover::{Event, Fate, made_resumable};
 use crate::shard::state::{Command, Outcome};
 
@@ -184,7 +185,7 @@ async fn outbound(
 
 async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arrived) {
     if !leader.router.engine().routes().is_local(account.jid.domain()) {
-        return leader.send_to_peer(&account.jid, arrived);
+        return leader.federation().send(&account.jid, arrived);
     }
     let Arrived { stanza, ingress, guard } = arrived;
     if stanza.flags.has(Flags::OVERTAKEN) {

@@ -316,7 +316,7 @@ mod tests {
     use vesta_xmpp::stream_error::StreamCondition;
 
     use super::*;
-    use crate::shard::delivery::{AckGuard, Arrived};
+    use crate::routing::{AckGuard, Arrived};
     use crate::shard::leader::writes::Durable;
 
     fn juliet() -> BareJid {

@@ -9,12 +9,12 @@ use vesta_telemetry::Trace;
 use vesta_wire::attach::{EndReason, RequestId, Resumable};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, StreamId};
-use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, StanzaError, StreamError};
+use vesta_xmpp::{Element, Envelope, StreamError};
 
 use super::writes::Durable;
-use crate::links::managers::ManagerHandle;
-use crate::shard::delivery::{AckGuard, Arrived, Unconfirmed};
+use crate::routing::managers::ManagerHandle;
+use crate::routing::{AckGuard, Arrived};
+use crate::shard::delivery::Unconfirmed;
 use crate::shard::failover::Event;
 
 #[derive(Debug)]
@@ -152,9 +152,4 @@ impl Work {
             _ => None,
         }
     }
-}
-
-pub fn overloaded() -> StanzaError {
-    StanzaError::new(Condition::ResourceConstraint)
-        .with_text("This account has too much to do just now. Try again later.")
 }

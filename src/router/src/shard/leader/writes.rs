@@ -17,7 +17,7 @@ use vesta_wire::forward::IngressId;
 use vesta_xmpp::BareJid;
 
 use super::{ShardLeader, ShardPorts, Work};
-use crate::shard::delivery::{AckGuard, Arrived};
+use crate::routing::{AckGuard, Arrived};
 
 /// A completed write.
 #[derive(Debug)]

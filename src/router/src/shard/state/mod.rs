@@ -26,12 +26,13 @@ use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, FullJid, Jid};
 
-pub use codec::FLAG_SLOT;
 pub use command::{Checkpoint, Command, Outcome, Redelivery, Unacked};
 pub use entities::{Entities, in_pieces};
-pub use replicated::{Replicated, ShardMachine};
+pub use replicated::{Replicated, ShardMachine, term_of};
 pub use window::WindowStart;
 
+/// The only slot that protocol 5 knows. It has no value, and keeps its encoding as a flag so that those routers can read it.
+pub const FLAG_SLOT: vesta_engine::Slot = vesta_engine::Slot(280);
 /// A further session is refused with `resource-constraint` (RFC 6120 §7.6.2.1).
 pub const SESSIONS_PER_ACCOUNT_MAX: usize = 64;
 

@@ -11,7 +11,6 @@ use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 
 use super::{Command, Outcome, ShardState};
-use crate::meta::shards::term_of;
 use crate::raft::{Group, Machine, ProposeError, RestoreError};
 
 /// Far more than a shard ever binds.
@@ -24,7 +23,7 @@ impl Machine for ShardMachine {
     fn apply(&mut self, _index: u64, command: &[u8]) -> Bytes {
         match Command::decode(command) {
             Ok(command) => self.0.apply(command).encode(),
-            Err(error) => crate::unreadable(&error),
+            Err(error) => crate::unreadable::exit(&error),
         }
     }
 
@@ -128,4 +127,12 @@ impl Replicated {
     pub fn session(&self, key: SessionKey) -> Option<Arc<Session>> {
         self.read(|state| state.record(key).map(|record| record.session.clone()))
     }
+}
+
+/// The number of a leadership, greater than that of all before it: terms start anew with each generation. What connection managers and
+/// other routers are told as the term.
+pub fn term_of(generation: u64, term: u64) -> Term {
+    /// Enough for a hundred elections a second in three hundred years.
+    const TERM_BITS: u32 = 40;
+    Term((generation << TERM_BITS) + term)
 }

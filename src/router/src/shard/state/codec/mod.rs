@@ -18,10 +18,7 @@ use messages::{
     numbers,
 };
 
-use super::{Checkpoint, Command, Entities, Outcome, Redelivery, ShardState, Unacked, WindowStart};
-
-/// The only slot that protocol 5 knows. It has no value, and keeps its encoding as a flag so that those routers can read it.
-pub const FLAG_SLOT: Slot = Slot(280);
+use super::{Checkpoint, Command, Entities, FLAG_SLOT, Outcome, Redelivery, ShardState, Unacked, WindowStart};
 
 /// Undecodable bytes: a bug, or a node that is too old.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -15,9 +15,10 @@ use tokio_util::task::TaskTracker;
 use vesta_wire::raft::GroupId;
 
 use super::{Change, Done, GroupDisk, Order, QUEUE, Write};
+use crate::raft::OpenError;
 use crate::raft::codec;
 use crate::raft::database::{Record, Recovered};
-use crate::raft::host::{OpenError, Storage};
+use crate::raft::host::Storage;
 
 /// How long a sync takes.
 const SYNC: Duration = Duration::from_millis(2);

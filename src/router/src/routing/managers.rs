@@ -20,8 +20,8 @@ use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, StreamError};
 
+use super::{AckGuard, MessageId};
 use crate::metrics::{Copies, queues};
-use crate::shard::delivery::{AckGuard, MessageId};
 
 /// Control frames that may be queued for one link. More close it, because its manager does not read.
 const CONTROL_MAX: usize = 65_536;

@@ -14,15 +14,14 @@ use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
 
+use super::Leadership;
 use super::journal::{Journal, Written};
 use super::usage::Amount;
 use super::window::{Item, State, Window};
 use super::{Caller, PeerStatus};
 use crate::clock;
-use crate::links::managers::ManagerHandle;
-use crate::shard::delivery::Arrived;
-use crate::shard::failover::Leader as _;
-use crate::shard::leader::{ShardLeader, Work};
+use crate::routing::Arrived;
+use crate::routing::managers::ManagerHandle;
 
 /// How long a poll waits for stanzas. It is shorter while acknowledgements are outstanding, because the next poll brings them.
 const POLL_TIMEOUT: Duration = Duration::from_secs(20);
@@ -69,7 +68,7 @@ struct Stream {
 }
 
 struct Task {
-    leader: Arc<ShardLeader>,
+    leader: Arc<dyn Leadership>,
     queue: BareJid,
     window: Window,
     journal: Journal,
@@ -90,7 +89,7 @@ struct Task {
 }
 
 pub(super) async fn run(
-    leader: Arc<ShardLeader>,
+    leader: Arc<dyn Leadership>,
     queue: BareJid,
     mut events: mpsc::Receiver<Box<Event>>,
     status: Arc<Mutex<PeerStatus>>,
@@ -98,7 +97,7 @@ pub(super) async fn run(
     let ((sender, mut completions), now) = (mpsc::unbounded_channel(), clock::instant());
     let mut task = Task {
         journal: Journal::new(leader.clone(), queue.clone(), sender),
-        lost_at: leader.active_since(),
+        lost_at: leader.has_quorum_since(),
         leader: leader.clone(),
         queue,
         window: Window::default(),
@@ -113,12 +112,12 @@ pub(super) async fn run(
         incoming: None,
         steps: Arc::default(),
     };
-    while !leader.state.over.is_cancelled() {
+    while !leader.peers().over.is_cancelled() {
         let is_quiet = task.window.oldest().is_none() && task.journal.is_empty() && task.dialing.is_none();
         let (mut arrived, mut written) = (Vec::new(), Vec::new());
         tokio::select! {
             biased;
-            () = leader.state.over.cancelled() => break,
+            () = leader.peers().over.cancelled() => break,
             _ = completions.recv_many(&mut written, 1024) => {}
             _ = events.recv_many(&mut arrived, 1024) => {}
             () = tokio::time::sleep(if is_quiet { POLL_TIMEOUT / 2 } else { TICK }) => {}
@@ -131,7 +130,7 @@ pub(super) async fn run(
         *status.lock() = task.status();
         let is_idle = task.streams.is_empty() && task.journal.is_empty() && task.window.oldest().is_none();
         if is_idle && clock::instant() > task.active_at + IDLE_TIMEOUT && task.journal.remove().await.is_ok() {
-            let mut queues = leader.peers.queues.lock();
+            let mut queues = leader.peers().queues.lock();
             if events.is_empty() {
                 queues.remove(&task.queue);
                 return;
@@ -139,7 +138,7 @@ pub(super) async fn run(
         }
     }
     events.close();
-    task.streams.drain(..).filter_map(|stream| stream.waiting).for_each(|caller| caller.redirect(&leader));
+    task.streams.drain(..).filter_map(|stream| stream.waiting).for_each(|caller| caller.redirect(leader.peers()));
     while task.journal.writing > 0
         && let Some(written) = completions.recv().await
     {
@@ -166,10 +165,9 @@ impl Task {
     /// Rooms keep their own history, and a late copy would arrive out of context.
     fn is_stored(&self, stanza: &Envelope) -> bool {
         let is_from_service = || {
-            stanza
-                .from
-                .as_ref()
-                .is_some_and(|it| self.leader.router.engine().routes().kind(it.domain()) == Some(DomainKind::Service))
+            stanza.from.as_ref().is_some_and(|it| {
+                self.leader.peers().router.engine().routes().kind(it.domain()) == Some(DomainKind::Service)
+            })
         };
         match stanza.kind {
             StanzaType::Message(MessageType::Groupchat) if is_from_service() => false,
@@ -195,7 +193,7 @@ impl Task {
     }
 
     async fn enqueue(&mut self, arrived: Arrived) {
-        let (is_stored, mark) = (self.is_stored(&arrived.stanza), arrived.ingress.map(|it| self.leader.mark(it).0));
+        let (is_stored, mark) = (self.is_stored(&arrived.stanza), arrived.ingress.map(|it| self.leader.mark_of(it).0));
         if self.is_absent_component() {
             return self.refuse(arrived, &absent());
         }
@@ -231,21 +229,21 @@ impl Task {
     }
 
     fn has_room_to_store(&self, stanza: &Envelope) -> bool {
-        let engine = self.leader.router.engine();
+        let engine = self.leader.peers().router.engine();
         let limit = Amount { stanzas: engine.settings().peers.queue_messages, bytes: engine.limits().queue_bytes };
         self.journal.messages < limit.stanzas && self.journal.usage.admits(stanza, limit)
     }
 
     fn refuse(&self, arrived: Arrived, error: &StanzaError) {
-        self.leader.router.metrics.peers.count("bounced", 1);
-        self.leader.router.fail(arrived, error);
+        self.leader.peers().router.metrics.peers.count("bounced", 1);
+        self.leader.peers().router.fail(arrived, error);
     }
 
     fn not_stored(&self, arrived: Arrived, error: StoreError) {
         match error {
             // Dropping the guard makes the lane retransmit it to the next leader.
             StoreError::Fenced if arrived.guard.comes_again() => {}
-            StoreError::Fenced => self.leader.retry(&self.queue, Work::Inbound(arrived)),
+            StoreError::Fenced => self.leader.clone().take_later(&self.queue, arrived),
             error => self.refuse(arrived, &error.into()),
         }
     }
@@ -285,7 +283,7 @@ impl Task {
                 (stream.acknowledged, self.failures) = (poll.acknowledged, 0);
                 let is_done = |it: &Item| matches!(it.state, State::Sent { stream, batch } if stream == poll.stream && batch <= poll.acknowledged);
                 let sent = self.remove(is_done);
-                self.leader.router.metrics.peers.count("sent", sent.len());
+                self.leader.peers().router.metrics.peers.count("sent", sent.len());
             }
             if is_current && is_in_step && !poll.is_closed {
                 let stream = &mut self.streams[at];
@@ -367,13 +365,13 @@ impl Task {
 
     fn bounce(&mut self, error: &StanzaError, mut is_bounced: impl FnMut(&Item) -> bool) {
         let stanzas = self.remove(|item| item.state == State::Ready && is_bounced(item));
-        self.leader.router.metrics.peers.count("bounced", stanzas.len());
-        stanzas.iter().for_each(|it| self.leader.router.bounce(&it.stanza, error));
+        self.leader.peers().router.metrics.peers.count("bounced", stanzas.len());
+        stanzas.iter().for_each(|it| self.leader.peers().router.bounce(&it.stanza, error));
     }
 
     async fn advance(&mut self) {
         let now = clock::instant();
-        if !self.leader.router.store.is_away()
+        if !self.leader.peers().router.store.is_away()
             && let Err(error) = self.journal.fill(&mut self.window).await
         {
             tracing::debug!(queue = %self.queue, %error, "cannot read a peer's queue; retrying");
@@ -404,7 +402,7 @@ impl Task {
 
     fn expire(&mut self) {
         let (now, timeout) =
-            (clock::now().0, self.leader.router.engine().settings().peers.queue_timeout.as_millis() as u64);
+            (clock::now().0, self.leader.peers().router.engine().settings().peers.queue_timeout.as_millis() as u64);
         let (error, refused_until) = match self.refused_until {
             _ if self.is_absent_component() => (absent(), u64::MAX),
             until if self.window.oldest().is_some_and(|oldest| oldest.0 < until) => {
@@ -434,14 +432,14 @@ impl Task {
         {
             return;
         }
-        let mut managers = self.leader.router.managers.links();
+        let mut managers = self.leader.peers().router.managers.links();
         managers.retain(|manager| manager.version >= PEERS_VERSION && !manager.is_gone());
         // Any waiting sender's share will do. Otherwise the next tick tries again.
         let senders = self.journal.usage.senders().chain(self.window.unstored.senders()).cloned().map(Some);
         let mut parties = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
         let permit = match parties.peek() {
-            Some(_) => parties.find_map(|party| self.leader.router.dials.try_take(party, 1)),
-            None => self.leader.router.dials.try_take(None, 1),
+            Some(_) => parties.find_map(|party| self.leader.peers().router.dials.try_take(party, 1)),
+            None => self.leader.peers().router.dials.try_take(None, 1),
         };
         if let Some((manager, permit)) = managers.get((random() % managers.len().max(1) as u128) as usize).zip(permit) {
             manager.send(ToManager::Dial(self.queue.clone()));

@@ -12,10 +12,11 @@ use vesta_wire::attach::{RouterInfo, VERSION};
 use vesta_wire::cluster::{ClusterId, ShardChange};
 use vesta_wire::{NodeId, ShardId};
 
-use super::plan::{self, Member, Placed, Situation, Step};
-use super::state::{FOUNDER, MetaCommand, MetaOutcome, MetaState, RouterEntry, Standing};
-use super::{MetaMachine, leaders, propose, shards};
+use super::{leaders, shards};
 use crate::clock;
+use crate::meta::plan::{self, Member, Placed, Situation, Step};
+use crate::meta::state::{FOUNDER, MetaCommand, MetaOutcome, MetaState, RouterEntry, Standing};
+use crate::meta::{MetaMachine, propose};
 use crate::raft::Group;
 use crate::router::Router;
 use vesta_wire::administration::AdministrationError;
@@ -342,7 +343,7 @@ pub fn situation(router: &Router, state: &MetaState, is_lost: impl Fn(NodeId) ->
         leaving: !state.stays(entry.info.node),
         lost: is_lost(entry.info.node),
     };
-    let placed = |(shard, placement): (ShardId, &super::state::Placement)| Placed {
+    let placed = |(shard, placement): (ShardId, &crate::meta::state::Placement)| Placed {
         voters: placement.voters.clone(),
         next: placement.next.clone(),
         leader: router.leader(shard).node,

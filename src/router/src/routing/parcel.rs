@@ -7,9 +7,8 @@ use vesta_xmpp::hash::HashSet;
 use vesta_xmpp::{BareJid, Flags, Jid, StanzaError, StanzaType};
 
 use super::lane::Lane;
+use super::{AckGuard, Arrived, Broadcast, RouterCore};
 use crate::clock;
-use crate::router::Router;
-use crate::shard::delivery::{AckGuard, Arrived, Broadcast, STANZAS_MAX};
 
 /// How long a stanza waits for a leader before it is bounced. The timer pauses while a leader has it, and while its own
 /// leader is suspended, whose successor would send it again out of order (P3).
@@ -17,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// The same for a broadcast. It is longer than quorum recovery takes, because missed presence is never repeated.
 const BROADCAST_PATIENCE: Duration = Duration::from_secs(120);
 /// How many broadcast messages get that timeout per shard. They are delivered at once, and must not overflow an outbox.
-const BROADCASTS_MAX: usize = STANZAS_MAX / 2;
+pub const BROADCASTS_MAX: usize = 1_000;
 
 #[derive(Debug)]
 pub struct Pending {
@@ -116,7 +115,7 @@ impl Parcel {
     }
 
     /// Bounces a stanza, or drops a broadcast, which some recipients may have already.
-    pub fn fail(self, router: &Arc<Router>, error: &StanzaError) {
+    pub fn fail(self, router: &Arc<RouterCore>, error: &StanzaError) {
         match self {
             Parcel::One(arrived) => router.fail(arrived, error),
             Parcel::Broadcast(broadcast) => {

@@ -11,8 +11,8 @@ use vesta_wire::forward::IngressId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, MessageType, StanzaType};
 
-use crate::links::forward::Own;
-use crate::links::owner::Answers;
+use super::answers::Answers;
+use super::lanes::Own;
 
 /// A stanza on its way to its recipient's account.
 #[derive(Debug)]

@@ -4,77 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use vesta_engine::DomainKind;
 use vesta_telemetry::Level;
 use vesta_wire::{NodeId, ShardId};
 
-use super::queues;
+use crate::metrics::queues;
 use crate::raft::{Group, Machine};
 use crate::router::Router;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 /// A replica that has not heard a leader for this long counts its shard as leaderless. An election takes less.
 const LEADER_SILENCE: Duration = Duration::from_secs(3);
-
-#[derive(Debug, Default)]
-pub(super) struct Gauges {
-    shards: Gauge,
-    leaderless: Gauge,
-    at_risk: Gauge,
-    members: Family<[(&'static str, &'static str); 1], Gauge>,
-    desired_members: Gauge,
-    apply_lag: Gauge,
-    entities: Family<[(&'static str, String); 1], Gauge>,
-    records: Family<[(&'static str, String); 1], Gauge>,
-}
-
-impl Gauges {
-    pub(super) fn register(&self, registry: &mut Registry) {
-        let gauges = [
-            ("vesta_cluster_shards", "Shards in the cluster", &self.shards),
-            (
-                "vesta_cluster_leaderless_shards",
-                "Shards for which this router knows no working leader",
-                &self.leaderless,
-            ),
-            (
-                "vesta_cluster_shards_at_risk",
-                "Shards with an unreachable voter that would lose their quorum with one more",
-                &self.at_risk,
-            ),
-            (
-                "vesta_cluster_desired_members",
-                "The configured number of routers, or their actual number if none is set",
-                &self.desired_members,
-            ),
-            (
-                "vesta_raft_apply_lag_entries",
-                "Log entries not yet applied, in this router's most delayed replica",
-                &self.apply_lag,
-            ),
-        ];
-        gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge.clone()));
-        let help = "A service's entities that have records, such as occupied group chats, in the shards that this router leads";
-        registry.register("vesta_service_entities", help, self.entities.clone());
-        registry.register(
-            "vesta_service_records",
-            "The records of those entities, such as occupants",
-            self.records.clone(),
-        );
-        self.set_members(0, 0, 0);
-        let help = "Routers as this router sees them: reachable, unreachable, or leaving the cluster";
-        registry.register("vesta_cluster_members", help, self.members.clone());
-    }
-
-    fn set_members(&self, reachable: usize, unreachable: usize, leaving: usize) {
-        for (state, count) in [("reachable", reachable), ("unreachable", unreachable), ("leaving", leaving)] {
-            self.members.get_or_create(&[("state", state)]).set(count as i64);
-        }
-    }
-}
 
 /// Runs until the router stops. Probing other routers may take long, and does not delay the local samples.
 pub async fn run(router: Arc<Router>) {
@@ -124,7 +64,8 @@ fn sample_shards(router: &Router) {
     gauges.shards.set(router.shards().into());
     gauges.leaderless.set(leaderless);
     gauges.apply_lag.set(lag as i64);
-    router.metrics.peers.sample(router);
+    let peers = Vec::from_iter(router.peers().into_iter().map(|(_, it)| (it.state, it.messages, it.oldest)));
+    router.metrics.peers.sample(&peers, router.engine().settings().peers.queue_messages as usize);
     for service in router.engine().routes().domains(DomainKind::Service) {
         let counts: Vec<_> =
             router.led_shards().iter().map(|it| it.state.read(|state| state.entities().counts(service))).collect();

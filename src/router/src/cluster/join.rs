@@ -21,9 +21,10 @@ use vesta_wire::raft::GroupId;
 use vesta_xmpp::Secret;
 
 use super::located::Located;
-use super::state::{FOUNDER, MetaCommand, MetaOutcome, RouterEntry, Standing};
-use super::{MetaMachine, leaders, placer, propose, readiness, shards};
+use super::{leaders, placer, readiness, shards};
 use crate::clock;
+use crate::meta::state::{FOUNDER, MetaCommand, MetaOutcome, RouterEntry, Standing};
+use crate::meta::{MetaMachine, propose};
 use crate::raft::{OpenError, ProposeError, RaftHost};
 use crate::router::Router;
 

@@ -1,7 +1,9 @@
 //! How a retransmitted message is recognised, under any leader (P2).
 
+use std::sync::Arc;
+
 use vesta_wire::heard::BroadcastEntry;
-use vesta_xmpp::{Envelope, Postmark};
+use vesta_xmpp::{Envelope, Flags, Postmark};
 
 #[derive(Clone, Copy, Debug)]
 pub enum MessageId {
@@ -30,4 +32,13 @@ impl MessageId {
             Self::Broadcast(entry) => stanza.logged == entry.logged && BroadcastEntry::of(stanza) == Some(entry),
         }
     }
+}
+
+/// Marks a stanza as a possible duplicate.
+pub fn again(mut stanza: Arc<Envelope>) -> Arc<Envelope> {
+    // A postmark is always checked.
+    if stanza.logged > 0 && !stanza.flags.has(Flags::AGAIN) {
+        Arc::make_mut(&mut stanza).flags.set(Flags::AGAIN);
+    }
+    stanza
 }

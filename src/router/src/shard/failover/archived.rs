@@ -10,7 +10,7 @@ use vesta_engine::SessionKey;
 use vesta_engine::log::LogId;
 use vesta_wire::Sequence;
 
-use super::super::{Event, Failover};
+use super::{Event, Failover};
 use crate::shard::state::{Command, Redelivery};
 
 /// Roughly how many ids one proposal holds, so that it does not delay other commands.

@@ -16,8 +16,8 @@ use vesta_wire::{Sequence, stanza_from_bytes, stanza_to_bytes};
 use vesta_xmpp::hash::HashSet;
 use vesta_xmpp::{Envelope, Flags};
 
-use super::super::Failover;
-use crate::shard::delivery::again;
+use super::Failover;
+use crate::routing::again;
 use crate::shard::state::{Command, Record, Unacked};
 
 /// The limit per session (P7). Messages beyond it stay with the leader alone.

@@ -15,15 +15,16 @@ use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::ShardChange;
 use vesta_wire::{NodeId, ShardId, Term};
 
-use super::MetaMachine;
 use super::located::Located;
-use super::state::{MetaState, Placement};
 use crate::links::attach;
+use crate::meta::MetaMachine;
+use crate::meta::state::{MetaState, Placement};
 use crate::raft::{ChangeError, Group, Leadership, RaftHost};
 use crate::router::Router;
+use crate::routing::RouterCore;
 use crate::shard::failover::quorum_recovery;
 use crate::shard::leader::ShardLeader;
-use crate::shard::state::{ShardMachine, ShardState};
+use crate::shard::state::{ShardMachine, ShardState, term_of};
 
 /// What the disk of a router that was let go remembers.
 pub(super) const LET_GO: &str = "let-go";
@@ -174,7 +175,7 @@ async fn follow(
                 taking_over.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
                 router.metrics.leaderships.inc();
                 let fence = Fence { shard: shard.0, generation, term: now.term.0 };
-                router.lead(shard, Some(ShardLeader::begin(router.clone(), fence, group.clone())));
+                router.lead(shard, Some(ShardLeader::begin(router.core.clone(), fence, group.clone())));
             }
             None => {}
         }
@@ -200,7 +201,7 @@ async fn end(router: &Router, led: &Arc<ShardLeader>) {
 
 /// A leader whom no majority has answered for a while waits: nobody else leads in its term, so that it goes on where it was as soon
 /// as one answers.
-pub(crate) fn set_acting(router: &Router, led: &Arc<ShardLeader>, acts: bool) {
+pub(crate) fn set_acting(router: &RouterCore, led: &Arc<ShardLeader>, acts: bool) {
     if !router.set_acts(led.shard, acts) {
         return;
     }
@@ -321,12 +322,4 @@ fn tell(router: &Router, shard: ShardId, generation: u64, leadership: Leadership
     if leadership.term > Term(0) {
         router.set_leader(Leader { shard, term: term_of(generation, leadership.term.0), node });
     }
-}
-
-/// The number of a leadership, greater than that of all before it: terms start anew with each generation. What connection managers and
-/// other routers are told as the term.
-pub fn term_of(generation: u64, term: u64) -> Term {
-    /// Enough for a hundred elections a second in three hundred years.
-    const TERM_BITS: u32 = 40;
-    Term((generation << TERM_BITS) + term)
 }

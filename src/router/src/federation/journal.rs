@@ -12,11 +12,11 @@ use vesta_wire::peers::Queued;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{BareJid, Envelope};
 
+use super::Leadership;
 use super::usage::Usage;
 use super::window::{Item, State, Window};
 use crate::clock;
-use crate::shard::delivery::Arrived;
-use crate::shard::leader::ShardLeader;
+use crate::routing::Arrived;
 
 /// The domain of the placeholder accounts, and the key of the value that holds a queue's address.
 const DOMAIN: &str = "peer-queue.invalid";
@@ -34,7 +34,7 @@ pub(super) struct Written {
 }
 
 pub(super) struct Journal {
-    leader: Arc<ShardLeader>,
+    leader: Arc<dyn Leadership>,
     queue: BareJid,
     owner: BareJid,
     is_loaded: bool,
@@ -50,11 +50,11 @@ pub(super) struct Journal {
 }
 
 /// The addresses of all stored queues.
-pub(super) async fn queues(leader: &ShardLeader) -> Result<Vec<BareJid>, StoreError> {
-    leader.fence_off(&owner_of("")).await?;
+pub(super) async fn queues(leader: &dyn Leadership) -> Result<Vec<BareJid>, StoreError> {
+    leader.await_earlier_writes(&owner_of("")).await?;
     let (mut queues, mut after) = (Vec::new(), None);
     loop {
-        let page = leader.router.store.data_by_account(DOMAIN, ADDRESS, after.as_ref(), 1_000).await?;
+        let page = leader.peers().router.store.data_by_account(DOMAIN, ADDRESS, after.as_ref(), 1_000).await?;
         let Some((last, _)) = page.last() else { return Ok(queues) };
         after = Some(last.clone());
         queues.extend(page.iter().filter_map(|(_, address)| BareJid::parse(&String::from_utf8_lossy(address)).ok()));
@@ -72,7 +72,7 @@ fn owner_of(queue: &str) -> BareJid {
 
 impl Journal {
     pub(super) fn new(
-        leader: Arc<ShardLeader>,
+        leader: Arc<dyn Leadership>,
         queue: BareJid,
         completions: mpsc::UnboundedSender<Box<Written>>,
     ) -> Self {
@@ -99,18 +99,19 @@ impl Journal {
 
     /// Whether a message with this id was stored recently.
     pub(super) fn contains(&self, id: u128) -> bool {
-        let recent = &self.leader.failover.window.recent;
+        let recent = &self.leader.peers().recent;
         recent.newest(recent.name((&self.queue, id))) == Some(1)
     }
 
     pub(super) fn remember(&self, id: u128, is_stored: bool) {
-        let recent = &self.leader.failover.window.recent;
+        let recent = &self.leader.peers().recent;
         recent.note(recent.name((&self.queue, id)), is_stored.into());
     }
 
     async fn load(&mut self) -> Result<(), StoreError> {
         if !self.is_loaded {
-            let state = self.leader.router.store.log_state(self.leader.state.fence, &self.owner, RECENT_IDS).await?;
+            let state =
+                self.leader.peers().router.store.log_state(self.leader.peers().fence, &self.owner, RECENT_IDS).await?;
             state.recent.iter().filter_map(|(_, id, _)| *id).for_each(|id| self.remember(id.0, true));
             if state.waiting > 0 {
                 self.usage = self.read_usage().await?;
@@ -124,7 +125,7 @@ impl Journal {
     /// Reads what an earlier leader has left, up to the queue's limit.
     async fn read_usage(&self) -> Result<Usage, StoreError> {
         let (limit, mut usage, mut after) =
-            (self.leader.router.engine().limits().queue_bytes, Usage::default(), LogId(0));
+            (self.leader.peers().router.engine().limits().queue_bytes, Usage::default(), LogId(0));
         while usage.total.bytes < limit {
             let page = self.page(after).await?;
             let Some(last) = page.last() else { break };
@@ -137,14 +138,14 @@ impl Journal {
     async fn page(&self, after: LogId) -> Result<Vec<LoggedMessage>, StoreError> {
         let (view, after) = (View::Waiting, Some(after));
         let query = LogQuery { view, peer: None, after, before: None, ids: None, limit: PAGE, backwards: false };
-        self.leader.router.store.log_page(&self.owner, &query).await
+        self.leader.peers().router.store.log_page(&self.owner, &query).await
     }
 
     /// Must have succeeded before [`Journal::append`].
     pub(super) async fn prepare(&mut self) -> Result<(), StoreError> {
         self.load().await?;
         if !self.is_created {
-            let (store, fence) = (&self.leader.router.store, self.leader.state.fence);
+            let (store, fence) = (&self.leader.peers().router.store, self.leader.peers().fence);
             store.create_account(fence, &self.owner, &Credentials { verifiers: BTreeMap::new() }, clock::now()).await?;
             store
                 .write(
@@ -190,7 +191,7 @@ impl Journal {
         let completions = self.completions.clone();
         // If the task has ended, the dropped guard makes the sender retransmit.
         let done = move |outcome| drop(completions.send(Box::new(Written { arrived, id, position, outcome })));
-        self.leader.router.store.submit(self.leader.state.fence, &self.owner, changes, Box::new(done));
+        self.leader.peers().router.store.submit(self.leader.peers().fence, &self.owner, changes, Box::new(done));
     }
 
     /// Reads the next messages into the window, as far as they fit. Returns whether there were any.
@@ -234,14 +235,16 @@ impl Journal {
                 tracing::warn!(%queue, %error, "cannot delete delivered messages from a peer's queue; they may be sent again")
             }
         };
-        self.leader.router.store.submit(self.leader.state.fence, &self.owner, changes, Box::new(done));
+        self.leader.peers().router.store.submit(self.leader.peers().fence, &self.owner, changes, Box::new(done));
     }
 
     /// Removes the placeholder account of an empty queue.
     pub(super) async fn remove(&mut self) -> Result<(), StoreError> {
         self.is_created = false;
-        match self.leader.router.store.account_exists(&self.owner).await? {
-            true => self.leader.router.store.remove_account(self.leader.state.fence, &self.owner).await.map(drop),
+        match self.leader.peers().router.store.account_exists(&self.owner).await? {
+            true => {
+                self.leader.peers().router.store.remove_account(self.leader.peers().fence, &self.owner).await.map(drop)
+            }
             false => Ok(()),
         }
     }

@@ -5,14 +5,14 @@ use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::sasl::Hash;
 
-use crate::router::Router;
+use crate::routing::RouterCore;
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// The handshake of a component (XEP-0114), or else a dialback key. Empty for an unknown component.
-pub(super) async fn key(router: &Router, queue: &BareJid, stream_id: &str) -> Result<String, StoreError> {
+pub(super) async fn key(router: &RouterCore, queue: &BareJid, stream_id: &str) -> Result<String, StoreError> {
     let Some(local) = queue.local() else {
         let secret = router.engine().settings().peers.components.get(queue.domain()).cloned();
         return Ok(secret

@@ -4,38 +4,15 @@
 //! shards without a quorum.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-use parking_lot::Mutex;
 use vesta_wire::ShardId;
 
-use crate::clock;
-use crate::router::Router;
+use crate::router::{Router, UNREACHABLE_AFTER};
 
-/// A router that no peer has called for this long counts as unreachable.
-const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
 /// How often a follower of `meta` calls its leader.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
-
-/// The state behind [`Router::problem`].
-#[derive(Default)]
-pub struct Readiness {
-    last_probe: Mutex<Option<Instant>>,
-    /// Stays set: a replica that the router is given later does not vote until it has caught up.
-    has_caught_up: AtomicBool,
-}
-
-impl Readiness {
-    /// Records that another router has called this one.
-    pub fn record_probe(&self) {
-        *self.last_probe.lock() = Some(clock::instant());
-    }
-
-    fn was_probed_recently(&self) -> bool {
-        self.last_probe.lock().is_some_and(|last| clock::instant() < last + UNREACHABLE_AFTER)
-    }
-}
 
 /// Calls the leader of `meta` regularly. Heartbeats show a follower that it is reachable, and these calls show the leader.
 pub async fn probe_leader(router: Arc<Router>) {

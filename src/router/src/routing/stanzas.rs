@@ -10,12 +10,9 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, Jid, Postmark, PresenceType, StanzaError, StanzaType};
 
-use crate::links::parcel::Parcel;
-use crate::router::Router;
-use crate::shard::delivery::{AckGuard, Arrived, Broadcast, MessageId, again};
-use crate::shard::leader::{NotNow, Refused, ShardLeader, Work};
+use super::{AckGuard, Arrived, Broadcast, MessageId, Parcel, RouterCore, again};
 
-impl Router {
+impl RouterCore {
     /// Routes a stanza to the owner of its `to`. One that cannot be routed is bounced.
     pub fn route(self: &Arc<Self>, arrived: Arrived) {
         if arrived.stanza.to.is_none() {
@@ -46,54 +43,14 @@ impl Router {
     fn send(self: &Arc<Self>, shard: ShardId, parcel: Parcel) {
         // Queued stanzas go first (P3). An ending leadership still takes stanzas, so that they stay behind the events
         // that it forwards.
-        let leading = if self.lanes.is_idle(shard) { self.holding(shard) } else { None };
+        let leading = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
         let Some(leading) = leading else { return self.forward(shard, parcel) };
         // A single process never has to forward.
-        let parcel = if self.config.is_alone() { Ok(parcel) } else { self.lanes.pass(&leading, parcel) };
+        let parcel = if self.config.is_alone() { Ok(parcel) } else { self.lanes.pass(&*leading, parcel) };
         match parcel {
-            Ok(parcel) => drop(self.submit(&leading, parcel)),
+            Ok(parcel) => drop(leading.take(parcel)),
             Err(parcel) => self.forward(shard, parcel),
         }
-    }
-
-    /// Submits to a local leadership. `false`: it has ended, and the parcel is forwarded.
-    pub fn submit(self: &Arc<Self>, leading: &Arc<ShardLeader>, parcel: Parcel) -> bool {
-        match parcel {
-            Parcel::One(arrived) => self.submit_one(leading, arrived),
-            Parcel::Broadcast(broadcast) => match leading.broadcast(&broadcast) {
-                Ok(()) => {
-                    broadcast.guard.done();
-                    true
-                }
-                Err(NotNow) => {
-                    if !broadcast.guard.comes_again() {
-                        self.forward(leading.shard, Parcel::Broadcast(broadcast));
-                    }
-                    false
-                }
-            },
-        }
-    }
-
-    fn submit_one(self: &Arc<Self>, leading: &Arc<ShardLeader>, arrived: Arrived) -> bool {
-        let Some(to) = self.engine().recipient(&arrived.stanza) else {
-            // The route was removed while the stanza was on its way.
-            self.fail(arrived, &Condition::RemoteServerNotFound.into());
-            return true;
-        };
-        match leading.submit(&to, Work::Inbound(arrived)) {
-            Ok(()) => {}
-            Err(Refused::Over(work)) => {
-                leading.forward_to_next_leader(*work);
-                return false;
-            }
-            Err(Refused::Full(work)) => leading.refuse(match *work {
-                // The error is tied to the client's frame, so that neither or both survive this router's loss.
-                Work::Inbound(arrived) => Work::Inbound(Arrived { guard: arrived.guard.out_of_lane(), ..arrived }),
-                work => work,
-            }),
-        }
-        true
     }
 
     /// Sends a stanza without `to` to these addresses, once per shard. `term`: that of the sending entity's leader.
@@ -190,4 +147,10 @@ impl Router {
             self.route(Arrived { stanza: Arc::new(answer), ingress: None, guard: AckGuard::none() });
         }
     }
+}
+
+/// The error for a stanza whose account's queue is full.
+pub fn overloaded() -> StanzaError {
+    StanzaError::new(Condition::ResourceConstraint)
+        .with_text("This account has too much to do just now. Try again later.")
 }

@@ -10,8 +10,9 @@ use vesta_xmpp::payload::stanza_id::StanzaId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError};
 
-use super::super::Failover;
-use crate::shard::delivery::{AckGuard, Arrived, Left, Unconfirmed, again, outlives_session};
+use super::Failover;
+use crate::routing::{AckGuard, Arrived, again};
+use crate::shard::delivery::{Left, Unconfirmed, outlives_session};
 
 /// How long a live manager may take to reconnect to a router.
 const MANAGER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -17,26 +17,31 @@ mod window;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
 use vesta_common::pool::{Budget, Permit, Pool};
-use vesta_engine::extension::Decision;
-use vesta_engine::{DomainKind, Timestamp};
+use vesta_engine::log::Mark;
+use vesta_engine::recent::Recent;
+use vesta_engine::{Fence, StoreError, Timestamp};
+use vesta_wire::ShardId;
 use vesta_wire::attach::{RequestId, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
 use vesta_wire::peers::{PEERS_VERSION, PeerCall, PeerReply};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, Jid};
+use vesta_xmpp::{BareJid, Envelope};
 
 use self::task::Event;
-use super::frames::postmarked;
-use super::{ShardLeader, Work, overloaded};
-use crate::links::managers::ManagerHandle;
-use crate::shard::delivery::{AckGuard, Arrived};
+use crate::routing::managers::ManagerHandle;
+use crate::routing::{Arrived, RouterCore, overloaded};
+
+/// Stanzas from a peer.
+pub type Batch = Vec<(IngressId, Arc<Envelope>)>;
 
 /// Queues per shard (P7). One sender can open this share of them, and so can the subdomains of one domain.
 const QUEUES: Budget = Budget { capacity: 4_096, share: 512 };
@@ -69,13 +74,13 @@ pub struct Caller {
 }
 
 impl Caller {
-    fn reply(self, reply: PeerReply) {
+    pub fn reply(self, reply: PeerReply) {
         self.manager.send(ToManager::PeerReply { request: self.request, reply: Box::new(reply) });
     }
 
     /// Makes the manager ask again, at whichever router leads by then.
-    fn redirect(self, leader: &ShardLeader) {
-        leader.router.redirect(leader.shard, &self.manager, self.request);
+    pub fn redirect(self, peers: &Peers) {
+        peers.router.redirect(ShardId(peers.fence.shard), &self.manager, self.request);
     }
 }
 
@@ -85,19 +90,55 @@ struct Handle {
     _permits: [Permit<String>; 2],
 }
 
-pub(super) struct Peers {
+/// What the queues need from their shard's leader.
+pub trait Leadership: Send + Sync {
+    fn peers(&self) -> &Peers;
+    /// Runs a task, which is cancelled when the router stops.
+    fn run_task(&self, task: BoxFuture<'static, ()>);
+    /// Since when the leader has had a quorum.
+    fn has_quorum_since(&self) -> Instant;
+    /// The deduplication key of an ingress id.
+    fn mark_of(&self, ingress: IngressId) -> Mark;
+    /// Waits until no write of an earlier leader can still arrive.
+    fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>>;
+    /// Takes a stanza again after a pause.
+    fn take_later(self: Arc<Self>, queue: &BareJid, arrived: Arrived);
+    /// The leadership has ended, and the next one must get the stanza.
+    fn pass_on(&self, arrived: Arrived);
+}
+
+/// The queues of one leadership.
+pub struct Peers {
+    router: Arc<RouterCore>,
+    fence: Fence,
+    /// Cancelled when the leadership ends.
+    over: CancellationToken,
+    /// The shard's deduplication window.
+    recent: Arc<Recent>,
     queues: Mutex<BTreeMap<BareJid, Handle>>,
     by_sender: Pool<String>,
     by_domain: Pool<String>,
 }
 
-impl Default for Peers {
-    fn default() -> Self {
-        Self { queues: Mutex::default(), by_sender: Pool::new(QUEUES), by_domain: Pool::new(QUEUES) }
-    }
-}
-
 impl Peers {
+    pub fn new(router: Arc<RouterCore>, fence: Fence, over: CancellationToken, recent: Arc<Recent>) -> Self {
+        Self {
+            router,
+            fence,
+            over,
+            recent,
+            queues: Mutex::default(),
+            by_sender: Pool::new(QUEUES),
+            by_domain: Pool::new(QUEUES),
+        }
+    }
+
+    pub fn statuses(&self) -> Vec<(BareJid, PeerStatus)> {
+        let statuses =
+            self.queues.lock().iter().map(|(queue, it)| (queue.clone(), it.status.lock().clone())).collect::<Vec<_>>();
+        statuses.into_iter().filter(|(_, status)| !status.state.is_empty()).collect()
+    }
+
     /// The places of a new queue. Those of components, of administrators and of earlier leaders count against no party.
     fn permits(&self, queue: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
         let is_shared = queue.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
@@ -109,16 +150,20 @@ impl Peers {
     }
 }
 
-impl ShardLeader {
+impl dyn Leadership {
+    fn spawn_task(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.run_task(Box::pin(task));
+    }
+
     /// Passes an event to a queue's task, which it starts if necessary. The event is returned if there is no capacity.
     fn notify(self: &Arc<Self>, queue: &BareJid, event: Event) -> Result<(), Box<Event>> {
-        let (mut queues, event) = (self.peers.queues.lock(), Box::new(event));
+        let (mut queues, event) = (self.peers().queues.lock(), Box::new(event));
         if !queues.contains_key(queue)
-            && !self.state.over.is_cancelled()
-            && let Some(_permits) = self.peers.permits(queue, &event)
+            && !self.peers().over.is_cancelled()
+            && let Some(_permits) = self.peers().permits(queue, &event)
         {
             let ((events, receiver), status) = (mpsc::channel(EVENTS_MAX), Arc::<Mutex<PeerStatus>>::default());
-            self.spawn(task::run(self.clone(), queue.clone(), receiver, status.clone()));
+            self.spawn_task(task::run(self.clone(), queue.clone(), receiver, status.clone()));
             queues.insert(queue.clone(), Handle { events, status, _permits });
         }
         match queues.get(queue) {
@@ -130,14 +175,12 @@ impl ShardLeader {
     /// Disposes of an event that no task takes.
     fn turn_away(&self, event: Event) {
         match event {
-            Event::Stanza(arrived) if self.state.over.is_cancelled() => {
-                self.forward_to_next_leader(Work::Inbound(arrived))
-            }
+            Event::Stanza(arrived) if self.peers().over.is_cancelled() => self.pass_on(arrived),
             Event::Stanza(arrived) => {
                 crate::metrics::queues::PEER.overflowed();
-                self.router.fail(arrived, &overloaded());
+                self.peers().router.fail(arrived, &overloaded());
             }
-            Event::Poll(caller, _) => caller.redirect(self),
+            Event::Poll(caller, _) => caller.redirect(self.peers()),
             Event::Failed { .. } | Event::Heard(_) | Event::Dial | Event::Wake => {}
         }
     }
@@ -148,15 +191,16 @@ impl ShardLeader {
         }
     }
 
-    pub(super) fn send_to_peer(self: &Arc<Self>, queue: &BareJid, arrived: Arrived) {
+    pub fn send(self: &Arc<Self>, queue: &BareJid, arrived: Arrived) {
         // An older router would discard the queue if it became the leader.
-        if self.router.feature_level() < PEERS_VERSION {
-            return self.router.fail(arrived, &Condition::RemoteServerNotFound.into());
+        if self.peers().router.feature_level() < PEERS_VERSION {
+            return self.peers().router.fail(arrived, &Condition::RemoteServerNotFound.into());
         }
         self.tell(queue, Event::Stanza(arrived));
     }
 
-    pub fn peer_call(self: &Arc<Self>, queue: &BareJid, caller: Caller, call: PeerCall) {
+    /// Serves a connection manager's call. Returns a peer's stanzas, which the leader must route before it replies.
+    pub fn serve(self: &Arc<Self>, queue: &BareJid, caller: Caller, call: PeerCall) -> Option<(Caller, Batch)> {
         match call {
             PeerCall::Poll(poll) => self.tell(queue, Event::Poll(caller, poll)),
             PeerCall::Failed { steps, is_permanent } => {
@@ -165,98 +209,56 @@ impl ShardLeader {
             }
             PeerCall::Submit { stanzas, authentication } => {
                 self.tell(queue, Event::Heard(authentication));
-                self.receive_from_peer(caller, stanzas);
+                return Some((caller, stanzas));
             }
             PeerCall::Key(stream_id) => {
                 let (leader, queue) = (self.clone(), queue.clone());
-                self.spawn(async move {
-                    match keys::key(&leader.router, &queue, &stream_id).await {
+                self.spawn_task(async move {
+                    match keys::key(&leader.peers().router, &queue, &stream_id).await {
                         Ok(key) => caller.reply(PeerReply { key, ..PeerReply::default() }),
                         // The store reports an outage itself.
-                        Err(_) => caller.redirect(&leader),
+                        Err(_) => caller.redirect(leader.peers()),
                     }
                 });
             }
         }
-    }
-
-    /// Routes a batch, and replies when all of it is complete.
-    fn receive_from_peer(self: &Arc<Self>, caller: Caller, stanzas: Vec<(IngressId, Arc<Envelope>)>) {
-        let (done, completion) = oneshot::channel();
-        let (guard, engine) = (AckGuard::of_peer(self, done), self.router.engine().clone());
-        self.router.metrics.peers.count("received", stanzas.len());
-        for (ingress, stanza) in stanzas {
-            // The domain may have been denied since its stream began.
-            let is_peer = |from: &Jid| {
-                matches!(engine.routes().kind(from.domain()), Some(DomainKind::Remote | DomainKind::Component))
-            };
-            let Some(sender) = stanza.from.clone().filter(is_peer) else { continue };
-            let guard = guard.clone();
-            self.inspect(&sender, stanza, move |leader, _, decision| match decision {
-                Decision::Pass(stanza) => {
-                    let stanza = postmarked(&leader.router, stanza, ingress);
-                    leader.router.route(Arrived { stanza, ingress: Some(ingress), guard });
-                }
-                Decision::Stop(answer) => {
-                    answer.into_iter().for_each(|answer| leader.router.send_generated(answer));
-                    guard.done();
-                }
-            });
-        }
-        guard.done();
-        let leader = self.clone();
-        self.spawn(async move {
-            match leader.state.over.run_until_cancelled(completion).await {
-                Some(Ok(())) => caller.reply(PeerReply::default()),
-                _ => caller.redirect(&leader),
-            }
-        });
+        None
     }
 
     /// Starts the tasks of the queues that earlier leaders have left in the database.
-    pub(super) fn recover_peer_queues(self: &Arc<Self>) {
-        if !self.router.engine().routes().has_peers() {
+    pub fn recover(self: &Arc<Self>) {
+        if !self.peers().router.engine().routes().has_peers() {
             return;
         }
         let leader = self.clone();
-        self.spawn(
-            self.state
+        self.spawn_task(
+            self.peers()
                 .over
                 .clone()
                 .run_until_cancelled_owned(async move {
                     let queues = loop {
-                        match journal::queues(&leader).await {
+                        match journal::queues(&*leader).await {
                             Ok(queues) => break queues,
                             // The store reports an outage itself.
                             Err(_) => tokio::time::sleep(Duration::from_secs(2)).await,
                         }
                     };
-                    let own =
-                        queues.iter().filter(|queue| shard_of(queue.as_str(), leader.router.shards()) == leader.shard);
+                    let own = queues.iter().filter(|queue| {
+                        shard_of(queue.as_str(), leader.peers().router.shards()) == ShardId(leader.peers().fence.shard)
+                    });
                     own.for_each(|queue| leader.tell(queue, Event::Wake));
                 })
                 .map(drop),
         );
     }
 
-    pub fn dial_peer(self: &Arc<Self>, queue: &BareJid) {
+    pub fn dial(self: &Arc<Self>, queue: &BareJid) {
         // At once, so that the outcome of an earlier attempt is not taken for that of this one.
         if let Some(mut status) =
-            self.peers.queues.lock().get(queue).map(|it| it.status.lock()).filter(|it| it.state != "connected")
+            self.peers().queues.lock().get(queue).map(|it| it.status.lock()).filter(|it| it.state != "connected")
         {
             status.state = "connecting";
         }
         self.tell(queue, Event::Dial);
-    }
-
-    pub fn peer_statuses(&self) -> Vec<(BareJid, PeerStatus)> {
-        let statuses = self
-            .peers
-            .queues
-            .lock()
-            .iter()
-            .map(|(queue, it)| (queue.clone(), it.status.lock().clone()))
-            .collect::<Vec<_>>();
-        statuses.into_iter().filter(|(_, status)| !status.state.is_empty()).collect()
     }
 }

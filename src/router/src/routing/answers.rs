@@ -1,0 +1,88 @@
+//! The answers to another router's forwarded stanzas.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use vesta_wire::ShardId;
+use vesta_wire::forward::FromOwner;
+use vesta_xmpp::hash::HashSet;
+
+use super::RouterCore;
+use super::lanes::PENDING_MAX;
+
+/// How many unanswered stanzas of one router are a crowd: a 64th of [`PENDING_MAX`].
+const CROWD: usize = PENDING_MAX / 64;
+
+/// The answers queued for one link, bounded by the other router's lanes.
+pub struct Answers {
+    router: Arc<RouterCore>,
+    state: Mutex<State>,
+    wake: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    queue: Vec<FromOwner>,
+    /// Shards with a refused frame. Their later frames are refused too, until the lane restarts.
+    refusing: HashSet<ShardId>,
+}
+
+impl State {
+    fn add(&mut self, answer: FromOwner) {
+        match (self.queue.last_mut(), &answer) {
+            (Some(FromOwner::Done { numbers }), FromOwner::Done { numbers: next })
+                if numbers.end().checked_add(1) == Some(*next.start()) =>
+            {
+                *numbers = *numbers.start()..=*next.end();
+            }
+            _ => self.queue.push(answer),
+        }
+    }
+}
+
+impl Answers {
+    pub fn new(router: Arc<RouterCore>) -> Arc<Self> {
+        Arc::new(Self { router, state: Mutex::default(), wake: Notify::new() })
+    }
+
+    /// Each unanswered frame's guard holds a reference.
+    pub fn is_crowded(self: &Arc<Self>) -> bool {
+        Arc::strong_count(self) > CROWD
+    }
+
+    pub fn done(&self, number: u64) {
+        self.send(FromOwner::Done { numbers: number..=number });
+    }
+
+    /// Refuses a frame, and its shard's later ones.
+    pub fn refuse(&self, number: u64, shard: ShardId) {
+        let leader = self.router.leader(shard);
+        self.state.lock().refusing.insert(shard);
+        self.send(FromOwner::NotLeader { number, leader });
+    }
+
+    pub fn send(&self, answer: FromOwner) {
+        self.state.lock().add(answer);
+        self.wake.notify_one();
+    }
+
+    pub fn takes(&self, shard: ShardId, restarts: bool) -> bool {
+        let mut state = self.state.lock();
+        if restarts {
+            state.refusing.remove(&shard);
+        }
+        !state.refusing.contains(&shard)
+    }
+
+    pub async fn next(&self) -> Vec<FromOwner> {
+        self.wake.notified().await;
+        std::mem::take(&mut self.state.lock().queue)
+    }
+}
+
+impl std::fmt::Debug for Answers {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Answers").field("waiting", &self.state.lock().queue.len()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,119 @@
+//! Routes an administrator's command to the leader of its account's shard.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use vesta_engine::StoreError;
+use vesta_engine::engine::{AdminCommand, AdminError};
+use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, Outcome};
+use vesta_wire::attach::ToManager;
+use vesta_wire::ids::shard_of;
+use vesta_xmpp::stanza_error::{Condition, ErrorType};
+use vesta_xmpp::{BareJid, StanzaError};
+
+use super::RouterCore;
+use crate::clock;
+
+/// How long a command waits for its account's shard to be led: longer than elections take.
+pub(crate) const LEADER_PATIENCE: Duration = Duration::from_secs(10);
+/// The first protocol version with [`ToManager::TraceAccount`].
+const TRACE_ACCOUNT_VERSION: u32 = 6;
+/// How often it is looked who leads.
+pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+pub(crate) fn unavailable(text: impl Into<String>) -> AdministrationError {
+    AdministrationError::Unavailable(text.into())
+}
+
+impl RouterCore {
+    /// Runs a command on the leader of its account's shard, and waits for the shard to have one.
+    pub(crate) async fn administer(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
+        let deadline = clock::instant() + LEADER_PATIENCE;
+        loop {
+            match self.pass_on(command.clone()).await {
+                Err(AdministrationError::NoLeader) if clock::instant() < deadline => {
+                    tokio::time::sleep(LOOK_EVERY).await;
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// Has a command carried out by the account's leader, here or elsewhere.
+    async fn pass_on(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
+        let shard = shard_of(command.account.as_str(), self.shards());
+        let leader = self.leader(shard).node.filter(|node| *node != self.node());
+        let Some(leader) = leader.and_then(|node| self.router(node)) else {
+            return self.administer_here(command).await;
+        };
+        // One that has died is found out before it could have got the command: that must not be carried out twice.
+        if self.dialers.cluster.identify(&leader.address).await.is_err() {
+            return Err(AdministrationError::NoLeader);
+        }
+        let outcome = self.dialers.cluster.administer(&leader.address, command).await;
+        outcome.unwrap_or_else(|error| Err(unavailable(error.to_string())))
+    }
+
+    /// Carries an account's command out, if this node leads its shard.
+    pub(crate) async fn administer_here(
+        self: &Arc<Self>,
+        command: AccountCommand,
+    ) -> Result<Outcome, AdministrationError> {
+        let AccountCommand { account, action } = command;
+        let is_asked = matches!(action, AccountAction::Ask { .. });
+        let command = match action {
+            AccountAction::Create { password } => AdminCommand::Create { password },
+            AccountAction::SetPassword { password } => AdminCommand::SetPassword { password },
+            AccountAction::Remove => AdminCommand::Remove,
+            AccountAction::CloseSessions { resource } => AdminCommand::CloseSessions { resource },
+            AccountAction::Ask { is_set, payload } => AdminCommand::Ask { is_set, payload },
+            AccountAction::Trace { seconds } => return self.trace_account(account, seconds),
+        };
+        let is_served = self.engine().routes().is_host(account.domain())
+            || (is_asked && self.engine().routes().is_local(account.domain()));
+        if !is_served {
+            let text = format!("the domain {} is not served here: add it to the configuration", account.domain());
+            return Err(AdministrationError::Invalid(text));
+        }
+        if account.local().is_none() && !is_asked {
+            return Err(AdministrationError::Invalid(format!("{account} has no localpart: user@domain is wanted")));
+        }
+        let shard = shard_of(account.as_str(), self.shards());
+        let leading = self.local_leader(shard, true).ok_or(AdministrationError::NoLeader)?;
+        let (reply, outcome) = oneshot::channel();
+        leading.administer(&account, command, reply)?;
+        match outcome.await {
+            Ok(Ok(answer)) => Ok(answer.map_or(Outcome::Done, Outcome::Answered)),
+            Ok(Err(error)) => Err(translate(error)),
+            Err(_) => Err(unavailable("the account's shard has lost its leader: it may have been done or not")),
+        }
+    }
+
+    /// Tells all connection managers, where traces begin. Each of them is linked to every router.
+    fn trace_account(&self, account: BareJid, seconds: u32) -> Result<Outcome, AdministrationError> {
+        if !self.engine().routes().is_local(account.domain()) {
+            return Err(AdministrationError::Invalid(format!("the domain {} is not served here", account.domain())));
+        }
+        for link in self.managers.links().iter().filter(|link| link.version >= TRACE_ACCOUNT_VERSION) {
+            link.send(ToManager::TraceAccount { account: account.clone(), seconds });
+        }
+        Ok(Outcome::Done)
+    }
+}
+
+fn translate(error: AdminError) -> AdministrationError {
+    match error {
+        AdminError::Exists => AdministrationError::Exists,
+        AdminError::NotFound(_) => AdministrationError::NotFound(error.to_string()),
+        AdminError::Refused(StanzaError { condition: Condition::ItemNotFound, .. }) => {
+            AdministrationError::NotFound("there is no such thing".into())
+        }
+        AdminError::Refused(StanzaError { kind: ErrorType::Wait, .. }) => unavailable(error.to_string()),
+        AdminError::UnknownHost(_) | AdminError::Password(_) | AdminError::Refused(_) => {
+            AdministrationError::Invalid(error.to_string())
+        }
+        AdminError::Store(StoreError::Fenced) => unavailable("the account's shard has just got another leader"),
+        AdminError::Store(_) | AdminError::Undecided(_) => unavailable(error.to_string()),
+    }
+}

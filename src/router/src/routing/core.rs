@@ -1,0 +1,211 @@
+//! What all parts of a router share.
+
+use std::sync::{Arc, OnceLock};
+
+use arc_swap::{ArcSwap, Guard};
+use bytes::Bytes;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use vesta_common::pool::{Budget, Pool};
+use vesta_engine::archive_ids::ArchiveIds;
+use vesta_engine::login::Generation;
+use vesta_engine::{Engine, Slot, Store};
+use vesta_wire::NodeId;
+use vesta_wire::attach::{LOGIN_VERSION, RequestId, RouterInfo, ToManager};
+use vesta_wire::cluster::{ClusterDialer, ClusterId};
+use vesta_wire::link::ForwardDialer;
+use vesta_wire::raft::RaftDialer;
+use vesta_xmpp::sasl::SaslCondition;
+use vesta_xmpp::sasl::login::Verdict;
+
+use super::lanes::Lanes;
+use super::leaders::Leaders;
+use super::managers::{ManagerHandle, Managers};
+use crate::config::RouterConfig;
+use crate::inspection::Inspection;
+use crate::meta::MetaMachine;
+use crate::metrics::RouterMetrics;
+use crate::raft::Group;
+
+/// A connection manager sets up 512 connections at a time, and unreachable servers take long.
+const DIALS: Budget = Budget { capacity: 512, share: 64 };
+pub(crate) const UNAVAILABLE: Verdict = Verdict::Denied(SaslCondition::TemporaryAuthFailure);
+
+/// How a router reaches others.
+#[derive(Clone)]
+pub struct Dialers {
+    /// For Raft.
+    pub raft: Arc<dyn RaftDialer>,
+    /// For stanzas.
+    pub forward: Arc<dyn ForwardDialer>,
+    /// For the cluster's own business.
+    pub cluster: Arc<dyn ClusterDialer>,
+}
+
+/// What a router is made of.
+pub struct Parts {
+    /// See [`RouterCore::config`].
+    pub config: RouterConfig,
+    /// See [`RouterCore::engine`].
+    pub engine: Arc<Engine>,
+    /// See [`RouterCore::store`].
+    pub store: Arc<dyn Store>,
+    /// See [`RouterCore::dialers`].
+    pub dialers: Dialers,
+    /// See [`RouterCore::metrics`].
+    pub metrics: Arc<RouterMetrics>,
+}
+
+/// Where a node belongs: the cluster and its Raft id there; `None` while its disk is empty.
+type Membership = Option<(ClusterId, NodeId)>;
+
+/// The part of a [`Router`](crate::Router) that the shards use. It knows their leaders only as [`LocalLeader`](super::LocalLeader).
+pub struct RouterCore {
+    /// Its configuration.
+    pub config: RouterConfig,
+    /// Replaced when hosts or settings change at run time.
+    engine: ArcSwap<Engine>,
+    /// What administration observes of the traffic, and how it is reached.
+    pub inspection: Inspection,
+    /// Durable data.
+    pub store: Arc<dyn Store>,
+    /// The deployment's archive id codec, once its key has been read from the store.
+    pub archive_ids: OnceLock<ArchiveIds>,
+    /// The connection managers.
+    pub managers: Managers,
+    /// What is counted.
+    pub metrics: Arc<RouterMetrics>,
+    /// How others are reached.
+    pub dialers: Dialers,
+    /// Ends everything.
+    pub cancel: CancellationToken,
+    /// Every task of this router that is not a leadership's.
+    pub tasks: TaskTracker,
+    /// What the disk says of this node's place in a cluster; `None` until it has been read.
+    membership: watch::Sender<Option<Membership>>,
+    meta: OnceLock<Group<MetaMachine>>,
+    pub(super) leaders: Leaders,
+    /// The ways to the leaders of all shards.
+    pub lanes: Arc<Lanes>,
+    /// Attempts to connect to other servers, by sender.
+    pub(crate) dials: Pool<String>,
+}
+
+impl RouterCore {
+    pub(crate) fn new(parts: Parts) -> Arc<Self> {
+        Arc::new(Self {
+            config: parts.config,
+            engine: ArcSwap::new(parts.engine),
+            inspection: Inspection::default(),
+            store: parts.store,
+            archive_ids: OnceLock::new(),
+            managers: Managers::default(),
+            metrics: parts.metrics,
+            dialers: parts.dialers,
+            cancel: CancellationToken::new(),
+            tasks: TaskTracker::new(),
+            membership: watch::Sender::new(None),
+            meta: OnceLock::new(),
+            leaders: Leaders::default(),
+            lanes: Arc::default(),
+            dials: Pool::new(DIALS),
+        })
+    }
+
+    /// The same as [`RouterCore::member`], after the disk has been read.
+    pub(crate) async fn stored_member(&self) -> Option<(ClusterId, NodeId)> {
+        self.membership.subscribe().wait_for(Option::is_some).await.ok().and_then(|known| known.flatten())
+    }
+
+    /// The current engine.
+    pub fn engine(&self) -> Guard<Arc<Engine>> {
+        self.engine.load()
+    }
+
+    /// Uses another engine for all events that begin from now on.
+    pub fn replace_engine(&self, engine: Arc<Engine>) {
+        self.engine.store(engine);
+    }
+
+    /// Spawns a task that ends with the router.
+    pub fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
+        let cancel = self.cancel.clone();
+        self.tasks.spawn(async move {
+            let _ = cancel.run_until_cancelled_owned(future).await;
+        });
+    }
+
+    /// What the disk says of this node's place in a cluster.
+    pub fn set_membership(&self, membership: Option<(ClusterId, NodeId)>) {
+        self.membership.send_replace(Some(membership));
+    }
+
+    /// Takes the router's place in the cluster. Called once.
+    pub fn enter(&self, meta: Group<MetaMachine>) {
+        let first = self.meta.set(meta).is_ok();
+        debug_assert!(first, "a router enters one cluster, once");
+    }
+
+    /// The cluster and this node's Raft id there, once it is in one.
+    pub fn member(&self) -> Option<(ClusterId, NodeId)> {
+        self.membership.borrow().flatten()
+    }
+
+    /// This node's Raft id; 0 before it is in a cluster.
+    pub fn node(&self) -> NodeId {
+        self.member().map_or(NodeId(0), |(_, node)| node)
+    }
+
+    /// The group `meta`, once this node is in a cluster.
+    pub fn meta(&self) -> Option<&Group<MetaMachine>> {
+        self.meta.get()
+    }
+
+    /// The number of shards; 0 before the cluster is founded.
+    pub fn shards(&self) -> u32 {
+        self.meta.get().map_or(0, |meta| meta.read(|machine| machine.0.shards()))
+    }
+
+    /// All routers of the cluster.
+    pub fn routers(&self) -> Vec<RouterInfo> {
+        self.meta.get().map_or_else(Vec::new, |meta| meta.read(|machine| machine.0.routers().cloned().collect()))
+    }
+
+    /// The other routers of the cluster.
+    pub fn others(&self) -> Vec<RouterInfo> {
+        let own = self.node();
+        self.routers().into_iter().filter(|router| router.node != own).collect()
+    }
+
+    /// One router of the cluster.
+    pub fn router(&self, node: NodeId) -> Option<RouterInfo> {
+        self.meta.get()?.read(|machine| machine.0.router(node).cloned())
+    }
+
+    /// The oldest protocol version among the routers. Nothing newer may be written to a Raft log.
+    pub fn feature_level(&self) -> u32 {
+        self.meta().map_or(0, |meta| meta.read(|machine| machine.0.level()))
+    }
+
+    pub(crate) fn send_verdict(
+        &self,
+        manager: &ManagerHandle,
+        request: RequestId,
+        verdict: Verdict,
+        generation: Option<Generation>,
+    ) {
+        self.metrics.authentication(match &verdict {
+            Verdict::Salt { .. } => "salt",
+            Verdict::Granted(_) => "accepted",
+            Verdict::Denied(condition) => condition.name(),
+            Verdict::Redirect(_) => "redirected",
+        });
+        manager.send(ToManager::Verdict { request, verdict: Box::new(verdict), generation: generation.map(|it| it.0) });
+    }
+
+    /// A session's login slot, or nothing while a router cannot replicate it.
+    pub(crate) fn replicable(&self, login: Bytes) -> Bytes {
+        if self.feature_level() >= LOGIN_VERSION && login.len() <= Slot::BYTES_MAX { login } else { Bytes::new() }
+    }
+}

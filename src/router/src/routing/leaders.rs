@@ -1,0 +1,176 @@
+//! Whom this router takes for each shard's leader, and the leaderships that it has itself.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use parking_lot::RwLock;
+use tokio::sync::{oneshot, watch};
+use vesta_engine::engine::{AdminCommand, AdminError};
+use vesta_wire::administration::{AdministrationError, Outcome};
+use vesta_wire::attach::{Leader, RequestId, ToManager};
+use vesta_wire::cluster::SessionHandOver;
+use vesta_wire::{NodeId, ShardId, Term};
+use vesta_xmpp::{BareJid, Element};
+
+use super::managers::ManagerHandle;
+use super::{Parcel, RouterCore};
+
+/// How many shards a cluster may have.
+pub const SHARDS_MAX: u32 = 4096;
+
+/// Takes the outcome of an administrator's command.
+pub type AdminReply = oneshot::Sender<Result<Option<Element>, AdminError>>;
+
+/// A shard's leadership on this router.
+pub trait LocalLeader: Any + Send + Sync {
+    /// Its shard and term.
+    fn place(&self) -> (ShardId, Term);
+    /// Takes a stanza or a broadcast. `false`: the leadership has ended, and the parcel is forwarded.
+    fn take(self: Arc<Self>, parcel: Parcel) -> bool;
+    /// Queues an administrator's command.
+    fn administer(
+        self: Arc<Self>,
+        account: &BareJid,
+        command: AdminCommand,
+        reply: AdminReply,
+    ) -> Result<(), AdministrationError>;
+    /// Takes sessions from the previous leader. `false`: it does not follow that leader.
+    fn accept_hand_over(&self, sessions: SessionHandOver) -> bool;
+}
+
+/// What this router knows of one shard's leader.
+#[derive(Default)]
+struct Slot {
+    local: Option<Arc<dyn LocalLeader>>,
+    /// Whether `local` may act just now.
+    acts: bool,
+    leader: Option<NodeId>,
+    term: Term,
+}
+
+#[derive(Default)]
+pub(super) struct Leaders {
+    slots: RwLock<Vec<Slot>>,
+    /// Counts the changes of leaders.
+    changed: watch::Sender<u64>,
+}
+
+/// The local leaderships. With `must_act`, those that are in doubt or coming to their end do not count.
+impl RouterCore {
+    pub(crate) fn local_leader(&self, shard: ShardId, must_act: bool) -> Option<Arc<dyn LocalLeader>> {
+        self.leaders.slots.read().get(shard.0 as usize).filter(|slot| slot.acts || !must_act)?.local.clone()
+    }
+
+    pub(crate) fn local_leaders(&self, must_act: bool) -> Vec<Arc<dyn LocalLeader>> {
+        self.leaders
+            .slots
+            .read()
+            .iter()
+            .filter(|slot| slot.acts || !must_act)
+            .filter_map(|slot| slot.local.clone())
+            .collect()
+    }
+
+    pub(crate) fn set_local_leader(&self, shard: ShardId, local: Option<Arc<dyn LocalLeader>>) {
+        self.with_slot(shard, |slot| (slot.acts, slot.local) = (local.is_some(), local));
+        self.metrics.led_shards.set(self.local_leaders(true).len() as i64);
+        self.lanes.stir(shard);
+    }
+
+    /// Whether the leadership of a shard may act, as far as Raft knows. Returns whether it is a change.
+    pub fn set_acts(&self, shard: ShardId, acts: bool) -> bool {
+        let is_change = self.with_slot(shard, |slot| std::mem::replace(&mut slot.acts, acts) != acts);
+        self.metrics.led_shards.set(self.local_leaders(true).len() as i64);
+        if acts && is_change {
+            self.lanes.stir(shard);
+        }
+        is_change
+    }
+
+    /// Takes sessions from a shard's previous leader.
+    ///
+    /// # Errors
+    /// [`AdministrationError::NoLeader`]: this router is not the shard's next leader, or not yet.
+    pub(crate) fn accept_hand_over(&self, sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
+        let is_taken = self.local_leader(sessions.shard, false).is_some_and(|leader| leader.accept_hand_over(sessions));
+        is_taken.then_some(Outcome::Done).ok_or(AdministrationError::NoLeader)
+    }
+}
+
+/// The leaders on all routers.
+impl RouterCore {
+    /// Forgets that a router leads any of the shards that `is_forgotten` selects.
+    pub(crate) fn forget_leader_of(&self, node: NodeId, is_forgotten: impl Fn(ShardId) -> bool) {
+        let mut is_news = false;
+        for (slot, shard) in self.leaders.slots.write().iter_mut().zip(0..) {
+            is_news |= slot.leader.take_if(|leader| *leader == node && is_forgotten(ShardId(shard))).is_some();
+        }
+        // Not under the lock: whoever listens takes that.
+        if is_news {
+            self.leaders.changed.send_modify(|count| *count += 1);
+        }
+    }
+
+    /// What this node's own replica knows of a shard's leader.
+    pub fn set_leader(&self, leader: Leader) {
+        self.update_leader(leader, |slot| leader.term > slot.term || leader.node != slot.leader);
+    }
+
+    /// What another router says of a shard's leader. That it knows none in a term whose leader is known is no news: a leader
+    /// that has yet to apply what came before it, or that nobody answers for a while, says so too.
+    pub fn learn_leader(&self, leader: Leader) {
+        self.update_leader(leader, |slot| leader.term > slot.term || (slot.leader.is_none() && leader.node.is_some()));
+    }
+
+    fn update_leader(&self, leader: Leader, is_news: impl FnOnce(&Slot) -> bool) {
+        // No cluster has more, whoever says so.
+        if leader.shard.0 >= SHARDS_MAX {
+            return;
+        }
+        let changed = self.with_slot(leader.shard, |slot| {
+            let is_news = leader.term >= slot.term && is_news(slot);
+            if is_news {
+                slot.term = leader.term;
+                slot.leader = leader.node;
+            }
+            is_news
+        });
+        if changed {
+            let known = self.leader(leader.shard);
+            self.managers.links().iter().for_each(|link| link.send(ToManager::Leaders(vec![known])));
+            self.lanes.stir(leader.shard);
+            self.leaders.changed.send_modify(|count| *count += 1);
+        }
+    }
+
+    /// Told whenever something changes in what is known of leaders.
+    pub fn leaders_changed(&self) -> watch::Receiver<u64> {
+        self.leaders.changed.subscribe()
+    }
+
+    /// Whom this node takes for a shard's leader.
+    pub fn leader(&self, shard: ShardId) -> Leader {
+        let slots = self.leaders.slots.read();
+        let (node, term) = slots.get(shard.0 as usize).map_or((None, Term(0)), |slot| (slot.leader, slot.term));
+        Leader { shard, term, node }
+    }
+
+    /// Tells a manager to repeat its request at the shard's leader, which may be this router again.
+    pub fn redirect(&self, shard: ShardId, manager: &ManagerHandle, request: RequestId) {
+        manager.send(ToManager::NotLeader { request, leader: self.leader(shard) });
+    }
+
+    /// Whom this node takes for the leaders of all shards.
+    pub fn leaders(&self) -> Vec<Leader> {
+        (0..self.shards()).map(|shard| self.leader(ShardId(shard))).collect()
+    }
+
+    fn with_slot<R>(&self, shard: ShardId, act: impl FnOnce(&mut Slot) -> R) -> R {
+        let mut slots = self.leaders.slots.write();
+        let at = shard.0 as usize;
+        if slots.len() <= at {
+            slots.resize_with(at + 1, Slot::default);
+        }
+        act(&mut slots[at])
+    }
+}

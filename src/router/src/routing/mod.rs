@@ -1,0 +1,32 @@
+//! A stanza's way to the leader of its recipient's shard, and what all parts of a router share.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `core`, `leaders` | the shared state; who leads which shard |
+//! | `stanzas`, `commands` | routing and bouncing stanzas; routing administrators' commands |
+//! | `ack_guard`, `answers` | tracks a frame until its work is done; tells the router that has forwarded it |
+//! | `lanes`, `lane`, `parcel` | the queues for other shards, their order and their timeouts |
+//! | `message_id`, `broadcast` | a message's deduplication id; a stanza for many sessions |
+//! | `managers` | the frames queued for connection managers |
+
+mod ack_guard;
+pub mod answers;
+mod broadcast;
+pub mod commands;
+mod core;
+pub mod lane;
+pub mod lanes;
+mod leaders;
+pub mod managers;
+mod message_id;
+pub mod parcel;
+mod stanzas;
+
+pub use self::ack_guard::{AckGuard, Arrived, FrameOwner};
+pub use self::broadcast::Broadcast;
+pub(crate) use self::core::UNAVAILABLE;
+pub use self::core::{Dialers, Parts, RouterCore};
+pub use self::leaders::{AdminReply, LocalLeader, SHARDS_MAX};
+pub use self::message_id::{MessageId, again};
+pub use self::parcel::Parcel;
+pub use self::stanzas::overloaded;

@@ -1,0 +1,82 @@
+//! What reaches a leadership from the router: stanzas, broadcasts, administrators' commands and handed-over sessions.
+
+use std::sync::Arc;
+
+use vesta_engine::engine::AdminCommand;
+use vesta_wire::administration::AdministrationError;
+use vesta_wire::cluster::SessionHandOver;
+use vesta_wire::{ShardId, Term};
+use vesta_xmpp::BareJid;
+use vesta_xmpp::stanza_error::Condition;
+
+use super::{NotNow, Refused, ShardLeader, Work};
+use crate::routing::commands::unavailable;
+use crate::routing::{AdminReply, Arrived, LocalLeader, Parcel};
+
+impl LocalLeader for ShardLeader {
+    fn place(&self) -> (ShardId, Term) {
+        (self.shard, self.state.term())
+    }
+
+    fn take(self: Arc<Self>, parcel: Parcel) -> bool {
+        self.take_parcel(parcel)
+    }
+
+    fn administer(
+        self: Arc<Self>,
+        account: &BareJid,
+        command: AdminCommand,
+        reply: AdminReply,
+    ) -> Result<(), AdministrationError> {
+        self.submit(account, Work::Administer { command, reply }).map_err(|refused| match refused {
+            Refused::Over(_) => AdministrationError::NoLeader,
+            Refused::Full(_) => unavailable("the account has too much to do just now"),
+        })
+    }
+
+    fn accept_hand_over(&self, sessions: SessionHandOver) -> bool {
+        self.failover.accept_hand_over(sessions)
+    }
+}
+
+impl ShardLeader {
+    /// See [`LocalLeader::take`].
+    pub fn take_parcel(self: &Arc<Self>, parcel: Parcel) -> bool {
+        match parcel {
+            Parcel::One(arrived) => self.take_stanza(arrived),
+            Parcel::Broadcast(broadcast) => match self.broadcast(&broadcast) {
+                Ok(()) => {
+                    broadcast.guard.done();
+                    true
+                }
+                Err(NotNow) => {
+                    if !broadcast.guard.comes_again() {
+                        self.router.forward(self.shard, Parcel::Broadcast(broadcast));
+                    }
+                    false
+                }
+            },
+        }
+    }
+
+    fn take_stanza(self: &Arc<Self>, arrived: Arrived) -> bool {
+        let Some(to) = self.router.engine().recipient(&arrived.stanza) else {
+            // The route was removed while the stanza was on its way.
+            self.router.fail(arrived, &Condition::RemoteServerNotFound.into());
+            return true;
+        };
+        match self.submit(&to, Work::Inbound(arrived)) {
+            Ok(()) => {}
+            Err(Refused::Over(work)) => {
+                self.forward_to_next_leader(*work);
+                return false;
+            }
+            Err(Refused::Full(work)) => self.refuse(match *work {
+                // The error is tied to the client's frame, so that neither or both survive this router's loss.
+                Work::Inbound(arrived) => Work::Inbound(Arrived { guard: arrived.guard.out_of_lane(), ..arrived }),
+                work => work,
+            }),
+        }
+        true
+    }
+}

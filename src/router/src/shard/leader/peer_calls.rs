@@ -1,0 +1,93 @@
+//! A leadership's side of its [queues for other servers and components](crate::federation), and the stanzas that those send.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use futures_util::future::BoxFuture;
+use tokio::sync::oneshot;
+use vesta_engine::extension::Decision;
+use vesta_engine::log::Mark;
+use vesta_engine::{DomainKind, StoreError};
+use vesta_wire::forward::IngressId;
+use vesta_wire::peers::{PeerCall, PeerReply};
+use vesta_xmpp::{BareJid, Jid};
+
+use super::frames::postmarked;
+use super::{ShardLeader, Work};
+use crate::federation::{Batch, Caller, Leadership, Peers};
+use crate::routing::{AckGuard, Arrived};
+
+impl Leadership for ShardLeader {
+    fn peers(&self) -> &Peers {
+        &self.peers
+    }
+
+    fn run_task(&self, task: BoxFuture<'static, ()>) {
+        self.spawn(task);
+    }
+
+    fn has_quorum_since(&self) -> Instant {
+        *self.lifecycle.since.lock()
+    }
+
+    fn mark_of(&self, ingress: IngressId) -> Mark {
+        self.mark(ingress)
+    }
+
+    fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>> {
+        Box::pin(self.fence_off(owner))
+    }
+
+    fn take_later(self: Arc<Self>, queue: &BareJid, arrived: Arrived) {
+        self.retry(queue, Work::Inbound(arrived));
+    }
+
+    fn pass_on(&self, arrived: Arrived) {
+        self.forward_to_next_leader(Work::Inbound(arrived));
+    }
+}
+
+impl ShardLeader {
+    pub fn federation(self: &Arc<Self>) -> Arc<dyn Leadership> {
+        self.clone()
+    }
+
+    pub fn peer_call(self: &Arc<Self>, queue: &BareJid, caller: Caller, call: PeerCall) {
+        if let Some((caller, stanzas)) = self.federation().serve(queue, caller, call) {
+            self.receive_from_peer(caller, stanzas);
+        }
+    }
+
+    /// Routes a batch, and replies when all of it is complete.
+    fn receive_from_peer(self: &Arc<Self>, caller: Caller, stanzas: Batch) {
+        let (done, completion) = oneshot::channel();
+        let (guard, engine) = (AckGuard::of_peer(self, done), self.router.engine().clone());
+        self.router.metrics.peers.count("received", stanzas.len());
+        for (ingress, stanza) in stanzas {
+            // The domain may have been denied since its stream began.
+            let is_peer = |from: &Jid| {
+                matches!(engine.routes().kind(from.domain()), Some(DomainKind::Remote | DomainKind::Component))
+            };
+            let Some(sender) = stanza.from.clone().filter(is_peer) else { continue };
+            let guard = guard.clone();
+            self.inspect(&sender, stanza, move |leader, _, decision| match decision {
+                Decision::Pass(stanza) => {
+                    let stanza = postmarked(&leader.router, stanza, ingress);
+                    leader.router.route(Arrived { stanza, ingress: Some(ingress), guard });
+                }
+                Decision::Stop(answer) => {
+                    answer.into_iter().for_each(|answer| leader.router.send_generated(answer));
+                    guard.done();
+                }
+            });
+        }
+        guard.done();
+        let leader = self.clone();
+        self.spawn(async move {
+            match leader.state.over.run_until_cancelled(completion).await {
+                Some(Ok(())) => caller.reply(PeerReply::default()),
+                _ => caller.redirect(&leader.peers),
+            }
+        });
+    }
+}

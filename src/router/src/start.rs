@@ -1,0 +1,37 @@
+//! Starts a router's tasks, and those of the links that others make to it.
+
+use std::sync::Arc;
+
+use vesta_wire::link::{AttachAcceptor, ForwardAcceptor, OwnerLink, RouterLink};
+
+use crate::links::{attach, forward, owner};
+use crate::router::Router;
+use crate::routing::Parts;
+
+impl Router {
+    /// A router that is in no cluster yet. [`crate::cluster::join`] brings it into one.
+    pub fn new(parts: Parts) -> Arc<Self> {
+        let router = Arc::new(Self::without_tasks(parts));
+        router.spawn(forward::run(router.clone(), router.lanes.clone()));
+        router.spawn(crate::sweep::run(router.clone()));
+        router.spawn(crate::retention::run(router.clone()));
+        router.spawn(crate::leftovers::run(router.clone()));
+        router.spawn(crate::removals::run(router.clone()));
+        router
+    }
+}
+
+/// What takes the links that others make to a router.
+pub struct Acceptor(pub Arc<Router>);
+
+impl AttachAcceptor for Acceptor {
+    fn accept(&self, link: RouterLink, peer: Option<String>) {
+        self.0.spawn(attach::serve(self.0.clone(), link, peer));
+    }
+}
+
+impl ForwardAcceptor for Acceptor {
+    fn accept(&self, link: OwnerLink, peer: Option<String>) {
+        self.0.spawn(owner::serve(self.0.clone(), link, peer));
+    }
+}

@@ -1,0 +1,7 @@
+//! What a replica does with a Raft entry that it cannot decode.
+
+/// Exits, because skipping an undecodable entry would make this replica diverge.
+pub(crate) fn exit(error: &dyn std::fmt::Display) -> ! {
+    tracing::error!(%error, "cannot decode a Raft entry from a newer version; exiting. Upgrade this router");
+    std::process::exit(70);
+}

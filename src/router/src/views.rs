@@ -1,0 +1,76 @@
+//! What the administration layer sees of a router's sessions and queues.
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use vesta_engine::Session;
+use vesta_wire::ShardId;
+use vesta_wire::ids::shard_of;
+use vesta_xmpp::BareJid;
+
+pub use crate::federation::PeerStatus;
+use crate::router::Router;
+use crate::shard::state::Record;
+
+/// A session of a shard that this router leads.
+pub struct SessionView<'a> {
+    /// The session.
+    pub session: &'a Session,
+    /// The name of its connection manager.
+    pub manager: &'a str,
+    /// Its shard.
+    pub shard: ShardId,
+    /// Whether it has stream management with resumption.
+    pub is_resumable: bool,
+    /// Whether it has lost its connection and awaits resumption.
+    pub is_detached: bool,
+}
+
+impl Router {
+    /// Visits the sessions of the shards that this router leads, or those of one account. A shard is locked meanwhile.
+    pub fn visit_sessions(&self, account: Option<&BareJid>, mut visit: impl FnMut(SessionView<'_>)) {
+        let leaders = match account {
+            Some(account) => self.leading(shard_of(account.as_str(), self.shards())).into_iter().collect(),
+            None => self.led_shards(),
+        };
+        for leader in leaders {
+            let view = |record: &Record| {
+                visit(SessionView {
+                    session: &record.session,
+                    manager: &record.manager.name,
+                    shard: leader.shard,
+                    is_resumable: record.resumption.is_some(),
+                    is_detached: record.detached().is_some(),
+                });
+            };
+            leader.state.read(|state| match account {
+                Some(account) => state.records(account).for_each(view),
+                None => state.all().for_each(view),
+            });
+        }
+    }
+
+    /// Whether this router leads an address's shard.
+    pub fn leads(&self, address: &BareJid) -> bool {
+        self.shards() > 0 && self.leading(shard_of(address.as_str(), self.shards())).is_some()
+    }
+
+    /// The queues for other servers and components, in the shards that this router leads.
+    pub fn peers(&self) -> Vec<(BareJid, PeerStatus)> {
+        self.led_shards().iter().flat_map(|leader| leader.peers.statuses()).collect()
+    }
+
+    /// Connects to a queue's peer now, if this router leads the queue and it has no stream.
+    pub fn dial_peer(&self, queue: &BareJid) {
+        if let Some(leader) = self.leading(shard_of(queue.as_str(), self.shards())) {
+            leader.federation().dial(queue);
+        }
+    }
+
+    /// Sends a request to the [`Handler`](crate::inspection::Handler) of every other router, and returns the responses of those that answer.
+    pub async fn call_peers(&self, request: Bytes) -> Vec<Bytes> {
+        let others = self.others();
+        let calls = others.iter().map(|other| self.dialers.cluster.call_peer(&other.address, request.clone()));
+        let failed = |error: &_| tracing::debug!(%error, "a router did not answer an administrative request");
+        join_all(calls).await.into_iter().filter_map(|response| response.inspect_err(failed).ok()).collect()
+    }
+}
