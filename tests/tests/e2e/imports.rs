@@ -57,6 +57,15 @@ fn imports(file: &File, sources: &BTreeMap<File, String>) -> BTreeSet<File> {
             read_tree(code[at..].trim_start_matches("use "), own.clone(), &mut paths);
         }
     }
+    // A child module needs no prefix.
+    let children =
+        sources.keys().filter(|it| it.len() > own.len() && it.iter().zip(&own).all(|(one, other)| one == other));
+    for child in BTreeSet::from_iter(children.map(|it| it[own.len()].as_str())) {
+        let is_start = |at: usize| !code[..at].ends_with(|it: char| it.is_alphanumeric() || ":_".contains(it));
+        for (at, _) in code.match_indices(&format!("{child}::")).filter(|(at, _)| is_start(*at)) {
+            read_tree(&code[at..], own.clone(), &mut paths);
+        }
+    }
     let resolve = |path: Vec<&str>| {
         let mut module = File::new();
         for name in path {
@@ -105,6 +114,11 @@ fn no_import_cycle_crosses_a_folder_of_the_engine() {
 }
 
 #[test]
+fn no_import_cycle_crosses_a_folder_of_the_router() {
+    assert_eq!(entangled_in("router"), BTreeSet::new());
+}
+
+#[test]
 fn a_cycle_between_folders_is_found() {
     let source = |path: &str, code: &str| (path.split('/').map(str::to_owned).collect(), code.to_owned());
     let sources = BTreeMap::from([
@@ -112,6 +126,8 @@ fn a_cycle_between_folders_is_found() {
         source("b/two", "fn f() { super::super::a::one::g() }"),
         source("c/three", "use super::four::A;"),
         source("c/four", "use super::three::Z;"),
+        source("d/mod", "struct Whole(e::Part);"),
+        source("d/e/mod", "use super::Whole;"),
     ]);
-    assert_eq!(entangled(&sources), BTreeSet::from(["a".into(), "b".into()]));
+    assert_eq!(entangled(&sources), BTreeSet::from(["a".into(), "b".into(), "d/e".into()]));
 }
