@@ -11,7 +11,7 @@
 //! |---|---|---|
 //! | `engine` | the event loop, which dispatches an account's events | [`engine`] |
 //! | `rfc6121` | routing, presence, rosters, accounts and logins | [`admin_requests`], [`grants`], [`login`] |
-//! | `api` | the module API | [`module`], [`hooks`], [`account`], [`service`], [`roster`] |
+//! | `api` | the module API | [`module`], [`hooks`], [`account`], [`service`], [`http`], [`roster`] |
 //! | `data` | data types and ports | [`ports`], [`store`], [`extension`], [`session`], [`host`], [`log`], [`writes`], [`recent`], [`archive_ids`] |
 //!
 //! The feature `testing` adds a world of accounts in memory, and transcripts.
@@ -24,7 +24,7 @@ mod rfc6121;
 pub mod testing;
 
 pub use api::account::Account;
-pub use api::{account, hooks, module, service};
+pub use api::{account, hooks, http, module, service};
 pub use data::delivery_class::DeliveryClass;
 pub use data::host::{DomainFilter, DomainKind, Host, RouteTable, is_within};
 pub use data::ports::Ports;

@@ -174,6 +174,11 @@ impl Uplink {
     ) -> Result<Option<Element>, StanzaError> {
         let entity = Jid::from_parts(local, &format!("{subdomain}.{host}"), None);
         let entity = entity.ok().and_then(|jid| jid.as_bare()).ok_or(Condition::JidMalformed)?;
+        self.call_at(entity, request).await
+    }
+
+    /// The same for any address.
+    pub(crate) async fn call_at(&self, entity: BareJid, request: &Element) -> Result<Option<Element>, StanzaError> {
         let response = self.register(entity, Envelope::iq(IqType::Set, "call", Some(request))).await;
         let response = response.and_then(|it| it.to_element().ok()).ok_or(Condition::InternalServerError)?;
         match response.child(ns::CLIENT, "error") {

@@ -9,6 +9,7 @@
 //! | `websocket`, `bosh` | XMPP streams: RFC 7395; XEP-0124 and XEP-0206 |
 //! | `host_meta` | their discovery: XEP-0156 and XEP-0487 |
 //! | `files` | XEP-0363: upload, download and deletion |
+//! | `module_routes` | the routes of the routers' modules |
 //! | `chat` | the chat page |
 
 mod bosh;
@@ -17,6 +18,7 @@ mod chat;
 mod config;
 mod files;
 mod host_meta;
+mod module_routes;
 mod routes;
 mod server;
 mod websocket;

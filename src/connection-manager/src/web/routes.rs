@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::server::{Connection, Scheme};
-use super::{Failure, Request, Web, bosh, caller, chat, files, host_meta, websocket};
+use super::{Failure, Request, Web, bosh, caller, chat, files, host_meta, module_routes, websocket};
 use crate::metrics::LimitLabel;
 
 const CHALLENGES: &str = "/.well-known/acme-challenge/";
@@ -25,6 +25,7 @@ enum Route {
     Download,
     Challenge,
     Chat,
+    Module,
     Unknown,
 }
 
@@ -40,6 +41,7 @@ impl Route {
             "/.well-known/host-meta.json" => Route::HostMeta { is_json: true },
             _ if path.starts_with(files::PREFIX) && request.method() == Method::PUT => Route::Upload,
             _ if path.starts_with(files::PREFIX) => Route::Download,
+            _ if path.starts_with(module_routes::PREFIX) => Route::Module,
             "" | "/chat" => Route::Chat,
             _ if path.starts_with("/chat/") => Route::Chat,
             _ => Route::Unknown,
@@ -56,6 +58,7 @@ impl Route {
             Route::Download => ("download", "GET, HEAD, PUT, OPTIONS"),
             Route::Challenge => ("acme", "GET"),
             Route::Chat => ("chat", "GET, HEAD"),
+            Route::Module => ("module", "GET, POST"),
             Route::Unknown => ("unknown", ""),
         }
     }
@@ -108,7 +111,7 @@ async fn dispatch(
     request: Request,
 ) -> Result<Response, Failure> {
     let client = caller::address(connection.peer, request.headers(), |it| web.shared.is_trusted_proxy(it));
-    let is_costly = matches!(route, Route::Upload | Route::Download | Route::Challenge);
+    let is_costly = matches!(route, Route::Upload | Route::Download | Route::Challenge | Route::Module);
     web.shared.admission.check_request(client, is_costly, Instant::now()).map_err(|limit| match limit {
         LimitLabel::Banned => Failure::new(StatusCode::FORBIDDEN, "This address is banned."),
         _ => Failure::new(StatusCode::TOO_MANY_REQUESTS, "Too many requests from this address."),
@@ -131,6 +134,7 @@ async fn dispatch(
         Route::Upload => files::upload(web, request).await,
         Route::Download => files::download(web, client, request.into_parts().0).await,
         Route::Challenge => challenge(web, request.uri().path()[CHALLENGES.len()..].to_owned()).await,
+        Route::Module => module_routes::respond(web, request).await,
         Route::Chat => chat::respond(web, request).await,
     }
 }

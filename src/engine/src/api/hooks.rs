@@ -31,6 +31,7 @@ pub use super::event::{
 pub(crate) use super::filter::RuleSet;
 pub use super::filter::{Direction, Filter, Rules, Ruling, Watcher};
 use super::groups::GroupSource;
+use super::http::HttpHandler;
 pub(crate) use super::messaging::receive_signal;
 use super::service::Service;
 pub use crate::data::errors::AccountError;
@@ -234,6 +235,9 @@ pub struct Hooks {
     iq: HashMap<&'static str, Vec<IqEntry>>,
     registration: Option<Arc<dyn RegistrationHandler>>,
     pub(crate) services: Vec<(String, Arc<dyn Service>)>,
+    /// Each module's name, whether it is enabled, and the domains of its services.
+    modules: Vec<(&'static str, bool, Vec<String>)>,
+    pub(crate) http_routes: Vec<(&'static str, &'static str, Arc<dyn HttpHandler>)>,
     /// The domains of disabled modules' services.
     pub(crate) reserved_domains: Vec<String>,
     pub(crate) filters: Vec<Arc<dyn Filter>>,
@@ -354,6 +358,12 @@ impl Hooks {
         self.services.push((domain, service));
     }
 
+    /// Serves `/modules/HOST` and then `path` on the public web listener, for `GET` or `POST`. A path that ends with a slash also covers
+    /// those below it.
+    pub fn http_route(&mut self, method: &'static str, path: &'static str, handler: Arc<dyn HttpHandler>) {
+        self.http_routes.push((method, path, handler));
+    }
+
     /// Advertises a stream feature after authentication.
     pub fn stream_feature(&mut self, feature: Element) {
         self.stream_features.push(feature);
@@ -452,10 +462,35 @@ impl Hooks {
     /// services' data. None of its handlers runs.
     pub fn disabled(&mut self, module: Arc<dyn crate::api::module::Module>) {
         let mut declared = Self::new(self.host.clone());
-        module.register(&mut declared);
+        declared.add(module);
+        self.modules.extend(declared.modules.into_iter().map(|(name, _, domains)| (name, false, domains)));
         self.privileges.extend(declared.privileges);
         self.bans.extend(declared.bans);
         self.reserved_domains.extend(declared.services.into_iter().map(|(domain, _)| domain));
+    }
+
+    pub(crate) fn add(&mut self, module: Arc<dyn crate::api::module::Module>) {
+        let (name, services_before) = (module.name(), self.services.len());
+        module.register(self);
+        self.modules.push((
+            name,
+            true,
+            self.services[services_before..].iter().map(|(domain, _)| domain.clone()).collect(),
+        ));
+    }
+
+    /// Whether a module is enabled.
+    pub fn has_module(&self, name: &str) -> bool {
+        self.modules.iter().any(|(its, is_enabled, _)| *its == name && *is_enabled)
+    }
+
+    /// The domains that a module asks for, also if it is disabled or if they have another owner.
+    pub fn claimed_domains(&self, module: &str) -> impl Iterator<Item = &str> {
+        self.modules
+            .iter()
+            .filter(move |(name, ..)| *name == module)
+            .flat_map(|(.., domains)| domains)
+            .map(String::as_str)
     }
 
     pub(crate) fn iq_handler(

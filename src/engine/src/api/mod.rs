@@ -6,6 +6,7 @@
 //! | `context`, `messaging`, `timers`, `extensions` | what it can do during an event |
 //! | `account`, `groups`, `contacts` | the caches of the event's account |
 //! | `service` | domains with entities, such as rooms |
+//! | `http` | routes on the web listener |
 //! | `deployment` | the virtual hosts with their hooks |
 
 pub mod account;
@@ -18,6 +19,7 @@ mod extensions;
 mod filter;
 pub(crate) mod groups;
 pub mod hooks;
+pub mod http;
 mod messaging;
 pub mod module;
 pub mod service;

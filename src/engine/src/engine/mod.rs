@@ -15,6 +15,7 @@ pub use self::administration::{AdminCommand, AdminError};
 use crate::api::account::Account;
 use crate::api::deployment::Deployment;
 use crate::api::hooks::{Context, Direction, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded};
+use crate::api::http;
 use crate::api::module::Module;
 use crate::api::timers;
 use crate::data::access::{Access, Denial, Generation};
@@ -93,6 +94,13 @@ impl Engine {
     /// The virtual hosts and their services.
     pub fn routes(&self) -> &RouteTable {
         &self.deployment.routes
+    }
+
+    /// The domains that a module serves at a virtual host, in the order in which it has registered them.
+    pub fn services_of<'a>(&'a self, host: &'a str, module: &'a str) -> impl Iterator<Item = &'a str> {
+        let hooks = self.hooks(host).filter(|hooks| hooks.has_module(module));
+        let is_served = move |domain: &&str| self.deployment.services.get(*domain).is_some_and(|it| it.host == host);
+        hooks.into_iter().flat_map(move |hooks| hooks.claimed_domains(module)).filter(is_served)
     }
 
     /// The virtual host that a domain is, or whose service it is.
@@ -363,6 +371,7 @@ impl Engine {
     ) -> Envelope {
         let served = self.deployment.services.get(account.jid.domain());
         let answer = match (self.deployment.context(account, None, ports), served) {
+            (Some(mut context), None) if http::is_request(stanza) => http::respond(&mut context, stanza).await,
             (Some(mut context), None) => registration(&mut context, host, stanza).await,
             (Some(mut context), Some(served)) => match stanza.payload_element() {
                 Ok(Some(request)) => served.service.call(&mut context, &request).await,
@@ -389,7 +398,7 @@ fn hooks_of(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
     routing::register(&mut hooks);
     crate::rfc6121::accounts::admin_requests::register(&mut hooks);
     for module in modules {
-        module.register(&mut hooks);
+        hooks.add(module);
     }
     hooks
 }

@@ -1,0 +1,77 @@
+//! Modules' routes on the public web listener ([`Hooks::http_route`](super::hooks::Hooks::http_route)).
+//!
+//! A connection manager passes the request to the leader of the virtual host's shard, where it runs among the host's other events. So a
+//! route is for small pages and forms. Anybody can call it.
+
+use async_trait::async_trait;
+use vesta_xmpp::sasl::{decode_base64, encode_base64};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, StanzaError};
+
+use super::hooks::{Context, IqAnswer};
+
+/// The namespace of a connection manager's `<request method='' path='' query=''/>` and its `<response status='' type=''/>`. Their texts are
+/// the bodies, in base64.
+const NAMESPACE: &str = "urn:vesta:http";
+/// The largest body of a response.
+pub const RESPONSE_BYTES_MAX: usize = 128 * 1024;
+
+/// A request.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct HttpRequest {
+    /// The path after `/modules/HOST`, as it was sent.
+    pub path: String,
+    /// The query without its `?`, as it was sent.
+    pub query: String,
+    /// At most 16 KiB.
+    pub body: Vec<u8>,
+}
+
+/// A response. A browser runs no scripts in it, because it has the chat page's origin.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct HttpResponse {
+    /// The status code.
+    pub status: u16,
+    /// The media type.
+    pub content_type: &'static str,
+    /// At most [`RESPONSE_BYTES_MAX`].
+    pub body: Vec<u8>,
+}
+
+impl HttpResponse {
+    /// With the status 200.
+    pub fn new(content_type: &'static str, body: impl Into<Vec<u8>>) -> Self {
+        Self { status: 200, content_type, body: body.into() }
+    }
+}
+
+/// Answers the requests of a route.
+#[async_trait]
+pub trait HttpHandler: Send + Sync {
+    /// The context's account is the virtual host's. `item-not-found` becomes 404, `bad-request` 400, `conflict` 409, and most other
+    /// errors 503.
+    async fn respond(&self, context: &mut Context<'_>, request: HttpRequest) -> Result<HttpResponse, StanzaError>;
+}
+
+pub(crate) fn is_request(stanza: &Envelope) -> bool {
+    stanza.payload.as_ref().is_some_and(|payload| payload.is(NAMESPACE, "request"))
+}
+
+pub(crate) async fn respond(context: &mut Context<'_>, stanza: &Envelope) -> IqAnswer {
+    let request = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
+    let [method, path, query] = ["method", "path", "query"].map(|name| request.attribute(name).unwrap_or_default());
+    let covers = |route: &str| route == path || (route.ends_with('/') && path.starts_with(route));
+    let route = context.hooks.http_routes.iter().find(|(its, route, _)| *its == method && covers(route));
+    let (.., handler) = route.filter(|_| context.account.jid.is_domain()).ok_or(Condition::ItemNotFound)?;
+    let body = decode_base64(&request.text()).map_err(|_| Condition::BadRequest)?;
+    let response = handler.respond(context, HttpRequest { path: path.into(), query: query.into(), body }).await?;
+    if response.body.len() > RESPONSE_BYTES_MAX {
+        return Err(
+            StanzaError::new(Condition::InternalServerError).with_text("The module's response is larger than 128 KiB.")
+        );
+    }
+    let head = Element::new(NAMESPACE, "response").with("status", response.status.to_string());
+    Ok(Some(head.with("type", response.content_type).with_text(encode_base64(&response.body))))
+}
