@@ -3,6 +3,7 @@
 
 use vesta_engine::StoreError;
 use vesta_engine::log::LogId;
+pub use vesta_management::database::Item;
 use vesta_xmpp::{BareJid, ns};
 
 use crate::SqlStore;
@@ -26,19 +27,6 @@ pub struct Message {
     pub id: LogId,
     /// The stanza.
     pub stanza: Vec<u8>,
-}
-
-/// An item of a collection.
-#[derive(Clone, Debug, Default)]
-pub struct Item {
-    /// The account or entity that has the collection.
-    pub owner: String,
-    /// The collection.
-    pub collection: String,
-    /// The item's key.
-    pub key: String,
-    /// The first bytes of its value.
-    pub head: Vec<u8>,
 }
 
 /// An event in a webhook's queue or history.

@@ -11,7 +11,7 @@ use serde_json::Value;
 const EDGES: &[(&str, &str)] = &[
     (
         "vesta-admin",
-        "vesta-common vesta-engine vesta-identity vesta-migration vesta-modules vesta-plugins vesta-router vesta-storage vesta-wire vesta-xmpp",
+        "vesta-common vesta-engine vesta-identity vesta-management vesta-migration vesta-modules vesta-plugins vesta-router vesta-storage vesta-wire vesta-xmpp",
     ),
     ("vesta-bridges", "vesta-client vesta-common vesta-xmpp"),
     ("vesta-client", "vesta-xmpp"),
@@ -21,8 +21,9 @@ const EDGES: &[(&str, &str)] = &[
     ("vesta-example-extension", "vesta-server"),
     ("vesta-identity", "vesta-common vesta-engine vesta-xmpp"),
     ("vesta-loadtest", "vesta-client vesta-xmpp"),
-    ("vesta-migration", "vesta-engine vesta-modules vesta-storage vesta-xmpp"),
-    ("vesta-modules", "vesta-engine vesta-xmpp"),
+    ("vesta-management", "vesta-engine vesta-wire vesta-xmpp"),
+    ("vesta-migration", "vesta-engine vesta-management vesta-modules vesta-storage vesta-xmpp"),
+    ("vesta-modules", "vesta-engine vesta-management vesta-xmpp"),
     ("vesta-plugins", "vesta-common vesta-engine vesta-xmpp"),
     (
         "vesta-router",
@@ -30,9 +31,9 @@ const EDGES: &[(&str, &str)] = &[
     ),
     (
         "vesta-server",
-        "vesta-admin vesta-bridges vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-migration vesta-modules vesta-plugins vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
+        "vesta-admin vesta-bridges vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-management vesta-migration vesta-modules vesta-plugins vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
     ),
-    ("vesta-storage", "vesta-engine vesta-telemetry vesta-xmpp"),
+    ("vesta-storage", "vesta-engine vesta-management vesta-telemetry vesta-xmpp"),
     ("vesta-telemetry", ""),
     // The harness meets the server as a process: it shares nothing with it but xmpp.
     ("vesta-tests", "vesta-client vesta-xmpp"),

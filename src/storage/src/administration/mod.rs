@@ -4,11 +4,13 @@
 //! | file | subject |
 //! |---|---|
 //! | [`users`], [`values`] | accounts as administrators see them; modules' values across their owners |
+//! | `port` | those that modules' commands can use |
 //! | [`settings`] | run-time settings, domains and bans |
 //! | [`webhooks`] | the webhooks' queue |
 //! | `statistics`, `counters`, `reports` | daily figures; shared counters; the states of bridges and directories |
 
 mod counters;
+mod port;
 mod reports;
 pub mod settings;
 mod statistics;

@@ -3,21 +3,11 @@
 use std::ops::Range;
 
 use vesta_engine::StoreError;
+pub use vesta_management::database::AccountValue;
 use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
 use crate::sql::Record;
-
-/// An account or entity, with one of its values.
-#[derive(Clone, Debug)]
-pub struct AccountValue {
-    /// Its address.
-    pub account: String,
-    /// When it was created, in milliseconds since 1970.
-    pub created_at: u64,
-    /// The value.
-    pub value: Vec<u8>,
-}
 
 /// An item of an ordered collection.
 #[derive(Clone, Debug)]

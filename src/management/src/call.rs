@@ -1,0 +1,102 @@
+//! What a module's command, job or erasure can use.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::login::Generation;
+use vesta_engine::{Engine, Timestamp, admin_requests};
+use vesta_xmpp::{BareJid, Element};
+
+use crate::Database;
+use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::types::Properties;
+
+/// The router that runs a handler, and its caller.
+#[async_trait]
+pub trait Server: Send + Sync {
+    /// The virtual hosts and their modules.
+    fn engine(&self) -> Arc<Engine>;
+
+    /// The database.
+    fn database(&self) -> &dyn Database;
+
+    /// The current time.
+    fn now(&self) -> Timestamp;
+
+    /// Whether the caller is `vesta ctl`, whose user has access to the server's own files or certificates.
+    fn is_ctl(&self) -> bool;
+
+    /// The caller's account and credential generation, which a credential that it issues must record.
+    fn issuer(&self) -> Option<(&BareJid, Generation)>;
+
+    /// Fails if the account has more rights than the caller, or would have once it is created.
+    async fn check_outranks(&self, account: &BareJid) -> Result<()>;
+
+    /// Sends an IQ with all rights to the leader of an account, a service or an entity. An empty result is an empty element.
+    async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element>;
+
+    /// Removes an account.
+    async fn remove_account(&self, account: &BareJid) -> Result<()>;
+
+    /// Deletes the files in a folder of the file storage, and returns how many it could delete.
+    async fn delete_files(&self, folder: &[String]) -> usize;
+}
+
+/// What a handler is given beside its input.
+#[derive(Clone)]
+pub struct Call(pub Arc<dyn Server>);
+
+impl std::ops::Deref for Call {
+    type Target = dyn Server;
+
+    fn deref(&self) -> &Self::Target {
+        &*self.0
+    }
+}
+
+impl Call {
+    /// Fails unless the domain is a virtual host.
+    pub fn check_host(&self, domain: &str) -> Result<()> {
+        self.engine().routes().is_host(domain).then_some(()).ok_or_else(|| missing(format!("domain {domain}")))
+    }
+
+    /// Fails unless the account exists at a virtual host.
+    pub async fn check_account(&self, account: &BareJid) -> Result<()> {
+        let exists = self.check_host(account.domain()).is_ok() && self.database().account_exists(account).await?;
+        exists.then_some(()).ok_or_else(|| missing(format!("account {account}")))
+    }
+
+    /// A module's services at a virtual host, which may also be named by any of its services. None if the module is disabled.
+    pub fn services(&self, module: &str, domain: &str) -> Result<Vec<BareJid>> {
+        let engine = self.engine();
+        let host = engine.host_of(domain).ok_or_else(|| missing(format!("domain {domain}")))?;
+        Ok(engine.services_of(host, module).filter_map(|domain| BareJid::parse(domain).ok()).collect())
+    }
+
+    /// The first of [`Call::services`].
+    pub fn service(&self, module: &str, domain: &str) -> Result<BareJid> {
+        self.services(module, domain)?.into_iter().next().ok_or_else(|| {
+            let host = self.engine().host_of(domain).unwrap_or(domain).to_owned();
+            ErrorKind::Conflict.because(format!("modules.{module} is disabled at {host}"))
+        })
+    }
+
+    /// Sends an IQ to an account as if its owner had.
+    pub async fn ask_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        self.ask(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
+    }
+
+    /// The administrators' notes on an account or entity.
+    pub async fn properties(&self, of: &BareJid) -> Result<Properties> {
+        let text = self.database().properties(of).await?.unwrap_or_else(|| "{}".into());
+        serde_json::from_str(&text).map_err(|error| invalid(format!("the stored properties are corrupt: {error}")))
+    }
+
+    /// Replaces them.
+    pub async fn set_properties(&self, of: &BareJid, properties: &Properties) -> Result<()> {
+        if let Some(wrong) = properties.properties.iter().find(|property| !property.contains('=')) {
+            return Err(invalid(format!("{wrong:?} is not written KEY=VALUE")));
+        }
+        Ok(self.database().put_properties(of, &serde_json::json!(properties).to_string()).await?)
+    }
+}

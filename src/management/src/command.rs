@@ -1,0 +1,117 @@
+//! Commands. Each becomes a subcommand of `vesta ctl`, a REST route and a form in the console.
+//!
+//! A command belongs to the virtual host that its input names in a field `domain`, `account` or `room`. Without such a field it concerns
+//! the whole deployment, and a role that is limited to one domain may not run it.
+
+use futures_util::future::BoxFuture;
+use schemars::JsonSchema;
+use schemars::generate::SchemaSettings;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+
+use crate::error::{ErrorKind, Result, invalid};
+use crate::{Call, Declarations, Role};
+
+/// A command's input.
+pub type Input = Map<String, Value>;
+
+/// A command's function, with JSON in place of its types.
+pub type Handler<C> = Box<dyn Fn(C, Input) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
+
+/// What a command does to the server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// Reads.
+    Read,
+    /// Reads users' content, and is recorded in the audit log.
+    AuditedRead,
+    /// Changes something.
+    Change,
+    /// Changes something that cannot be undone.
+    Destructive,
+}
+
+/// A command whose function takes a `C` beside its input.
+#[non_exhaustive]
+pub struct Declared<C> {
+    /// `subject.verb`, which are also its words in `vesta ctl`.
+    pub name: &'static str,
+    /// The HTTP method, and the path below `/api/v1`.
+    pub route: &'static str,
+    /// The least role that may run it.
+    pub role: Role,
+    /// The title, and then the details after a full stop.
+    pub text: &'static str,
+    /// By default a GET reads, a DELETE is destructive, and the other methods change something.
+    pub effect: Effect,
+    /// The JSON schema of its input.
+    pub input_schema: Value,
+    /// The JSON schema of its output.
+    pub output_schema: Value,
+    /// Its function.
+    pub handler: Handler<C>,
+}
+
+fn schema<T: JsonSchema>(settings: SchemaSettings) -> Value {
+    let settings = settings.with(|it| (it.inline_subschemas, it.meta_schema) = (true, None));
+    settings.into_generator().into_root_schema_for::<T>().to_value()
+}
+
+impl<C: Send + 'static> Declared<C> {
+    /// See the fields. The doc comments of `I`'s fields are the help texts.
+    pub fn new<I, O, F>(
+        name: &'static str,
+        route: &'static str,
+        role: Role,
+        text: &'static str,
+        function: fn(C, I) -> F,
+    ) -> Self
+    where
+        I: DeserializeOwned + JsonSchema + Send + 'static,
+        O: Serialize + JsonSchema,
+        F: Future<Output = Result<O>> + Send + 'static,
+    {
+        let effect = match route.split(' ').next() {
+            Some("GET") => Effect::Read,
+            Some("DELETE") => Effect::Destructive,
+            _ => Effect::Change,
+        };
+        let handler: Handler<C> = Box::new(move |call, input| {
+            Box::pin(async move {
+                let input = serde_json::from_value(input.into()).map_err(|error| invalid(error.to_string()))?;
+                let output = function(call, input).await?;
+                serde_json::to_value(output).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
+            })
+        });
+        let input_schema = schema::<I>(SchemaSettings::draft2020_12());
+        let output_schema = schema::<O>(SchemaSettings::draft2020_12().for_serialize());
+        Self { name, route, role, text, effect, input_schema, output_schema, handler }
+    }
+
+    /// The same command for a caller whose context becomes a `C`.
+    pub fn adapted<D: 'static>(self, convert: fn(D) -> C) -> Declared<D> {
+        let Self { name, route, role, text, effect, input_schema, output_schema, handler } = self;
+        let handler = Box::new(move |call, input| handler(convert(call), input));
+        Declared { name, route, role, text, effect, input_schema, output_schema, handler }
+    }
+}
+
+impl Declarations {
+    /// Adds a command ([`Declared`]). The server checks the caller's role and domain, and writes the audit entry, before `function` runs.
+    pub fn command<I, O, F>(
+        &mut self,
+        name: &'static str,
+        route: &'static str,
+        role: Role,
+        text: &'static str,
+        function: fn(Call, I) -> F,
+    ) -> &mut Declared<Call>
+    where
+        I: DeserializeOwned + JsonSchema + Send + 'static,
+        O: Serialize + JsonSchema,
+        F: Future<Output = Result<O>> + Send + 'static,
+    {
+        self.commands.push_mut(Declared::new(name, route, role, text, function))
+    }
+}

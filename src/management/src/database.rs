@@ -1,0 +1,77 @@
+//! The database as a module's commands see it: the [`Store`], and queries across the owners of its data.
+
+use std::ops::Range;
+
+use async_trait::async_trait;
+use vesta_engine::log::{LogId, LoggedMessage};
+use vesta_engine::{Store, StoreError};
+use vesta_xmpp::BareJid;
+
+/// An account or entity, with one of its values.
+#[derive(Clone, Debug)]
+pub struct AccountValue {
+    /// Its address.
+    pub account: String,
+    /// When it was created, in milliseconds since 1970.
+    pub created_at: u64,
+    /// The value.
+    pub value: Vec<u8>,
+}
+
+/// An item of a collection.
+#[derive(Clone, Debug, Default)]
+pub struct Item {
+    /// The account or entity that has the collection.
+    pub owner: String,
+    /// The collection.
+    pub collection: String,
+    /// The item's key.
+    pub key: String,
+    /// The first bytes of its value.
+    pub head: Vec<u8>,
+}
+
+/// Use the [`Store`] only to read. A shard's leader is the only writer of its accounts.
+#[async_trait]
+pub trait Database: Store {
+    /// A domain's first owners of a value, in a range of addresses.
+    async fn values_at(
+        &self,
+        domain: &str,
+        key: &str,
+        range: Range<&str>,
+        limit: u64,
+    ) -> Result<Vec<AccountValue>, StoreError>;
+
+    /// The first owner of a value behind an address, in any domain.
+    async fn next_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError>;
+
+    /// All owners of a value under `key`. Each comes with its value under `preferred`, or else with that one.
+    async fn holders_of(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError>;
+
+    /// A domain's owners of a value that were created before a time.
+    async fn older_accounts_with(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError>;
+
+    /// The next items of all collections, each with the first `head_bytes` of its value. None: `after` was the last.
+    async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError>;
+
+    /// One step through an archive: the messages behind `after` that contain `text`, and where the next step begins.
+    async fn messages_containing(
+        &self,
+        owner: &BareJid,
+        text: &str,
+        after: LogId,
+    ) -> Result<(Vec<LoggedMessage>, Option<LogId>), StoreError>;
+
+    /// Deletes messages from an archive, and returns how many there were.
+    async fn delete_messages(&self, owner: &BareJid, ids: &[LogId]) -> Result<u64, StoreError>;
+
+    /// Deletes a value without asking its owner's shard. That is safe only for a value that the owner never caches.
+    async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError>;
+
+    /// The administrators' notes on an account or entity, as JSON.
+    async fn properties(&self, owner: &BareJid) -> Result<Option<String>, StoreError>;
+
+    /// Replaces them.
+    async fn put_properties(&self, owner: &BareJid, properties: &str) -> Result<(), StoreError>;
+}

@@ -1,0 +1,97 @@
+//! Why a command has failed.
+
+use serde::{Deserialize, Serialize};
+use vesta_engine::StoreError;
+use vesta_xmpp::StanzaError;
+use vesta_xmpp::payload::PayloadError;
+use vesta_xmpp::stanza_error::Condition;
+
+/// The kinds of failure, which each front end maps to its own codes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ErrorKind {
+    /// The input is wrong.
+    Invalid,
+    /// The credentials are missing, wrong or expired.
+    Unauthenticated,
+    /// The caller's role or domain does not allow it.
+    Forbidden,
+    /// The subject does not exist.
+    NotFound,
+    /// The subject exists already, or its state does not allow it.
+    Conflict,
+    /// Too many attempts.
+    Throttled,
+    /// The cluster or the database cannot do it now.
+    Unavailable,
+}
+
+/// A failure, with a sentence for the person who caused it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Error {
+    /// Its kind.
+    pub kind: ErrorKind,
+    /// The cause.
+    pub detail: String,
+}
+
+/// A command's outcome.
+pub type Result<T> = std::result::Result<T, Error>;
+
+impl ErrorKind {
+    /// A failure of this kind.
+    pub fn because(self, detail: impl Into<String>) -> Error {
+        Error { kind: self, detail: detail.into() }
+    }
+}
+
+/// The input is wrong.
+pub fn invalid(detail: impl Into<String>) -> Error {
+    ErrorKind::Invalid.because(detail)
+}
+
+/// "There is no" `subject`.
+pub fn missing(subject: impl std::fmt::Display) -> Error {
+    ErrorKind::NotFound.because(format!("there is no {subject}"))
+}
+
+/// Turns "not found" into `None`.
+pub fn optional<T>(outcome: Result<T>) -> Result<Option<T>> {
+    match outcome {
+        Err(Error { kind: ErrorKind::NotFound, .. }) => Ok(None),
+        outcome => outcome.map(Some),
+    }
+}
+
+impl std::fmt::Display for Error {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(&self.detail)
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl From<StoreError> for Error {
+    fn from(error: StoreError) -> Self {
+        ErrorKind::Unavailable.because(error.to_string())
+    }
+}
+
+impl From<PayloadError> for Error {
+    fn from(error: PayloadError) -> Self {
+        ErrorKind::Unavailable.because(format!("cannot read a module's answer: {error}"))
+    }
+}
+
+impl From<Error> for StanzaError {
+    fn from(error: Error) -> Self {
+        let condition = match error.kind {
+            ErrorKind::Invalid => Condition::BadRequest,
+            ErrorKind::Unauthenticated | ErrorKind::Forbidden => Condition::Forbidden,
+            ErrorKind::NotFound => Condition::ItemNotFound,
+            ErrorKind::Conflict => Condition::Conflict,
+            ErrorKind::Throttled | ErrorKind::Unavailable => Condition::ResourceConstraint,
+        };
+        StanzaError::new(condition).with_text(error.detail)
+    }
+}

@@ -1,0 +1,30 @@
+//! Periodic jobs.
+
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use vesta_xmpp::BareJid;
+
+use crate::{Call, Declarations, Result};
+
+/// Work that a module repeats for each virtual host at which it is enabled.
+#[non_exhaustive]
+pub struct Job {
+    /// The module's name.
+    pub module: &'static str,
+    /// The pause before each run.
+    pub interval: Duration,
+    /// Runs it for a host.
+    pub run: Box<dyn Fn(Call, BareJid) -> BoxFuture<'static, Result<()>> + Send + Sync>,
+}
+
+impl Declarations {
+    /// Adds a job. It runs on the router that leads the host's shard. A change of that leader can skip or repeat a run, so the job must be
+    /// idempotent.
+    pub fn job<F>(&mut self, module: &'static str, interval: Duration, run: fn(Call, BareJid) -> F)
+    where
+        F: Future<Output = Result<()>> + Send + 'static,
+    {
+        self.jobs.push(Job { module, interval, run: Box::new(move |call, host| Box::pin(run(call, host))) });
+    }
+}

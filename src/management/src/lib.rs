@@ -1,0 +1,41 @@
+//! What a module declares for administration: commands, periodic jobs, and the export and erasure of its data.
+//!
+//! A module has a function `declare(&mut Declarations)`. It does not depend on the configuration, because `vesta ctl` needs the commands
+//! without one, and a disabled module's data must still be exported and erased. Its handlers run on the router that got the command. They
+//! read the [`Database`], and change an account or entity only through a request to its shard's leader.
+//!
+//! | module | subject |
+//! |---|---|
+//! | [`command`], [`job`], [`personal_data`] | the three kinds of declaration |
+//! | [`call`], [`database`] | what their handlers can use |
+//! | [`request`] | typed requests from a handler to the module's instance on a shard |
+//! | [`types`], [`list`], [`error`], [`role`] | the parts of inputs, outputs and permissions |
+
+pub mod call;
+pub mod command;
+pub mod database;
+pub mod error;
+#[cfg(feature = "front-ends")]
+pub mod front_ends;
+pub mod job;
+pub mod list;
+pub mod personal_data;
+pub mod request;
+pub mod role;
+pub mod types;
+
+pub use call::Call;
+pub use database::Database;
+pub use error::{Error, ErrorKind, Result};
+pub use role::Role;
+
+/// What modules have declared.
+#[derive(Default)]
+pub struct Declarations {
+    /// See [`Declarations::command`].
+    pub commands: Vec<command::Declared<Call>>,
+    /// See [`Declarations::job`].
+    pub jobs: Vec<job::Job>,
+    /// Exported and erased in this order.
+    pub personal_data: Vec<Box<dyn personal_data::PersonalData>>,
+}

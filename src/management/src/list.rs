@@ -1,0 +1,241 @@
+//! Lists: their pages, totals, order and search.
+
+use std::cmp::Reverse;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::error::{Result, invalid};
+
+/// Which part of a list is wanted.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+pub struct Paging {
+    /// The `next` value of the previous page.
+    pub cursor: Option<String>,
+    /// Items per page: 50 by default, and at most 1000.
+    limit: Option<u32>,
+}
+
+/// Which part of a list is wanted, after a search and in an order.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+pub struct Listing {
+    /// Text to look for in any part of the name.
+    pub search: Option<String>,
+    /// The field to sort by.
+    pub sort: Option<String>,
+    /// Reverses the order.
+    #[serde(default)]
+    pub descending: bool,
+    /// The page.
+    #[serde(flatten)]
+    pub paging: Paging,
+}
+
+/// A part of a list.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct Page<T> {
+    /// The page's items.
+    pub items: Vec<T>,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<String>,
+    /// The number of items on all pages. Logs and archives do not have it.
+    pub total: Option<u64>,
+}
+
+impl<T> FromIterator<T> for Page<T> {
+    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
+        let items = Vec::from_iter(items);
+        Self { total: Some(items.len() as u64), items, next: None }
+    }
+}
+
+impl Paging {
+    /// How many items to fetch: one more than a page, which is the first of the next page.
+    pub fn fetch(&self) -> u64 {
+        u64::from(self.limit.unwrap_or(50).clamp(1, 1000)) + 1
+    }
+
+    /// The least key of the page.
+    pub fn start(&self) -> &str {
+        self.cursor.as_deref().unwrap_or_default()
+    }
+
+    /// The cursor of a list that is ordered by a descending number.
+    pub fn start_number(&self) -> Result<u64> {
+        self.number().map(|number| number.unwrap_or(u64::MAX))
+    }
+
+    /// The cursor of a list whose pages are found by counting.
+    pub fn offset(&self) -> Result<u64> {
+        self.number().map(|number| number.unwrap_or(0).min(u32::MAX.into()))
+    }
+
+    fn number(&self) -> Result<Option<u64>> {
+        self.cursor.as_deref().map(str::parse).transpose().map_err(|_| invalid("invalid cursor"))
+    }
+
+    /// Makes a page of the items from the cursor on.
+    pub fn page<T>(&self, mut items: Vec<T>, cursor_of: impl Fn(&T) -> String) -> Page<T> {
+        let length = self.fetch() as usize - 1;
+        let next = items.get(length).map(cursor_of);
+        items.truncate(length);
+        Page { items, next, total: None }
+    }
+
+    /// Makes a page of the items from [`Paging::offset`] on.
+    pub fn page_at_offset<T>(&self, items: Vec<T>, total: u64) -> Result<Page<T>> {
+        let next = self.offset()? + self.fetch() - 1;
+        Ok(Page { total: Some(total), ..self.page(items, |_| next.to_string()) })
+    }
+
+    /// Makes a page of a whole list, in the order of `key`.
+    pub fn select<T>(&self, items: impl IntoIterator<Item = T>, key: impl Fn(&T) -> String) -> Page<T> {
+        let mut items = Vec::from_iter(items);
+        let total = Some(items.len() as u64);
+        items.retain(|item| key(item).as_str() >= self.start());
+        items.sort_by_cached_key(&key);
+        Page { total, ..self.page(items, key) }
+    }
+}
+
+impl Listing {
+    /// Whether the list is in the order of its keys.
+    pub fn has_default_order(&self) -> bool {
+        self.sort.is_none() && !self.descending
+    }
+
+    /// Whether `text` contains what is searched for.
+    pub fn finds(&self, text: &str) -> bool {
+        matches(self.search.as_deref(), text)
+    }
+
+    /// Whether an address contains what is searched for. Its domain counts only in a search with an `@`.
+    pub fn finds_address(&self, address: &str) -> bool {
+        let has_domain = self.search.as_ref().is_some_and(|search| search.contains('@'));
+        self.finds(address.split_once('@').filter(|_| !has_domain).map_or(address, |(name, _)| name))
+    }
+
+    /// Makes a page of a whole list. `name` is searched, and is the default order.
+    pub fn select<T: Serialize + JsonSchema>(
+        &self,
+        items: impl IntoIterator<Item = T>,
+        name: impl Fn(&T) -> String,
+    ) -> Result<Page<T>> {
+        self.arrange(items.into_iter().filter(|item| self.finds(&name(item))), &name)
+    }
+
+    /// Makes a page of all items that the search has found. `key` is unique, and the default order.
+    pub fn arrange<T: Serialize + JsonSchema>(
+        &self,
+        items: impl IntoIterator<Item = T>,
+        key: impl Fn(&T) -> String,
+    ) -> Result<Page<T>> {
+        if self.has_default_order() {
+            return Ok(self.paging.select(items, key));
+        }
+        let mut items = Vec::from_iter(items);
+        items.sort_by_cached_key(key);
+        self.page_of(self.sorted(items)?)
+    }
+
+    /// For a short list that has an order of its own. Without a `limit`, it is one page.
+    pub fn select_all<T: Serialize + JsonSchema>(&self, items: Vec<T>, name: impl Fn(&T) -> &str) -> Result<Page<T>> {
+        let items = self.sorted(items.into_iter().filter(|item| self.finds(name(item))).collect())?;
+        match self.paging {
+            Paging { cursor: None, limit: None } => Ok(Page::from_iter(items)),
+            _ => self.page_of(items),
+        }
+    }
+
+    fn page_of<T>(&self, items: Vec<T>) -> Result<Page<T>> {
+        let total = items.len() as u64;
+        self.paging.page_at_offset(items.into_iter().skip(self.paging.offset()? as usize).collect(), total)
+    }
+
+    /// The field to sort by, which must be one of `T`'s.
+    pub fn sort_field<T: JsonSchema>(&self) -> Result<Option<&str>> {
+        let Some(field) = self.sort.as_deref() else { return Ok(None) };
+        let schema = schemars::schema_for!(T);
+        let fields = schema.get("properties").and_then(Value::as_object);
+        let names = Vec::from_iter(fields.into_iter().flat_map(|fields| fields.keys().map(String::as_str)));
+        match names.contains(&field) {
+            true => Ok(Some(field)),
+            false => Err(invalid(format!("cannot sort by {field:?}; the fields are {}", names.join(", ")))),
+        }
+    }
+
+    fn sorted<T: Serialize + JsonSchema>(&self, mut items: Vec<T>) -> Result<Vec<T>> {
+        match (self.sort_field::<T>()?, self.descending) {
+            (Some(field), false) => items.sort_by_cached_key(|item| sort_key(item, field)),
+            (Some(field), true) => items.sort_by_cached_key(|item| Reverse(sort_key(item, field))),
+            (None, true) => items.reverse(),
+            (None, false) => {}
+        }
+        Ok(items)
+    }
+}
+
+/// Numbers compare by size, and texts without their letter case. A missing value comes first.
+fn sort_key(item: &impl Serialize, field: &str) -> (u64, String) {
+    match serde_json::to_value(item).map(|mut item| item[field].take()).unwrap_or_default() {
+        Value::Null => (0, String::new()),
+        Value::Number(number) => (number.as_u64().unwrap_or(0), String::new()),
+        Value::String(text) => (0, text.to_lowercase()),
+        other => (0, other.to_string()),
+    }
+}
+
+/// Whether `text` contains what a user searches for, in any case.
+pub fn matches(search: Option<&str>, text: &str) -> bool {
+    search.is_none_or(|search| text.to_lowercase().contains(&search.trim().to_lowercase()))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[derive(Debug, Serialize, JsonSchema)]
+    struct Row {
+        name: &'static str,
+        size: u64,
+    }
+
+    fn select(input: &Value) -> Result<Page<Row>> {
+        let rows = [("oak", 10), ("Cloak", 9), ("ash", 100), ("soak", 11)].map(|(name, size)| Row { name, size });
+        serde_json::from_value::<Listing>(input.clone()).unwrap().select(rows, |row| row.name.into())
+    }
+
+    fn names_on_all_pages(mut input: Value) -> Vec<&'static str> {
+        let mut names = Vec::new();
+        input["limit"] = 2.into();
+        loop {
+            let page = select(&input).unwrap();
+            names.extend(page.items.iter().map(|row| row.name));
+            match page.next {
+                Some(next) => input["cursor"] = next.into(),
+                None => return names,
+            }
+        }
+    }
+
+    #[test]
+    fn pages_follow_the_order_and_the_search() {
+        assert_eq!(names_on_all_pages(json!({ "sort": "size" })), ["Cloak", "oak", "soak", "ash"]);
+        assert_eq!(names_on_all_pages(json!({ "sort": "name", "descending": true })), ["soak", "oak", "Cloak", "ash"]);
+        assert_eq!(names_on_all_pages(json!({ "search": "OAK" })), ["Cloak", "oak", "soak"]);
+    }
+
+    #[test]
+    fn the_total_counts_all_matches_on_every_page() {
+        assert_eq!(select(&json!({ "search": "oak", "cursor": "soak", "limit": 1 })).unwrap().total, Some(3));
+    }
+
+    #[test]
+    fn an_unknown_sort_field_is_refused() {
+        let error = select(&json!({ "sort": "age" })).unwrap_err();
+        assert_eq!(error.detail, "cannot sort by \"age\"; the fields are name, size");
+    }
+}

@@ -1,0 +1,149 @@
+//! The export and erasure of what a module keeps about an account.
+//!
+//! An account's own values are deleted with it. A module declares [`PersonalData`] for what it keeps in other accounts and entities, for
+//! files, and for values that the export must contain.
+
+use async_trait::async_trait;
+use futures_channel::mpsc;
+use futures_util::{SinkExt, Stream, StreamExt, stream};
+use vesta_engine::log::LoggedMessage;
+use vesta_xmpp::{BareJid, Element};
+
+use crate::error::{ErrorKind, Result, optional};
+use crate::{Call, Database, Declarations};
+
+/// A module's data about accounts. All of it also runs while the module is disabled.
+#[async_trait]
+pub trait PersonalData: Send + Sync {
+    /// Adds the data to an export. No server may be running.
+    async fn export(&self, _database: &dyn Database, _account: &BareJid, _export: &mut Export) -> Result<()> {
+        Ok(())
+    }
+
+    /// Runs before the account is removed.
+    async fn prepare_erasure(&self, _call: &Call, _erasure: &mut Erasure) -> Result<()> {
+        Ok(())
+    }
+
+    /// Deletes the data, after the account was removed. It must be idempotent, because a second run completes an interrupted one.
+    async fn erase(&self, _call: &Call, _erasure: &mut Erasure) -> Result<()> {
+        Ok(())
+    }
+
+    /// Whether the module has passed this message, which is in another account's archive, on for the erased account.
+    async fn has_relayed(&self, _call: &Call, _message: &Element, _account: &BareJid) -> Result<bool> {
+        Ok(false)
+    }
+}
+
+/// A part of an export.
+#[derive(Debug)]
+pub enum Part {
+    /// The account belongs to a group, room or node.
+    Membership {
+        /// `group`, for example.
+        kind: &'static str,
+        /// The entity.
+        of: String,
+        /// What is stored about it.
+        details: Option<Element>,
+    },
+    /// The account's message in another archive.
+    Message {
+        /// The archive's owner.
+        archive: BareJid,
+        /// The message.
+        message: LoggedMessage,
+    },
+    /// A file in the file storage.
+    File {
+        /// The segments of its object's name.
+        object: Vec<String>,
+        /// The name that the user gave it, without path separators.
+        name: String,
+    },
+    /// Anything else, in the module's namespace.
+    Element(Element),
+}
+
+/// Takes the parts of an export.
+pub struct Export(mpsc::Sender<Part>);
+
+impl Export {
+    /// Waits until the part can be written.
+    pub async fn add(&mut self, part: Part) -> Result<()> {
+        self.0.send(part).await.map_err(|_| ErrorKind::Unavailable.because("the export was cancelled"))
+    }
+
+    /// Adds a membership for each owner of a value under `key`. Its details are the owner's value under `details`, or else that value.
+    pub async fn add_memberships(
+        &mut self,
+        database: &dyn Database,
+        kind: &'static str,
+        key: &str,
+        details: &str,
+    ) -> Result<()> {
+        for (of, value) in database.holders_of(key, details).await? {
+            self.add(Part::Membership { kind, of, details: Element::parse(&value).ok() }).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Declarations {
+    /// The parts of all modules.
+    pub fn export<'a>(
+        &'a self,
+        database: &'a dyn Database,
+        account: &'a BareJid,
+    ) -> impl Stream<Item = Result<Part>> + 'a {
+        let (sender, parts) = mpsc::channel(16);
+        let run = async move {
+            let mut export = Export(sender);
+            for module in &self.personal_data {
+                module.export(database, account, &mut export).await?;
+            }
+            Ok(())
+        };
+        stream::select(parts.map(Ok), stream::once(run).filter_map(async |outcome: Result<()>| outcome.err().map(Err)))
+    }
+}
+
+/// An erasure in progress.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Erasure {
+    /// The erased account.
+    pub account: BareJid,
+    /// Other accounts, rooms and nodes keep the account's messages and items.
+    pub keep_conversations: bool,
+    /// Deleted files.
+    pub files: usize,
+    /// Files that are left to the connection managers' sweep.
+    pub files_left: usize,
+    /// Deleted messages.
+    pub messages: u64,
+    /// Requests that a disabled module or an older router has refused.
+    pub refused: u64,
+}
+
+impl Erasure {
+    /// Before anything is deleted.
+    pub fn new(account: BareJid, keep_conversations: bool) -> Self {
+        Self { account, keep_conversations, files: 0, files_left: 0, messages: 0, refused: 0 }
+    }
+
+    /// Takes the outcome of a request that deletes data. A refusal does not stop the erasure, because it may last: a disabled module
+    /// refuses every request.
+    pub fn note<T>(&mut self, to: &BareJid, outcome: Result<T>) -> Result<()> {
+        match optional(outcome) {
+            Err(error) if error.kind == ErrorKind::Unavailable => return Err(error),
+            Err(error) => {
+                tracing::warn!(%to, %error, "cannot delete an erased account's data; enable the module or finish the upgrade");
+                self.refused += 1;
+            }
+            Ok(_) => {}
+        }
+        Ok(())
+    }
+}

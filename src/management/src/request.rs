@@ -1,0 +1,67 @@
+//! Typed requests from a module's command to its instance on the shard that owns the subject.
+//!
+//! A request runs among the other events of its account or entity, so its handler can read and write without a lock. It travels as JSON
+//! inside an IQ.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element};
+
+use crate::Call;
+use crate::error::{ErrorKind, Result};
+
+/// Routers of two versions exchange it during an upgrade, so new fields need defaults.
+pub trait Request: Serialize + DeserializeOwned + Send + Sync + 'static {
+    /// A URI that no other request has.
+    const NAME: &'static str;
+
+    /// What it returns.
+    type Response: Serialize + DeserializeOwned;
+}
+
+/// Answers a [`Request`].
+#[async_trait]
+pub trait Respond<R: Request>: Send + Sync + 'static {
+    /// The context's account is the one to which the request was sent.
+    async fn respond(&self, context: &mut Context<'_>, request: R) -> Result<R::Response>;
+}
+
+fn encode(namespace: &str, value: &impl Serialize) -> Element {
+    // Valid in JSON, but not in XML.
+    let json = serde_json::json!(value).to_string().replace('\u{fffe}', "\\ufffe").replace('\u{ffff}', "\\uffff");
+    Element::new(namespace, "json").with_text(json)
+}
+
+impl Call {
+    /// Sends a request to a virtual host, an account, a service or an entity.
+    pub async fn send<R: Request>(&self, to: &BareJid, request: R) -> Result<R::Response> {
+        let response = self.ask(to, true, encode(R::NAME, &request)).await?;
+        serde_json::from_str(&response.text())
+            .map_err(|error| ErrorKind::Unavailable.because(format!("cannot read a module's answer: {error}")))?
+    }
+}
+
+/// Has `responder` answer the requests of type `R` to the host and its accounts.
+pub fn register<R: Request>(hooks: &mut Hooks, responder: Arc<dyn Respond<R>>) {
+    hooks.admin(R::NAME, Arc::new(Adapter(responder)));
+}
+
+/// Answers a request of type `R` in [`Service::administer`](vesta_engine::service::Service::administer).
+pub async fn answer<R: Request>(responder: &dyn Respond<R>, context: &mut Context<'_>, payload: &Element) -> IqAnswer {
+    let request = serde_json::from_str(&payload.text()).map_err(|_| Condition::BadRequest)?;
+    Ok(Some(encode(R::NAME, &responder.respond(context, request).await)))
+}
+
+struct Adapter<R: Request>(Arc<dyn Respond<R>>);
+
+#[async_trait]
+impl<R: Request> IqHandler for Adapter<R> {
+    async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        answer(&*self.0, context, &request.payload()?).await
+    }
+}

@@ -1,0 +1,65 @@
+//! The statements that modules' commands can use.
+
+use std::ops::Range;
+
+use async_trait::async_trait;
+use vesta_engine::StoreError;
+use vesta_engine::log::{LogId, LoggedMessage};
+use vesta_management::database::{AccountValue, Database, Item};
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+
+#[async_trait]
+impl Database for SqlStore {
+    async fn values_at(
+        &self,
+        domain: &str,
+        key: &str,
+        range: Range<&str>,
+        limit: u64,
+    ) -> Result<Vec<AccountValue>, StoreError> {
+        SqlStore::values_at(self, domain, key, range, limit).await
+    }
+
+    async fn next_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError> {
+        SqlStore::next_value(self, key, after).await
+    }
+
+    async fn holders_of(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
+        SqlStore::holders_of(self, key, preferred).await
+    }
+
+    async fn older_accounts_with(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError> {
+        SqlStore::older_accounts_with(self, domain, key, before).await
+    }
+
+    async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {
+        SqlStore::items_after(self, after, head_bytes).await
+    }
+
+    async fn messages_containing(
+        &self,
+        owner: &BareJid,
+        text: &str,
+        after: LogId,
+    ) -> Result<(Vec<LoggedMessage>, Option<LogId>), StoreError> {
+        SqlStore::messages_containing(self, owner, text, after).await
+    }
+
+    async fn delete_messages(&self, owner: &BareJid, ids: &[LogId]) -> Result<u64, StoreError> {
+        SqlStore::delete_messages(self, owner, ids).await
+    }
+
+    async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError> {
+        SqlStore::delete_uncached_value(self, owner, key).await
+    }
+
+    async fn properties(&self, owner: &BareJid) -> Result<Option<String>, StoreError> {
+        SqlStore::properties(self, owner).await
+    }
+
+    async fn put_properties(&self, owner: &BareJid, properties: &str) -> Result<(), StoreError> {
+        SqlStore::put_properties(self, owner, properties).await
+    }
+}
