@@ -86,7 +86,7 @@ impl Admin {
         admin.router.spawn(crate::settings::follow(admin.clone()));
         admin.router.spawn(crate::statistics::run(admin.clone()));
         admin.router.spawn(crate::directory::run(admin.clone()));
-        admin.router.spawn(crate::guests::run(admin.clone()));
+        crate::jobs::start(&admin);
         crate::plugins::start(&admin);
         admin
     }
@@ -122,43 +122,6 @@ impl Admin {
 
     pub(crate) fn check_host(&self, domain: &str) -> Result<()> {
         self.router.engine().routes().is_host(domain).then_some(()).ok_or_else(|| missing(format!("domain {domain}")))
-    }
-
-    /// The address of the service of `module` at a virtual host, which may also be named by one of its services.
-    pub(crate) fn service(&self, module: &str, domain: &str) -> Result<BareJid> {
-        let host = self.host_of(domain).ok_or_else(|| missing(format!("domain {domain}")))?;
-        let subdomain = self.setting(&host, &format!("modules.{module}.subdomain"))?;
-        let service = BareJid::parse(&format!("{subdomain}.{host}")).ok().filter(|it| self.is_service_of(it, &host));
-        service.ok_or_else(|| ErrorKind::Conflict.because(format!("modules.{module} is disabled at {host}")))
-    }
-
-    /// A setting can name a domain that has another owner (T63).
-    fn is_service_of(&self, service: &BareJid, host: &str) -> bool {
-        let engine = self.router.engine();
-        engine.routes().kind(service.domain()) == Some(vesta_engine::DomainKind::Service)
-            && engine.host_of(service.domain()) == Some(host)
-    }
-
-    /// The room services of a virtual host, beginning with the main one. None if rooms are disabled.
-    pub(crate) fn room_services(&self, domain: &str) -> Result<Vec<BareJid>> {
-        let host = self.host_of(domain).ok_or_else(|| missing(format!("domain {domain}")))?;
-        Ok(self.configured_room_services(&host)?.into_iter().filter(|it| self.is_service_of(it, &host)).collect())
-    }
-
-    /// The addresses that a host's settings name for room services, whether or not they are served.
-    pub(crate) fn configured_room_services(&self, host: &str) -> Result<Vec<BareJid>> {
-        let subdomain = self.setting(host, "modules.muc.subdomain")?;
-        let additional = self.setting(host, "modules.muc.additional_services")?;
-        let additional_services = additional.split(", ").filter(|it| !it.is_empty()).map(str::to_owned).collect();
-        let config = vesta_modules::xep0045_muc::Config { subdomain, additional_services, ..Default::default() };
-        Ok(config.subdomains().into_iter().filter_map(|it| BareJid::parse(&format!("{it}.{host}")).ok()).collect())
-    }
-
-    /// Fails unless the address is at a room service.
-    pub(crate) fn check_room(&self, room: &BareJid) -> Result<()> {
-        self.service("muc", room.domain())?;
-        let is_served = self.room_services(room.domain())?.contains(&room.to_domain());
-        is_served.then_some(()).ok_or_else(|| missing(format!("room {room}")))
     }
 
     pub(crate) async fn act(&self, account: &BareJid, action: AccountAction) -> Result<Outcome> {

@@ -3,7 +3,8 @@
 //! | module | subject |
 //! |---|---|
 //! | [`registry`] | what a command is, and the checks and the audit entry around each call |
-//! | `commands` | the commands |
+//! | `commands` | the commands that belong to no module |
+//! | `module_port`, `jobs` | what modules' commands can use; their periodic jobs |
 //! | [`access`] | roles, tokens and logins |
 //! | `rest`, `openfire`, `console`, [`xep0133`], [`grpc`] | the front ends |
 //! | [`listener`] | the HTTP and HTTPS listeners of the first three |
@@ -23,13 +24,13 @@ mod commands;
 mod console;
 mod directory;
 mod erasure;
-mod error;
 pub mod grpc;
-mod guests;
 pub mod health;
 pub mod http;
+mod jobs;
 pub mod listener;
 mod mentions;
+mod module_port;
 pub mod nodes;
 mod openfire;
 mod peers;
@@ -42,6 +43,7 @@ pub mod types;
 pub mod xep0133;
 
 pub use admin::{Admin, Config, Parts};
-pub use error::{Error, ErrorKind};
 pub use health::{Check, Health};
 pub use http::serve;
+use vesta_management::error;
+pub use vesta_management::{Error, ErrorKind};

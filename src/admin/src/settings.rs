@@ -12,7 +12,7 @@ use vesta_storage::administration::settings::StoredSetting;
 
 use crate::Admin;
 use crate::access::tokens::digest;
-use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::error::{ErrorKind, Result, invalid};
 use crate::types::now;
 
 /// The key of a row that adds the virtual host in its scope.
@@ -188,17 +188,6 @@ impl Admin {
         }
         *current = Some((digest(format!("{entries:?}")), Arc::new(entries)));
         Ok(())
-    }
-
-    /// The current value of a setting at a virtual host.
-    pub(crate) fn setting(&self, host: &str, key: &str) -> Result<String> {
-        let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
-        let settings = self.configuration.describe(&entries, Some(host)).map_err(invalid)?;
-        settings
-            .into_iter()
-            .find(|it| it.key == key)
-            .map(|it| it.value)
-            .ok_or_else(|| missing(format!("setting {key}")))
     }
 
     /// Writes or deletes a row, if the result is a valid configuration, and applies it at this router.

@@ -80,3 +80,8 @@ pub(crate) fn inviter(stanza: &Envelope) -> Option<Jid> {
     let message = is_candidate.then(|| stanza.to_element().ok())??;
     Jid::parse(message.child(ns::MUC_USER, "x")?.child(ns::MUC_USER, "invite")?.attribute("from")?).ok()
 }
+
+/// An attribute's value, or an empty text.
+pub(crate) fn attribute(element: &Element, name: &str) -> String {
+    element.attribute(name).unwrap_or_default().to_owned()
+}

@@ -46,7 +46,8 @@
 //! | [`access_lists`] | addresses that a domain blocks or allows | `access_lists` |
 //! | [`strangers`] | refuses messages from strangers, off by default | `strangers` |
 //!
-//! To add one: a file named `xepNNNN_name.rs` or a folder of that name, a field of [`Config`], a line in the list below, and
+//! To add one: a file named `xepNNNN_name.rs` or a folder of that name, a field of [`Config`], a line in the list below, perhaps one in
+//! [`declare`], and
 //! `VESTA_UPDATE=1 tests/run tidy` for the manual's XEP table and `doap.xml`.
 
 pub mod access_lists;
@@ -56,7 +57,8 @@ pub mod announcements;
 mod cost;
 mod elsewhere;
 mod entity;
-pub mod erasure;
+mod erasure;
+mod forms;
 pub mod groups;
 mod paging;
 mod refusal;
@@ -211,6 +213,20 @@ pub fn all(config: &Config, started_at: Timestamp) -> Vec<Arc<dyn Module>> {
 pub fn disabled(config: &Config) -> Arc<dyn Module> {
     let modules = list(config, Timestamp::default()).into_iter();
     Arc::new(Disabled(modules.filter_map(|(enabled, module)| (!enabled).then_some(module)).collect()))
+}
+
+/// The modules' commands, jobs and personal data.
+pub fn declare(declarations: &mut vesta_management::Declarations) {
+    xep0054_vcard::commands::declare(declarations);
+    xep0163_pep::commands::declare(declarations);
+    xep0363_upload::commands::declare(declarations);
+    groups::commands::declare(declarations);
+    xep0401_invitations::commands::declare(declarations);
+    xep0377_spam_reports::commands::declare(declarations);
+    xep0313_archive::declare(declarations);
+    xep0060_pubsub::declare(declarations);
+    xep0045_muc::administration::declare(declarations);
+    xep0175_anonymous::declare(declarations);
 }
 
 struct Disabled(Vec<Arc<dyn Module>>);

@@ -2,16 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use vesta_engine::Timestamp;
 use vesta_engine::store::Change;
-use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_xmpp::{BareJid, Element, ns};
 
-use crate::entity::{address, hashed};
 pub use crate::xep0060_pubsub::Item;
 pub use crate::xep0060_pubsub::stored::{WholeNode, read_nodes};
 use crate::xep0060_pubsub::{Limits, Profile, stored as nodes};
 use crate::xep0163_pep::Conversions;
-use crate::xep0363_upload::{self, records};
 use crate::xep0402_bookmarks::{LEGACY, NATIVE};
 use crate::{xep0012_last_activity, xep0049_private, xep0054_vcard, xep0191_blocking};
 
@@ -79,29 +77,4 @@ pub fn service_node(entity: &BareJid, node: WholeNode) -> (Vec<Change>, bool) {
         Profile { limits: Limits::default(), is_personal: false, administrators: Vec::new(), presets: Vec::new() };
     let (changes, invalid) = nodes::changes(&profile, entity, vec![node]);
     (changes, !invalid.is_empty())
-}
-
-/// A file that an account has uploaded.
-#[derive(Clone, Debug)]
-pub struct Upload {
-    /// The segments of its object's name in the file storage.
-    pub object: [String; 3],
-    /// The name that the user gave it.
-    pub name: String,
-    /// Its size in bytes.
-    pub size: u64,
-}
-
-/// An account's uploaded files.
-///
-/// # Errors
-/// The store's.
-pub async fn uploads(store: &dyn Store, account: &BareJid) -> Result<Vec<Upload>, StoreError> {
-    let (owner, mut files) = (hashed(account.as_str()), Vec::new());
-    let Some(entity) = address(Some(&owner), xep0363_upload::SUBDOMAIN, account.domain()) else { return Ok(files) };
-    for (_, value) in store.data_with_prefix(&entity, records::PREFIX).await? {
-        let records::Record { id, name, size, is_stored, .. } = records::Record::parse(&value)?;
-        files.extend(is_stored.then(|| Upload { object: [account.domain().into(), owner.clone(), id], name, size }));
-    }
-    Ok(files)
 }

@@ -4,6 +4,7 @@
 //! servers. A module that sends to an address that a user names asks `check_recipient` first.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use vesta_engine::hooks::{
@@ -11,9 +12,11 @@ use vesta_engine::hooks::{
 };
 use vesta_engine::login::identity_key;
 use vesta_engine::module::{Module, Spec, Status};
-use vesta_engine::{DomainKind, RouteTable, StoreError};
+use vesta_engine::{DomainKind, RouteTable, StoreError, admin_requests};
+use vesta_management::error::optional;
+use vesta_management::{Call, Declarations};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Jid, StanzaError};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
 
 /// What is implemented.
 pub const SPEC: Spec = Spec {
@@ -24,6 +27,8 @@ pub const SPEC: Spec = Spec {
     since: "0.1.1",
     note: "on hosts with the provider `anonymous`",
 };
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
 
 /// The module.
 pub struct Guests;
@@ -42,6 +47,25 @@ impl Module for Guests {
         hooks.session_ended(Order::Copies, self.clone());
         hooks.filter(self);
     }
+}
+
+pub(crate) fn declare(declarations: &mut Declarations) {
+    declarations.job("anonymous", SWEEP_INTERVAL, sweep);
+}
+
+/// Removes the guest accounts that no session's end has removed: the guest never bound a resource, or the server was killed.
+async fn sweep(call: Call, host: BareJid) -> vesta_management::Result<()> {
+    let created_before = call.now().0.saturating_sub(SWEEP_INTERVAL.as_millis() as u64);
+    for account in
+        call.database().older_accounts_with(host.as_str(), &identity_key("anonymous"), created_before).await?
+    {
+        // The account's own leader answers, so an unreachable router cannot make a guest look offline.
+        let devices = optional(call.ask(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await)?;
+        if devices.is_some_and(|it| it.attribute("sessions") == Some("0")) {
+            optional(call.remove_account(&account).await)?;
+        }
+    }
+    Ok(())
 }
 
 /// Accounts from before the host became anonymous are kept.

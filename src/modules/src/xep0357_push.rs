@@ -48,7 +48,7 @@ const CALLS: Spec = Spec {
 };
 
 const NAMESPACE: &str = "urn:xmpp:push:0";
-const KEY: &str = "push";
+pub(crate) const KEY: &str = "push";
 const TIMEOUT: Duration = Duration::from_secs(15);
 const REGISTRATION_BYTES_MAX: usize = 4_096;
 const BODY_CHARS_MAX: usize = 200;

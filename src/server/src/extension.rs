@@ -9,7 +9,10 @@ use serde::de::DeserializeOwned;
 use vesta_admin::registry::Registry as Commands;
 use vesta_engine::Host;
 use vesta_engine::module::Module;
-pub use {prometheus_client, vesta_admin as admin, vesta_engine as engine, vesta_xmpp as xmpp};
+use vesta_management::Declarations;
+pub use {
+    prometheus_client, vesta_admin as admin, vesta_engine as engine, vesta_management as management, vesta_xmpp as xmpp,
+};
 
 use crate::command::Command;
 use crate::config::{ConfigError, Settings};
@@ -28,7 +31,10 @@ pub trait Extension: Send + Sync + 'static {
     /// The module of one virtual host. It is made again when run-time settings change, so lasting state belongs in `self`.
     fn module(&self, config: Self::Config, host: &Host) -> Arc<dyn Module>;
 
-    /// Adds commands to `vesta ctl`, the REST API and the console.
+    /// Declares the module's commands, periodic jobs and personal data, as a built-in module does.
+    fn declare(&self, _declarations: &mut Declarations) {}
+
+    /// Adds commands whose functions take the administration layer's own `Call`. Prefer [`Extension::declare`].
     fn commands(&self, _commands: &mut Commands) {}
 
     /// Adds metrics to the routers' `/metrics`.
@@ -40,6 +46,7 @@ trait Installed: Send + Sync {
     fn name(&self) -> &'static str;
     /// Reads the configuration, and makes the module if there is a host.
     fn load(&self, settings: &Settings, host: Option<&Host>) -> Result<Option<Arc<dyn Module>>, ConfigError>;
+    fn add_declarations(&self, declarations: &mut Declarations);
     fn add_commands(&self, commands: &mut Commands);
     fn add_metrics(&self, metrics: &mut Metrics);
 }
@@ -57,6 +64,10 @@ impl<E: Extension> Installed for E {
         };
         let config = table.try_into().map_err(invalid)?;
         Ok(host.map(|host| self.module(config, host)))
+    }
+
+    fn add_declarations(&self, declarations: &mut Declarations) {
+        self.declare(declarations);
     }
 
     fn add_commands(&self, commands: &mut Commands) {
@@ -93,6 +104,9 @@ impl Builder {
             return ExitCode::FAILURE;
         }
         vesta_admin::registry::extend(|commands| installed().iter().for_each(|it| it.add_commands(commands)));
+        vesta_admin::registry::extend_modules(|declarations| {
+            installed().iter().for_each(|it| it.add_declarations(declarations))
+        });
         match Command::run_from_arguments() {
             Ok(()) => ExitCode::SUCCESS,
             Err(failure) => {

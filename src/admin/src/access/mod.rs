@@ -5,42 +5,15 @@ mod rights;
 mod throttle;
 pub(crate) mod tokens;
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
 use vesta_engine::login::{Cause, Generation};
+pub use vesta_management::Role;
 use vesta_storage::roles::StoredRole;
 use vesta_xmpp::{BareJid, Element};
 
 pub use self::rights::ConfiguredAdministrators;
 use crate::Admin;
 use crate::error::{ErrorKind, Result};
-
-/// Each role includes those before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Role {
-    /// Reads everything but users' content.
-    Viewer,
-    /// Manages accounts, groups and sessions.
-    UserManager,
-    /// Manages rooms, pubsub nodes, bans and the cluster.
-    Operator,
-    /// Manages settings and access, and reads archives.
-    Administrator,
-}
-
-impl Role {
-    /// Its name in the API.
-    pub fn name(self) -> &'static str {
-        match self {
-            Role::Viewer => "viewer",
-            Role::UserManager => "user-manager",
-            Role::Operator => "operator",
-            Role::Administrator => "administrator",
-        }
-    }
-}
 
 /// A role, for one domain or for all.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::log::{LogId, LogQuery, View};
 use vesta_engine::{Store, Timestamp};
+use vesta_modules::xep0045_muc::administration as rooms;
 use vesta_xmpp::{BareJid, Element, ns};
 
 use super::{OneAccount, attribute, users};
@@ -146,7 +147,7 @@ async fn search(
         (None, None, None) => Err(invalid("name an account, a room or some text")),
         _ if !call.store.has_search_index() => Err(no_index()),
         (None, None, Some(text)) => {
-            let rooms = call.room_services(domain.as_str())?;
+            let rooms = rooms::services(&call.for_modules(), domain.as_str())?;
             let (id, owner) = upper_bound(&paging, before.unwrap_or(LogId(u64::MAX)))?;
             let domains = Vec::from_iter(rooms.iter().chain([&domain.0]).map(|it| it.as_str()));
             let found = call
@@ -167,7 +168,7 @@ struct History {
 }
 
 async fn history(call: Call, History { room, paging }: History) -> Result<Page<Message>> {
-    call.check_room(&room)?;
+    rooms::check_room(&call.for_modules(), &room)?;
     if !call.store.account_exists(&room).await? {
         return Err(missing(format!("room {room}")));
     }
@@ -179,7 +180,7 @@ async fn reindex(call: Call, super::OneDomain { domain }: super::OneDomain) -> R
     if !call.store.has_search_index() {
         return Err(ErrorKind::Conflict.because("storage.search_index is off"));
     }
-    let (admin, rooms) = (call.admin.clone(), call.room_services(domain.as_str())?);
+    let (admin, rooms) = (call.admin.clone(), rooms::services(&call.for_modules(), domain.as_str())?);
     call.router.spawn(async move {
         for domain in [domain.0].into_iter().chain(rooms) {
             match index_domain(&admin, domain.as_str()).await {

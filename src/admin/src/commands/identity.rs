@@ -270,5 +270,5 @@ async fn synchronize(call: Call, OneDomain { domain }: OneDomain) -> Result<Repo
     if !call.hosts_with(ldap::NAME).contains(&domain.to_string()) {
         return Err(ErrorKind::Conflict.because(format!("\"ldap\" is not among the providers of {domain}")));
     }
-    directory::synchronize(&call, domain.as_str()).await
+    directory::synchronize(&call.admin, domain.as_str()).await
 }

@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
+use vesta_management::personal_data::Erasure;
 use vesta_migration::personal;
 use vesta_migration::xep0227::{Dialect, Exporter};
 use vesta_xmpp::BareJid;
@@ -61,6 +62,7 @@ fn download(admin: Arc<Admin>, output: Value) -> Response {
         let exporter = Exporter { runtime: &runtime, store: &admin.store, dialect: Dialect::Personal };
         match personal::export(
             &exporter,
+            crate::registry::modules(),
             &admin.files,
             &account,
             BufWriter::with_capacity(1 << 16, Pipe(sender.clone())),
@@ -103,7 +105,12 @@ async fn erase(call: Call, Erase { account, keep_conversations }: Erase) -> Resu
 }
 
 fn describe(account: &BareJid, report: &Report) -> String {
-    let Report { files, files_left, roster_entries, messages, refused, audit_entries_left, .. } = report;
+    let Report {
+        erasure: Erasure { files, files_left, messages, refused, .. },
+        roster_entries,
+        audit_entries_left,
+        ..
+    } = report;
     let start = match report.existed {
         true => format!("Erased {account}"),
         false => format!("There is no account {account}. Erased what was left"),

@@ -8,12 +8,12 @@ use vesta_engine::Store;
 use vesta_migration::users::{self, User};
 use vesta_migration::{Line, Report};
 
-use super::profiles;
 use crate::ErrorKind;
 use crate::access::Role::UserManager;
 use crate::error::{Result, invalid};
 use crate::registry::{Call, Registry};
-use crate::types::{Account, Domain, File, Page};
+use crate::types::{Domain, File, Page};
+use vesta_modules::xep0054_vcard::commands::vcard;
 
 /// More would not be done within a request's time.
 const USERS_MAX: usize = 2_000;
@@ -85,7 +85,7 @@ async fn apply(call: &Call, input: &Import, user: &User) -> Result<bool> {
         call.admin
             .run(&call.caller, command, json!({ "account": user.account.as_str(), "password": user.password }))
             .await?;
-        if let Some(card) = user.vcard(Some(profiles::vcard(call, &Account(user.account.clone())).await?)) {
+        if let Some(card) = user.vcard(Some(vcard(&call.for_modules(), &user.account).await?)) {
             call.ask_as_owner(&user.account, true, card).await?;
         }
     }

@@ -27,14 +27,12 @@ pub(crate) fn redirect_uri(admin: &Admin) -> String {
     format!("{}{CALLBACK}", admin.config.console_url)
 }
 
-impl From<Failure> for Error {
-    fn from(failure: Failure) -> Self {
-        match failure {
-            Failure::Refused(reason) => ErrorKind::Unauthenticated.because(reason),
-            Failure::Unavailable(cause) => {
-                tracing::warn!(cause, "a console login has failed; run `vesta ctl oidc test`");
-                ErrorKind::Unavailable.because("the identity provider is unavailable; try again later")
-            }
+fn failed(failure: Failure) -> Error {
+    match failure {
+        Failure::Refused(reason) => ErrorKind::Unauthenticated.because(reason),
+        Failure::Unavailable(cause) => {
+            tracing::warn!(cause, "a console login has failed; run `vesta ctl oidc test`");
+            ErrorKind::Unavailable.because("the identity provider is unavailable; try again later")
         }
     }
 }
@@ -56,7 +54,11 @@ pub(super) async fn begin(
     let query = pairs(query.unwrap_or_default().as_bytes());
     let outcome = async {
         let (domain, secret) = (find(&query, "domain"), random_secret()?);
-        let target = provider(&admin, domain, client).await?.authorization_url(&redirect_uri(&admin), &secret).await?;
+        let target = provider(&admin, domain, client)
+            .await?
+            .authorization_url(&redirect_uri(&admin), &secret)
+            .await
+            .map_err(failed)?;
         let pending = url("", [("secret", secret.as_str()), ("domain", domain), ("next", find(&query, "next"))]);
         // The browser comes back from another site, and would not send a strict cookie.
         let attributes = cookie_attributes(&admin, &headers)?.replace("Strict", "Lax");
@@ -123,7 +125,8 @@ pub(super) async fn finish(
         }
         let user = provider
             .finish_login(&redirect_uri(&admin), find(&pending, "secret"), find(&query, "state"), find(&query, "code"))
-            .await?;
+            .await
+            .map_err(failed)?;
         let (caller, is_role_external) = caller_of(&admin, domain, &user).await?;
         let session =
             start_session(&admin, &caller, is_role_external, client.0, cookie_attributes(&admin, &headers)?).await?;

@@ -2,17 +2,21 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use vesta_identity::ldap::{Config, Listing, NAME};
-use vesta_modules::groups::{NAMESPACE, group_address};
+use vesta_management::Call;
+use vesta_modules::groups::commands::Group;
+use vesta_modules::xep0045_muc::administration as rooms;
 use vesta_storage::roles::StoredRole;
-use vesta_xmpp::payload::muc::{Affiliation, Item, admin as muc};
-use vesta_xmpp::{BareJid, Element};
+use vesta_xmpp::BareJid;
+use vesta_xmpp::payload::muc::Affiliation;
 
 use super::{Report, State};
 use crate::Admin;
 use crate::access::Grant;
 use crate::error::{Result, invalid, missing, optional};
+use crate::types::Domain;
 
 /// Members per request.
 const BATCH: usize = 500;
@@ -59,14 +63,14 @@ impl<'a> Wanted<'a> {
         self.roles.retain(|account, _| !foreign.contains(account));
     }
 
-    pub(super) async fn apply(&self, admin: &Admin, host: &str, state: &mut State) {
+    pub(super) async fn apply(&self, admin: &Arc<Admin>, host: &str, state: &mut State) {
         state.report.note("the roles", self.apply_roles(admin, host).await);
         state.groups.extend(self.groups.keys().cloned());
         for name in state.groups.clone() {
             let members = self.groups.get(&name);
             if state
                 .report
-                .note(format!("the group {name:?}"), apply_group(admin, host, &name, members).await)
+                .note(format!("the group {name:?}"), apply_group(&admin.own_call(), host, &name, members).await)
                 .is_some()
                 && members.is_none()
             {
@@ -76,7 +80,7 @@ impl<'a> Wanted<'a> {
         state.report.groups = self.groups.len();
         self.rooms.keys().for_each(|room| _ = state.rooms.entry(room.clone()).or_default());
         for (room, added) in &mut state.rooms {
-            state.report.note(room, apply_room(admin, room, self.rooms.get(room), added).await);
+            state.report.note(room, apply_room(&admin.own_call(), room, self.rooms.get(room), added).await);
         }
         state.rooms.retain(|_, added| !added.is_empty());
     }
@@ -107,47 +111,27 @@ impl<'a> Wanted<'a> {
 }
 
 /// Makes a shared group equal to the directory's, or deletes it.
-async fn apply_group(admin: &Admin, host: &str, name: &str, members: Option<&Members<'_>>) -> Result<()> {
-    let group = group_address(host, Some(name)).ok_or_else(|| invalid("the domain is too long to have groups"))?;
-    let Some(members) = members else {
-        return optional(admin.ask(&group, true, Element::new(NAMESPACE, "delete")).await).map(drop);
-    };
-    let shown = optional(admin.ask(&group, true, Element::new(NAMESPACE, "show")).await)?;
-    if shown.is_none() {
-        admin.ask(&group, true, Element::new(NAMESPACE, "create").with("name", name)).await?;
+async fn apply_group(call: &Call, host: &str, name: &str, members: Option<&Members<'_>>) -> Result<()> {
+    let domain = Domain(BareJid::parse(host).map_err(|_| missing(format!("domain {host}")))?);
+    let group = Group { domain, name: name.into() };
+    match members {
+        Some(members) => group.set_members(call, &members.iter().map(|it| (*it).clone().into()).collect()).await,
+        None => optional(group.delete(call).await).map(drop),
     }
-    let present: BTreeSet<_> =
-        shown.iter().flat_map(Element::children).filter_map(|member| member.attribute("jid")).collect();
-    let wanted: BTreeSet<_> = members.iter().map(|account| account.as_str()).collect();
-    for (verb, accounts) in
-        [("remove", Vec::from_iter(&present - &wanted)), ("add", Vec::from_iter(&wanted - &present))]
-    {
-        for batch in accounts.chunks(BATCH) {
-            let members = batch.iter().map(|account| Element::new(NAMESPACE, "member").with("jid", account));
-            admin.ask(&group, true, Element::new(NAMESPACE, verb).with_children(members)).await?;
-        }
-    }
-    Ok(())
 }
 
 /// Adds the members who have no affiliation, and removes those in `added` who have left the group. Owners, admins and bans stay.
 async fn apply_room(
-    admin: &Admin,
+    call: &Call,
     room: &str,
     members: Option<&Members<'_>>,
     added: &mut BTreeSet<String>,
 ) -> Result<()> {
-    let (room, mut affiliations) = (BareJid::parse(room).map_err(|_| missing("such room"))?, BTreeMap::new());
-    for affiliation in [Affiliation::Owner, Affiliation::Admin, Affiliation::Member, Affiliation::Outcast] {
-        let request = muc::Query { items: vec![Item { affiliation: Some(affiliation), ..Item::default() }] };
-        let Some(list) = optional(admin.ask(&room, false, request.to_element()).await)? else {
-            added.clear();
-            return members.map_or(Ok(()), |_| Err(missing("such room; create it first")));
-        };
-        affiliations.extend(
-            muc::Query::parse(&list)?.items.into_iter().filter_map(|item| Some((item.jid?.to_bare(), affiliation))),
-        );
-    }
+    let room = BareJid::parse(room).map_err(|_| missing("such room"))?;
+    let Some(affiliations) = optional(rooms::affiliations_of(call, &room).await)? else {
+        added.clear();
+        return members.map_or(Ok(()), |_| Err(missing("such room; create it first")));
+    };
     let (none, is_ours) = (Members::new(), |account: &BareJid| added.contains(account.as_str()));
     let members = members.unwrap_or(&none);
     let leaving = affiliations
@@ -159,12 +143,7 @@ async fn apply_room(
         .chain(joining.map(|account| (*account, Affiliation::Member)))
         .collect();
     for batch in changes.chunks(BATCH) {
-        let item = |(account, to): &(&BareJid, _)| Item {
-            affiliation: Some(*to),
-            jid: Some((*account).clone().into()),
-            ..Item::default()
-        };
-        admin.ask(&room, true, muc::Query { items: batch.iter().map(item).collect() }.to_element()).await?;
+        rooms::set_affiliations(call, &room, batch).await?;
         added.extend(batch.iter().map(|(account, _)| account.to_string()));
     }
     added.retain(|account| BareJid::parse(account).is_ok_and(|account| members.contains(&account)));

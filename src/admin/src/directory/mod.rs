@@ -78,7 +78,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
     }
 }
 
-async fn synchronize_if_due(admin: &Admin, host: String, interval: Duration) {
+async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration) {
     // The lease is a little shorter than the interval, because it is polled.
     let seconds = (interval.as_secs() * 9 / 10).max(1);
     if admin.count(&format!("directory {host} {seconds}"), seconds).await == Ok(1)
@@ -95,7 +95,7 @@ pub(crate) async fn state(admin: &Admin, host: &str) -> Result<State> {
 }
 
 /// If the directory cannot be read in full, nothing changes.
-pub(crate) async fn synchronize(admin: &Admin, host: &str) -> Result<Report> {
+pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str) -> Result<Report> {
     let config = admin.identity_settings(host)?.ldap;
     // Read before the directory, so that a user who is newer than the listing is not taken for a removed one.
     let existing = accounts::read(admin, host).await?;

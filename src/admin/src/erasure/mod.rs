@@ -1,26 +1,25 @@
 //! Erases an account: removes it, and deletes its traces everywhere else. Every step is idempotent, so a second run completes an
-//! erasure that was interrupted. `docs/operators/personal-data.md` lists what stays.
+//! erasure that was interrupted. `docs/operators/personal-data.md` lists what stays. Modules erase their own data.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `files` | its uploads |
-//! | `messages` | its messages in rooms and in other accounts |
-//! | `modules` | rosters, and the modules' data in other accounts and entities |
+//! | `messages` | its messages in other accounts |
+//! | `rosters` | its entries in other accounts' rosters |
 //! | `records` | the administration layer's tables |
 
-mod files;
 mod messages;
-mod modules;
 mod records;
+mod rosters;
 
 use vesta_engine::Store;
 use vesta_engine::log::LogId;
-use vesta_modules::stored;
+use vesta_management::personal_data::Erasure;
 use vesta_wire::administration::AccountAction;
 use vesta_xmpp::BareJid;
 
+use crate::audit;
 use crate::error::{Result, optional};
-use crate::{Admin, audit};
+use crate::registry::{self, Call};
 
 /// Messages of removed accounts that one statement deletes.
 const PRUNE_STEP: u32 = 2_000;
@@ -34,41 +33,37 @@ pub(crate) struct Options<'a> {
 }
 
 /// What an erasure has deleted, and what it had to leave.
-#[derive(Default)]
 pub(crate) struct Report {
     pub(crate) existed: bool,
-    pub(crate) files: usize,
-    /// Files that are left to the connection managers' sweep.
-    pub(crate) files_left: usize,
+    pub(crate) erasure: Erasure,
     pub(crate) roster_entries: usize,
-    pub(crate) messages: u64,
-    /// Requests that a disabled module or an older router has refused.
-    pub(crate) refused: u64,
     pub(crate) audit_entries_left: u64,
     /// Whether the deleted rows are gone from SQLite's files too.
     pub(crate) is_purged: bool,
 }
 
-pub(crate) async fn erase(admin: &Admin, account: &BareJid, options: Options<'_>) -> Result<Report> {
-    let uploads = stored::uploads(&*admin.store, account).await?.len();
-    let mut report = Report { existed: admin.store.account_exists(account).await?, ..Report::default() };
-    if report.existed {
+pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>) -> Result<Report> {
+    let (call, modules) = (admin.for_modules(), &registry::modules().personal_data);
+    let mut erasure = Erasure::new(account.clone(), options.keep_conversations);
+    for module in modules {
+        module.prepare_erasure(&call, &mut erasure).await?;
+    }
+    let existed = admin.store.account_exists(account).await?;
+    if existed {
         admin.act(account, AccountAction::Remove).await?;
     }
     // An older router does not know the request, and completes the removal later.
-    report.refused += u64::from(optional(admin.finish_removal(account).await)?.is_none());
+    erasure.refused += u64::from(optional(admin.finish_removal(account).await)?.is_none());
     // Without a time, this takes only the logs of removed accounts.
     while admin.store.log_prune("", LogId(0), PRUNE_STEP).await? > 0 {}
-    report.files = files::erase(admin, account).await;
-    report.files_left = uploads.saturating_sub(report.files);
-    report.roster_entries = modules::erase_from_rosters(admin, account).await?;
-    report.refused += modules::erase_values(admin, account).await?;
+    let roster_entries = rosters::erase(admin, account).await?;
+    for module in modules {
+        module.erase(&call, &mut erasure).await?;
+    }
     if !options.keep_conversations {
-        report.refused += modules::erase_items(admin, account).await?;
-        report.messages = messages::erase(admin, account).await?;
+        erasure.messages += messages::erase(admin, &call, account).await?;
     }
     records::erase(admin, account).await?;
-    report.audit_entries_left = audit::pseudonyms::apply(admin, account, options.audit_reach).await?;
-    report.is_purged = admin.store.purge_deleted().await?;
-    Ok(report)
+    let audit_entries_left = audit::pseudonyms::apply(admin, account, options.audit_reach).await?;
+    Ok(Report { existed, erasure, roster_entries, audit_entries_left, is_purged: admin.store.purge_deleted().await? })
 }

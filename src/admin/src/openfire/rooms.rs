@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use vesta_modules::xep0045_muc::administration::{main_service, services};
 use vesta_xmpp::BareJid;
 
 use super::format::{Reply, items, texts};
@@ -31,7 +32,8 @@ const LISTS: [(&str, &str, &str); 4] = [
 ];
 
 pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {
-    let (main, services) = (call.admin.service("muc", &call.domain)?, call.admin.room_services(&call.domain)?);
+    let own = call.admin.own_call();
+    let (main, services) = (main_service(&own, &call.domain)?, services(&own, &call.domain)?);
     let subdomain = |service: &BareJid| service.as_str().split('.').next().unwrap_or_default().to_owned();
     // Openfire's default name stands for the main service, unless a service has that name.
     let name = call.parameter("servicename").unwrap_or("conference");
@@ -63,9 +65,11 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
             return Ok(Reply::Document("results", json!({ "success": success, "failure": failure, "other": [] })));
         }
         ("GET", ["chatrooms", name]) => {
+            // The page begins at its cursor.
             let rows =
-                call.admin.list(&call.caller, "room.list", json!({ "domain": call.domain, "search": room }), 1).await?;
-            let row = rows.first().ok_or_else(|| missing(format!("room {name:?}")))?;
+                call.admin.list(&call.caller, "room.list", json!({ "domain": call.domain, "cursor": room }), 1).await?;
+            let row =
+                rows.first().filter(|row| row["room"] == *room).ok_or_else(|| missing(format!("room {name:?}")))?;
             return Ok(Reply::Document("chatRoom", show(call, row).await?));
         }
         ("PUT", ["chatrooms", _]) if call.required("roomName").is_ok_and(|name| address(name) != *room) => {

@@ -84,10 +84,15 @@ impl Field {
         self.format == "byte"
     }
 
-    /// Whether `vesta ctl` prints it in a list's rows. Scripts count those columns, so a field that is added to a released list has
+    /// Whether `vesta ctl` prints it without `--json`. Scripts count rows and columns, so a field that is added to a released output has
     /// `"x-column": false` in its schema.
     pub fn is_column(&self) -> bool {
         self.schema["x-column"] != false
+    }
+
+    /// Whether leaving it out keeps its value, unlike an empty text, an empty list or `false`.
+    pub fn is_kept_if_missing(&self) -> bool {
+        self.schema["x-kept-if-missing"] == true && !self.is_required
     }
 
     /// The `format` of its items if it is a list, or else its own.
@@ -111,6 +116,7 @@ impl Field {
                 }
                 return;
             }
+            (Kind::Text, "") if self.is_kept_if_missing() => "".into(),
             (_, "") if !self.is_required => return,
             (Kind::Flag, "true" | "on" | "1") => true.into(),
             (Kind::Flag, "false" | "off" | "0") => false.into(),

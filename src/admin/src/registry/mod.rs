@@ -8,36 +8,21 @@ mod fields;
 
 use std::sync::{Arc, LazyLock, OnceLock};
 
-use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
-use schemars::generate::SchemaSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Value};
+use serde_json::Value;
+use vesta_management::Declarations;
+use vesta_management::command::{Declared, Handler};
+pub use vesta_management::command::{Effect, Input};
 
 pub use self::fields::{FILE_BYTES_MAX, Field, Kind, text_of};
 use crate::access::{Caller, Role};
-use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::error::{ErrorKind, Result, missing};
 use crate::{Admin, audit};
 
 /// The input fields that hold a local address or domain.
 pub const SCOPE_FIELDS: [&str; 6] = ["domain", "account", "room", "session", "to", "invited"];
-
-/// A command's input.
-pub type Input = Map<String, Value>;
-
-/// What a command does to the server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
-    /// Reads.
-    Read,
-    /// Reads users' content, and is recorded in the audit log.
-    AuditedRead,
-    /// Changes something.
-    Change,
-    /// Changes something that cannot be undone.
-    Destructive,
-}
 
 /// What a handler is given beside its input.
 pub struct Call {
@@ -52,8 +37,6 @@ impl std::ops::Deref for Call {
         &self.admin
     }
 }
-
-type Handler = Box<dyn Fn(Call, Input) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
 
 /// One command.
 pub struct Command {
@@ -80,7 +63,9 @@ pub struct Command {
     /// Makes a ZIP archive from the output. REST and the console send that instead, and `vesta ctl` leaves the command out.
     pub download: Option<fn(Arc<Admin>, Value) -> axum::response::Response>,
     pub(crate) output_schema: Value,
-    handler: Handler,
+    /// The fields of its object that can only be read. An input may have them, so that what was read can be written back.
+    read_only: Vec<String>,
+    handler: Handler<Call>,
 }
 
 /// Collects the commands.
@@ -89,11 +74,29 @@ pub struct Registry(Vec<Command>);
 
 static EXTENSION: OnceLock<fn(&mut Registry)> = OnceLock::new();
 
-static REGISTRY: LazyLock<Vec<Command>> = LazyLock::new(|| {
-    let mut registry = crate::commands::all();
+static EXTENSION_MODULES: OnceLock<fn(&mut Declarations)> = OnceLock::new();
+
+static REGISTRY: LazyLock<(Vec<Command>, Declarations)> = LazyLock::new(|| {
+    let (mut registry, mut modules) = (crate::commands::all(), Declarations::default());
+    vesta_modules::declare(&mut modules);
+    EXTENSION_MODULES.get().inspect(|declare| declare(&mut modules));
+    for command in std::mem::take(&mut modules.commands) {
+        registry.insert(command.adapted(|call: Call| call.for_modules()));
+    }
     EXTENSION.get().inspect(|register| register(&mut registry));
-    registry.0
+    registry.find_read_only_fields();
+    (registry.0, modules)
 });
+
+/// Adds the declarations of a binary's own modules. It works once, before the first use of the registry.
+pub fn extend_modules(declare: fn(&mut Declarations)) {
+    EXTENSION_MODULES.get_or_init(|| declare);
+}
+
+/// The modules' jobs and personal data.
+pub fn modules() -> &'static Declarations {
+    &REGISTRY.1
+}
 
 /// Adds the commands of a binary's own extensions. It works once, before the first use of the registry.
 pub fn extend(register: fn(&mut Registry)) {
@@ -102,7 +105,7 @@ pub fn extend(register: fn(&mut Registry)) {
 
 /// All commands.
 pub fn commands() -> &'static [Command] {
-    &REGISTRY
+    &REGISTRY.0
 }
 
 /// The command with this name.
@@ -111,11 +114,6 @@ pub fn commands() -> &'static [Command] {
 /// There is none.
 pub fn command(name: &str) -> Result<&'static Command> {
     commands().iter().find(|command| command.name == name).ok_or_else(|| missing(format!("command {name:?}")))
-}
-
-fn schema<T: JsonSchema>(settings: SchemaSettings) -> Value {
-    let settings = settings.with(|it| (it.inline_subschemas, it.meta_schema) = (true, None));
-    settings.into_generator().into_root_schema_for::<T>().to_value()
 }
 
 impl Registry {
@@ -134,24 +132,16 @@ impl Registry {
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O>> + Send + 'static,
     {
+        self.insert(Declared::new(name, route, role, text, handler))
+    }
+
+    fn insert(&mut self, declared: Declared<Call>) -> &mut Command {
+        let Declared { name, route, role, text, effect, input_schema, output_schema, handler, .. } = declared;
         let (method, path) = route.split_once(' ').expect("a route is a method and a path");
         let (title, details) = text.split_once(". ").unwrap_or((text, ""));
-        let effect = match method {
-            "GET" => Effect::Read,
-            "DELETE" => Effect::Destructive,
-            _ => Effect::Change,
-        };
-        let handler: Handler = Box::new(move |call, input| {
-            Box::pin(async move {
-                let input = serde_json::from_value(input.into()).map_err(|error| invalid(error.to_string()))?;
-                let output = handler(call, input).await?;
-                serde_json::to_value(output).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
-            })
-        });
-        let output_schema = schema::<O>(SchemaSettings::draft2020_12().for_serialize());
         let items = output_schema.pointer("/properties/items/items");
         let (outputs, is_list) = (Field::all(items.unwrap_or(&output_schema)), items.is_some());
-        let inputs = Field::all(&schema::<I>(SchemaSettings::draft2020_12()));
+        let inputs = Field::all(&input_schema);
         self.0.push_mut(Command {
             name,
             method,
@@ -165,8 +155,25 @@ impl Registry {
             is_list,
             download: None,
             output_schema,
+            read_only: Vec::new(),
             handler,
         })
+    }
+
+    /// A GET of an object's path reads it. A PUT or PATCH there, and a POST to its parent, write it.
+    fn find_read_only_fields(&mut self) {
+        let readers = self.0.iter().filter(|it| it.method == "GET" && !it.is_list && it.path.ends_with('}'));
+        let objects = Vec::from_iter(readers.map(|it| (it.path, it.outputs.clone())));
+        for command in self.0.iter_mut().filter(|it| matches!(it.method, "POST" | "PUT" | "PATCH")) {
+            let is_its = |path: &str| match command.method {
+                "POST" => path.rsplit_once('/').is_some_and(|(parent, _)| parent == command.path),
+                _ => path == command.path,
+            };
+            let fields = objects.iter().filter(|(path, _)| is_its(path)).flat_map(|(_, fields)| fields);
+            let message = command.name.ends_with(".update").then(|| "message".to_owned());
+            command.read_only =
+                fields.map(|it| it.name.clone()).chain(message).filter(|name| command.input(name).is_none()).collect();
+        }
     }
 }
 
@@ -208,6 +215,9 @@ impl Admin {
     pub async fn call(self: &Arc<Self>, caller: &Caller, name: &str, mut input: Input) -> Result<Value> {
         let command = command(name)?;
         input.retain(|_, value| !value.is_null());
+        let ignored = Vec::from_iter(
+            command.read_only.iter().filter(|name| input.shift_remove(*name).is_some()).map(String::as_str),
+        );
         let domain = self.authorize(caller, command, &mut input).await?;
         fields::check(&command.inputs, &input)?;
         let call = Call { admin: self.clone(), caller: caller.clone() };
@@ -227,7 +237,11 @@ impl Admin {
             };
             let _ = sender.send(audited.await);
         });
-        outcome.await.map_err(|_| ErrorKind::Unavailable.because("the router is stopping"))?
+        let mut output = outcome.await.map_err(|_| ErrorKind::Unavailable.because("the router is stopping"))??;
+        if let Some(Value::String(message)) = output.get_mut("message").filter(|_| !ignored.is_empty()) {
+            *message += &format!(" These fields can only be read, and were ignored: {}.", ignored.join(", "));
+        }
+        Ok(output)
     }
 
     /// [`Admin::call`] with a JSON object.

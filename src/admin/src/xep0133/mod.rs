@@ -12,8 +12,7 @@ use vesta_engine::module::{Module, Spec};
 use vesta_xmpp::payload::command::{Action, Command, Status};
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
-use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, StanzaError, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, ns};
 
 use self::commands::{COMMANDS, Run};
 use crate::access::Caller;
@@ -162,17 +161,4 @@ async fn execute(
         answer.push(form(FormKind::Result, fields).to_element().with_children(roster));
     }
     Ok(answer)
-}
-
-impl From<Error> for StanzaError {
-    fn from(error: Error) -> Self {
-        let condition = match error.kind {
-            ErrorKind::Invalid => Condition::BadRequest,
-            ErrorKind::Unauthenticated | ErrorKind::Forbidden => Condition::Forbidden,
-            ErrorKind::NotFound => Condition::ItemNotFound,
-            ErrorKind::Conflict => Condition::Conflict,
-            ErrorKind::Throttled | ErrorKind::Unavailable => Condition::ResourceConstraint,
-        };
-        StanzaError::new(condition).with_text(error.detail)
-    }
 }

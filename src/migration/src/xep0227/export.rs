@@ -6,16 +6,15 @@ use tokio::runtime::Handle;
 use vesta_engine::log::{LogQuery, LoggedMessage, View};
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::service::UNTIL_EMPTY;
-use vesta_engine::store::{AccountRecord, Verifier};
+use vesta_engine::store::AccountRecord;
 use vesta_engine::{Store, StoreError};
 use vesta_modules::stored;
 use vesta_storage::SqlStore;
 use vesta_storage::administration::values::StoredItem;
 use vesta_storage::import::UNFINISHED;
 use vesta_xmpp::payload::date_time::DateTime;
-use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{Hash, encode_base64};
-use vesta_xmpp::{BareJid, Element, Envelope, Secret, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, ns};
 
 use super::{ARCHIVE, OWN, PIE, PRIVACY, credentials, nodes};
 use crate::{Error, Host, Result, xml};

@@ -11,6 +11,7 @@
 //! | `requests` | what a room itself is asked |
 //! | `guests` | keeps guests from reaching other servers |
 //! | `commands` | what administrators ask of the service (XEP-0050) |
+//! | [`administration`] | the commands of `vesta ctl`, REST and the console; export and erasure |
 //! | `settings` | the configuration |
 //! | `discovery` | what the service and its rooms tell of themselves (§6) |
 //! | `directory` | the public rooms, for searches |
@@ -21,6 +22,7 @@
 //! affiliation changes while they are away (101), and don't show absent members (102, 103). Nobody has to be told that the service ends
 //! (332): rooms outlive the process that leads them, and a single process ends all sessions with them.
 
+pub mod administration;
 mod commands;
 mod directory;
 mod discovery;
@@ -42,8 +44,7 @@ use vesta_xmpp::BareJid;
 
 use crate::xep0313_archive::{self, pages::Pages};
 pub(crate) use directory::{Channel, channels};
-pub use removal::erase_request;
-pub use room::stored::{Person, StoredRoom, occupant_id_in};
+pub use room::stored::{Person, StoredRoom};
 pub use settings::{Config, Creation, Limits};
 
 /// What is fulfilled.

@@ -41,7 +41,7 @@ pub(super) async fn revoke(context: &Context<'_>, domain: &str) -> Result<(), Ac
 }
 
 /// The administrator's request that makes a room drop an account's messages from its history in memory, and the account's subject.
-pub fn erase_request(account: &BareJid) -> Element {
+pub(super) fn erase_request(account: &BareJid) -> Element {
     Element::new(NAMESPACE, "erase").with("jid", account.as_str())
 }
 

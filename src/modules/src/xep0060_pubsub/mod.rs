@@ -12,13 +12,15 @@
 //! | `lifecycle`, `items`, `subscriptions`, `management` | the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6 to §8.9) |
 //! | `notifications`, `discovery` | who is told what; disco for nodes |
 //! | `service` | the service's domain |
-//! | `stored`, `erasure` | whole nodes, for imports and exports; removing an erased account's name |
+//! | `commands`, `configuration` | the administrators' commands; their typed fields |
+//! | `stored`, `personal_data` | whole nodes, for imports and exports; an account's traces in others' nodes |
 //!
 //! There are no collection nodes, and a JID has at most one subscription per node.
 
 mod access;
+mod commands;
+mod configuration;
 mod discovery;
-pub(crate) mod erasure;
 mod errors;
 mod items;
 mod lifecycle;
@@ -26,6 +28,7 @@ mod management;
 mod node;
 mod notifications;
 mod options;
+mod personal_data;
 mod quota;
 mod service;
 mod settings;
@@ -47,6 +50,7 @@ pub(crate) use discovery::FEATURES;
 pub(crate) use errors::stranger;
 pub use items::Item;
 pub(crate) use management::authorization;
+pub(crate) use node::collection;
 pub(crate) use notifications::Notification;
 pub(crate) use options::Preset;
 pub use settings::{Config, Creation, Limits};
@@ -113,4 +117,9 @@ impl Module for Pubsub {
         self.profile.administrators.iter().for_each(|account| hooks.privilege(account.clone(), Privilege::Operator));
         hooks.service(address.domain().to_owned(), self);
     }
+}
+
+pub(crate) fn declare(declarations: &mut vesta_management::Declarations) {
+    commands::declare(declarations);
+    declarations.personal_data.push(Box::new(personal_data::InNodes));
 }

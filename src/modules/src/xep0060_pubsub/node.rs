@@ -38,7 +38,7 @@ pub(super) fn creator_key(jid: &Jid) -> String {
     format!("pubsub:creator:{}", jid.bare_str())
 }
 
-pub(super) fn collection(node: &str) -> String {
+pub(crate) fn collection(node: &str) -> String {
     format!("pubsub:{node}")
 }
 

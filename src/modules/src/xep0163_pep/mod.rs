@@ -12,6 +12,7 @@
 //!
 //! `conversion` lets other modules import older data and mirror one node in another.
 
+pub(crate) mod commands;
 mod conversion;
 #[cfg(test)]
 mod tests;

@@ -210,3 +210,7 @@ impl Hook<InboundMessage> for Archive {
         Flow::Continue
     }
 }
+
+pub(crate) fn declare(declarations: &mut vesta_management::Declarations) {
+    declarations.personal_data.push(Box::new(preferences::InPreferences));
+}

@@ -8,6 +8,9 @@ use async_trait::async_trait;
 use vesta_engine::StoreError;
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use vesta_engine::store::Change;
+use vesta_engine::{DomainKind, admin_requests};
+use vesta_management::Call;
+use vesta_management::personal_data::{Erasure, PersonalData};
 use vesta_xmpp::payload::archive::{Policy, Preferences};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Jid, StanzaError, ns};
@@ -58,14 +61,25 @@ pub(super) async fn want(context: &mut Context<'_>, default: Policy, peer: &Jid)
     }
 }
 
-/// Stored preferences without an account, if they list it.
-pub(crate) fn without(stored: &Element, account: &BareJid) -> Option<Element> {
+/// An account's entries in other accounts' preferences.
+pub(crate) struct InPreferences;
+
+#[async_trait::async_trait]
+impl PersonalData for InPreferences {
+    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> vesta_management::Result<()> {
+        crate::erasure::ask_holders(call, erasure, DomainKind::Host, KEY, erase_request).await
+    }
+}
+
+/// The request that stores the preferences without an account, if they list it.
+fn erase_request(stored: &Element, account: &BareJid) -> Option<Element> {
     let mut preferences = Preferences::parse(stored).ok()?;
     let count = preferences.always.len() + preferences.never.len();
     for list in [&mut preferences.always, &mut preferences.never] {
         list.retain(|jid| jid.bare_str() != account.as_str());
     }
-    (preferences.always.len() + preferences.never.len() < count).then(|| preferences.to_element())
+    let is_changed = preferences.always.len() + preferences.never.len() < count;
+    is_changed.then(|| Element::new(admin_requests::NAMESPACE, "as-owner").with_child(preferences.to_element()))
 }
 
 /// A bare JID covers all of its resources.

@@ -11,8 +11,9 @@
 //! | the owner | `<get id='' name=''/>` | `<file size='' type='' until=''/>` |
 //! | the owner | `<list/>` | a `<file id=''/>` for each file whose bytes must be kept |
 
+pub(crate) mod commands;
 mod plain;
-pub(crate) mod records;
+mod records;
 mod service;
 #[cfg(test)]
 mod tests;

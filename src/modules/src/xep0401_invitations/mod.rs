@@ -2,8 +2,9 @@
 //! (XEP-0445).
 //!
 //! An invitation is a link with a token, which can be used once. It makes its recipient a contact of its creator, lets the recipient
-//! register an account, or both. `tokens` stores them.
+//! register an account, or both. `tokens` stores them, and `commands` has those of administrators.
 
+pub(crate) mod commands;
 mod tokens;
 
 use std::sync::Arc;

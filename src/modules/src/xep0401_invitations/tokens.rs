@@ -11,6 +11,7 @@ use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::login::Generation;
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::store::Change;
+use vesta_management::request::{self as typed, Request, Respond};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope};
@@ -31,7 +32,7 @@ use crate::refusal::respond;
 /// | `accept` | `id`, `creator`, `by` | answers, and removes it, if it makes `by` the creator's contact |
 /// | `forget` | `creator` | removes an account's invitations |
 pub const NAMESPACE: &str = "urn:vesta:invitations";
-const PREFIX: &str = "invitation:";
+pub(super) const PREFIX: &str = "invitation:";
 const OPEN_MAX: usize = 10_000;
 /// RFC 5122 §2.2.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_').remove(b'@');
@@ -182,6 +183,27 @@ async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
     Ok(Some(invitation))
 }
 
+/// Deletes the invitations that can no longer be used.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) struct DeleteEnded;
+
+impl Request for DeleteEnded {
+    const NAME: &'static str = "urn:vesta:invitations:delete-ended";
+    type Response = ();
+}
+
+#[async_trait]
+impl Respond<DeleteEnded> for Invitations {
+    async fn respond(&self, context: &mut Context<'_>, _: DeleteEnded) -> vesta_management::Result<()> {
+        context.fence_off().await?;
+        let (_, ended) = partition(context).await?;
+        if !ended.is_empty() {
+            context.write(ended.iter().map(remove).collect()).await?;
+        }
+        Ok(())
+    }
+}
+
 #[async_trait]
 impl Service for Invitations {
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
@@ -189,12 +211,13 @@ impl Service for Invitations {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        let request = request
-            .payload_element()
-            .ok()
-            .flatten()
-            .filter(|it| it.namespace() == NAMESPACE && is_service_itself(&context.account.jid));
+        let request = request.payload_element().ok().flatten().filter(|_| is_service_itself(&context.account.jid));
         let request = request.ok_or(Condition::BadRequest)?;
+        match request.namespace() {
+            DeleteEnded::NAME => return typed::answer::<DeleteEnded>(self, context, &request).await,
+            NAMESPACE => {}
+            _ => return Err(Condition::BadRequest.into()),
+        }
         context.fence_off().await?;
         match request.name() {
             "create" => self.create(context, &request).await,

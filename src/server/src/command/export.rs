@@ -70,7 +70,9 @@ impl ExportArguments {
 
     fn personal(&self, database: &Database, exporter: &Exporter<'_>, account: &BareJid) -> Result<(), Failure> {
         let files = compose::files(&database.settings, &self.source.data);
-        match write_new(&self.output, |out| personal::export(exporter, &files, account, out))? {
+        match write_new(&self.output, |out| {
+            personal::export(exporter, vesta_admin::registry::modules(), &files, account, out)
+        })? {
             0 => output::line(format_args!("Exported {account} to {}.", self.output.display())),
             count => {
                 return Err(Failure::Unreachable(format!(

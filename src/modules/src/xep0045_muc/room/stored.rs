@@ -7,7 +7,7 @@ use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::payload::muc::{Affiliation, Item};
-use vesta_xmpp::{BareJid, Element, Envelope, Jid};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
 use super::history::stamped;
 use super::records::{SUBJECT, room_record};
@@ -20,8 +20,16 @@ pub(super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
 }
 
 /// An account's occupant id (XEP-0421) in the room whose value `room` is given.
-pub fn occupant_id_in(room: &[u8], account: &BareJid) -> Option<String> {
+pub(crate) fn occupant_id_in(room: &[u8], account: &BareJid) -> Option<String> {
     Some(occupant_id_of(Element::parse(room).ok()?.attribute("secret")?, account))
+}
+
+/// Whether a room's message is from the occupant with this id (XEP-0421), or records a moderation by that occupant (XEP-0425).
+pub(crate) fn is_from_occupant(message: &Element, id: &str) -> bool {
+    let retractions = message.children().filter(|child| child.namespace() == ns::RETRACTION);
+    let moderations = retractions.filter_map(|retraction| retraction.child(ns::MODERATION, "moderated"));
+    let mut ids = moderations.chain([message]).filter_map(|it| it.child(ns::OCCUPANT_ID, "occupant-id"));
+    ids.any(|it| it.attribute("id") == Some(id))
 }
 
 /// An affiliation.

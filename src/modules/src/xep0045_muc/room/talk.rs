@@ -161,7 +161,7 @@ impl Room {
     pub(in super::super) fn erase_messages(&mut self, account: &vesta_xmpp::BareJid) -> Effects {
         let (id, mut effects) = (self.occupant_id(account), Effects::default());
         let is_theirs =
-            |message: &Envelope| message.to_element().is_ok_and(|it| crate::erasure::is_from_occupant(&it, &id));
+            |message: &Envelope| message.to_element().is_ok_and(|it| super::stored::is_from_occupant(&it, &id));
         self.history.erase(is_theirs);
         if self.subject.take_if(|subject| is_theirs(subject)).is_some() {
             effects.write.push(vesta_engine::store::Change::DataRemove { key: super::records::SUBJECT.into() });

@@ -3,6 +3,8 @@
 //! Keeps one vCard for each account. Everybody may read it, its owner alone may write it (§3.2). An account without vCard answers others
 //! like one that does not exist (§3.3). Writing somebody else's is `forbidden`, whether or not the account exists.
 
+pub mod commands;
+
 use std::sync::Arc;
 
 use async_trait::async_trait;

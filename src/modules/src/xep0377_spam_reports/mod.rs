@@ -2,6 +2,8 @@
 //!
 //! They are stored with the reporter's account, for `vesta ctl report list`, and can be sent to administrators as messages.
 
+pub(crate) mod commands;
+
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -27,7 +29,7 @@ pub const SPEC: Spec =
 pub const ADMINISTRATION: &str = "urn:vesta:reports";
 const NAMESPACE: &str = "urn:xmpp:reporting:1";
 const OLD_NAMESPACE: &str = "urn:xmpp:reporting:0";
-pub(crate) const KEY: &str = "reports";
+const KEY: &str = "reports";
 /// An account keeps its newest reports.
 const REPORTS_MAX: usize = 50;
 const TEXT_CHARS_MAX: usize = 500;
@@ -146,12 +148,6 @@ impl SpamReports {
             .map(|it| Jid::from(it.0.clone()));
         context.send(DeliveryClass::Durable, message, &to.collect::<Vec<_>>());
     }
-}
-
-/// The request for a reporter with these stored reports, if one of them is about the account.
-pub(crate) fn erase_request(reports: &Element, account: &BareJid) -> Option<Element> {
-    let is_reported = reports.children().any(|report| names(report, "jid", account));
-    is_reported.then(|| Element::new(ADMINISTRATION, "erase").with("jid", account.as_str()))
 }
 
 /// Deletes the reports about an account.

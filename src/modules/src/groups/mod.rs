@@ -4,6 +4,9 @@
 //! A group is an entity of the service `roster-groups.HOST`, with one value per member. A change is stored, and then signalled to the
 //! members who are online. Each router keeps one copy of a group's members for all its accounts.
 
+pub mod commands;
+mod requests;
+
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -19,11 +22,10 @@ use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
 
-use crate::entity::{address, hashed, jid_of, scan, stored};
+use self::requests::{NAMESPACE, Request, member_list, members_of};
+use crate::entity::{address, hashed, scan, stored};
 use crate::refusal::respond;
 
-/// The namespace of administrators' requests: `list` to the service; `create`, `show`, `add`, `remove`, `configure` and `delete` to a group.
-pub const NAMESPACE: &str = "urn:vesta:groups";
 /// The subdomain of the groups' entities.
 pub const SUBDOMAIN: &str = "roster-groups";
 const GROUP: &str = "group";
@@ -81,15 +83,6 @@ impl Module for Groups {
 
 fn member_key(member: &Jid) -> String {
     [MEMBER, member.as_str()].concat()
-}
-
-fn member_list<'a>(name: &str, members: impl IntoIterator<Item = &'a Jid>) -> Element {
-    Element::new(NAMESPACE, name)
-        .with_children(members.into_iter().map(|it| Element::new(NAMESPACE, "member").with("jid", it.as_str())))
-}
-
-fn members_of(list: &Element) -> Result<BTreeSet<Jid>, StanzaError> {
-    list.children().map(|member| Ok(jid_of(member, "jid")?.to_bare().into())).collect()
 }
 
 fn refusal(condition: Condition, text: String) -> StanzaError {
@@ -187,30 +180,32 @@ impl Groups {
         &self,
         context: &mut Context<'_>,
         group: &Group,
-        request: &Element,
+        request: &Request,
         members: &BTreeSet<Jid>,
     ) -> IqAnswer {
-        let verb = request.name();
         let version = new_version(context);
         let old = stored(&context.store().data(&context.account.jid, GROUP).await?.ok_or(Condition::ItemNotFound)?)?;
-        let settings = if verb == "configure" { request } else { &old };
-        let (label, is_hidden) = (settings.attribute("label"), settings.attribute("hidden").is_some());
+        let (label, is_hidden) = match request {
+            Request::Configure { label, is_hidden } => (label.as_deref(), *is_hidden),
+            _ => (old.attribute("label"), old.attribute("hidden").is_some()),
+        };
         label.map(check_name).transpose().map_err(|text| refusal(Condition::BadRequest, text.into()))?;
         let head = head(old.attribute("name").unwrap_or_default(), label, is_hidden, &version);
-        let change = |member| match verb {
-            "add" if !group.members.contains(member) => {
+        let change = |member| match request {
+            Request::Add(_) if !group.members.contains(member) => {
                 Some(Change::DataPut { key: member_key(member), value: Default::default() })
             }
-            "remove" => Some(Change::DataRemove { key: member_key(member) }),
+            Request::Remove(_) => Some(Change::DataRemove { key: member_key(member) }),
             _ => None,
         };
-        match verb {
-            "delete" => context.remove_entity().await?,
+        match request {
+            Request::Delete => context.remove_entity().await?,
             _ => context.write(members.iter().filter_map(change).chain([put_head(&head)]).collect()).await?,
         }
         let before = Some(&group.version).filter(|_| !group.members.is_empty());
-        let signal =
-            head.attributes().fold(member_list(verb, members), |signal, (_, name, value)| signal.with(name, value));
+        let signal = head
+            .attributes()
+            .fold(member_list(request.verb(), members), |signal, (_, name, value)| signal.with(name, value));
         let signal = signal.with_optional("before", before);
         context.signal_online(
             CHANGED,
@@ -357,26 +352,27 @@ impl Service for Groups {
             return Ok(Some(list));
         }
         context.fence_off().await?;
-        let members = members_of(&payload)?;
-        match (payload.name(), self.load(context, &context.account.jid).await?) {
-            ("create", None) => self.create(context, payload.attribute("name").unwrap_or_default()).await,
-            ("create", Some(_)) => Err(refusal(Condition::Conflict, "the group exists already".into())),
+        let request = Request::parse(&payload)?;
+        match (&request, self.load(context, &context.account.jid).await?) {
+            (Request::Create { name }, None) => self.create(context, name).await,
+            (Request::Create { .. }, Some(_)) => Err(refusal(Condition::Conflict, "the group exists already".into())),
             (_, None) => Err(Condition::ItemNotFound.into()),
-            ("show", Some(group)) => Ok(Some(member_list("group", &group.members))),
-            ("add", Some(group)) => {
-                self.check_additions(context, &group, &members).await?;
-                self.change(context, &group, &payload, &members).await
+            (Request::Show, Some(group)) => Ok(Some(member_list("group", &group.members))),
+            (Request::Add(members), Some(group)) => {
+                self.check_additions(context, &group, members).await?;
+                self.change(context, &group, &request, members).await
             }
-            ("remove", Some(group)) => self.change(context, &group, &payload, &members).await,
-            ("delete" | "configure", Some(group)) => self.change(context, &group, &payload, &group.members).await,
-            _ => Err(Condition::BadRequest.into()),
+            (Request::Remove(members), Some(group)) => self.change(context, &group, &request, members).await,
+            (Request::Delete | Request::Configure { .. }, Some(group)) => {
+                self.change(context, &group, &request, &group.members).await
+            }
         }
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account: &Jid = &context.account.jid;
         for (group, _) in scan(context, domain, &member_key(account)).await? {
-            context.administer(&group, member_list("remove", [account])).await?;
+            context.administer(&group, Request::Remove([account.clone()].into()).to_element()).await?;
         }
         Ok(())
     }

@@ -1,66 +1,78 @@
-//! The nodes of the publish-subscribe service, managed with the requests of XEP-0060.
+//! The administrators' commands for the service's nodes. They reach a node with the requests of XEP-0060, in the service's own name.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_modules::xep0060_pubsub::node_address;
-use vesta_xmpp::payload::data_form::Form;
+use vesta_management::Role::{Operator, Viewer};
+use vesta_management::command::Effect;
+use vesta_management::error::{Result, invalid, missing, optional};
+use vesta_management::list::{Listing, Page};
+use vesta_management::types::{Address, Domain, Done, Prose, Saved, done, saved};
+use vesta_management::{Call, Declarations};
+use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::payload::disco::Items;
 use vesta_xmpp::payload::rsm;
 use vesta_xmpp::{Element, ns};
 
-use super::forms::{self, Setting};
-use super::{Search, attribute, grandchildren};
-use crate::access::Role::{Operator, Viewer};
-use crate::error::{Result, invalid, missing, optional};
-use crate::registry::{Call, Effect, Registry};
-use crate::types::{Address, Domain, Done, Page, Paging, Prose, done, matches};
+use super::configuration::Configuration;
+use super::node_address;
+use super::options::{FORM_TYPE, Options};
+use crate::entity::attribute;
+use crate::forms::{self, Setting};
 
 const PREFIX: &str = "pubsub#";
 
-pub(super) fn register(registry: &mut Registry) {
-    registry.add("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list);
-    registry.add("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create);
-    registry.add("pubsub.show", "GET /domains/{domain}/nodes/{node}/settings", Viewer, "Settings", show);
-    registry.add(
+pub(super) fn declare(it: &mut Declarations) {
+    it.command("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list);
+    it.command("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create);
+    it.command("pubsub.get", "GET /domains/{domain}/nodes/{node}", Viewer, "Node", get);
+    let text = "Edit node. Fields that are left out stay.";
+    it.command("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update);
+    it.command("pubsub.show", "GET /domains/{domain}/nodes/{node}/settings", Viewer, "Settings", show);
+    it.command(
         "pubsub.configure",
         "PATCH /domains/{domain}/nodes/{node}/settings",
         Operator,
         "Configure node",
         configure,
     );
-    registry.add("pubsub.set", "PUT /domains/{domain}/nodes/{node}/settings/{name}", Operator, "Change", set);
-    registry.add(
+    it.command("pubsub.set", "PUT /domains/{domain}/nodes/{node}/settings/{name}", Operator, "Change", set);
+    it.command(
         "pubsub.affiliations",
         "GET /domains/{domain}/nodes/{node}/affiliations",
         Viewer,
         "Affiliations",
         affiliations,
     );
-    registry.add(
+    it.command(
         "pubsub.affiliation",
         "PUT /domains/{domain}/nodes/{node}/affiliations/{member}",
         Operator,
         "Set affiliation",
         affiliate,
     );
-    registry.add(
+    it.command(
         "pubsub.subscriptions",
         "GET /domains/{domain}/nodes/{node}/subscriptions",
         Viewer,
         "Subscriptions",
         subscriptions,
     );
-    registry
-        .add("pubsub.items", "GET /domains/{domain}/nodes/{node}/items", Operator, "Items. Lists the last 50.", items)
-        .effect = Effect::AuditedRead;
-    registry.add(
+    it.command(
+        "pubsub.items",
+        "GET /domains/{domain}/nodes/{node}/items",
+        Operator,
+        "Items. Lists the last 50.",
+        items,
+    )
+    .effect = Effect::AuditedRead;
+    it.command(
         "pubsub.purge",
         "DELETE /domains/{domain}/nodes/{node}/items",
         Operator,
         "Purge. Deletes all items of the node.",
         purge,
     );
-    registry.add(
+    it.command(
         "pubsub.delete",
         "DELETE /domains/{domain}/nodes/{node}",
         Operator,
@@ -69,7 +81,7 @@ pub(super) fn register(registry: &mut Registry) {
     );
 }
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 struct Node {
     /// The domain, or that of its pubsub service.
     domain: Domain,
@@ -90,8 +102,21 @@ impl Node {
     }
 }
 
-fn form_in(answer: &Element) -> Result<Form> {
-    Ok(Form::parse(grandchildren(answer).next().unwrap_or(answer))?)
+fn grandchildren(element: &Element) -> impl Iterator<Item = &Element> {
+    element.children().flat_map(Element::children)
+}
+
+async fn configuration(call: &Call, node: &Node) -> Result<Form> {
+    let answer = node.ask(call, false, "configure", None).await?;
+    Ok(Form::parse(grandchildren(&answer).next().unwrap_or(&answer))?)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct List {
+    /// The domain, or that of its pubsub service.
+    domain: Domain,
+    #[serde(flatten)]
+    listing: Listing,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -100,7 +125,7 @@ struct Row {
     title: Option<String>,
 }
 
-async fn list(call: Call, Search { domain, search, paging }: Search) -> Result<Page<Row>> {
+async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Row>> {
     let (service, mut rows) = (call.service("pubsub", domain.as_str())?, Vec::new());
     let mut position = rsm::Position::First;
     loop {
@@ -110,11 +135,12 @@ async fn list(call: Call, Search { domain, search, paging }: Search) -> Result<P
         rows.extend(nodes.into_iter().map(|it| Row { node: it.node.unwrap_or_default(), title: it.name }));
         position = rsm::Position::After(last);
     }
-    Ok(paging.select(rows.into_iter().filter(|it| matches(search.as_deref(), &it.node)), |it| it.node.clone()))
+    rows.retain(|it| listing.finds(&it.node) || it.title.as_ref().is_some_and(|title| listing.finds(title)));
+    listing.arrange(rows, |it| it.node.clone())
 }
 
 async fn show(call: Call, node: Node) -> Result<Page<Setting>> {
-    Ok(forms::settings(&form_in(&node.ask(&call, false, "configure", None).await?)?, PREFIX))
+    Ok(forms::settings(&configuration(&call, &node).await?, PREFIX, false))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -126,26 +152,51 @@ struct Settings {
     settings: Vec<String>,
 }
 
-impl Settings {
-    async fn form(&self, call: &Call) -> Result<Element> {
-        let form = forms::submit("http://jabber.org/protocol/pubsub#node_config", PREFIX, &self.settings)?;
-        let request = Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(Element::new(ns::PUBSUB_OWNER, "default"));
-        let defaults = call.ask(&call.service("pubsub", self.of.domain.as_str())?, false, request).await?;
-        forms::check_names(&form, &form_in(&defaults)?)?;
-        Ok(form.to_element())
-    }
+fn form(settings: &[String], typed: &Configuration) -> Result<Element> {
+    let form = forms::merge(forms::submit(FORM_TYPE, PREFIX, settings)?, typed.fields())?;
+    forms::check_names(&form, &Options::default().to_form(FormKind::Form), PREFIX)?;
+    Ok(form.to_element())
 }
 
-async fn create(call: Call, settings: Settings) -> Result<Done> {
-    let create = Element::new(ns::PUBSUB, "create").with("node", &settings.of.node);
-    let configure = Element::new(ns::PUBSUB, "configure").with_child(settings.form(&call).await?);
-    settings.of.send(&call, true, Element::new(ns::PUBSUB, "pubsub").with_children([create, configure])).await?;
-    done(format!("Created the node {:?}.", settings.of.node))
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct Details {
+    #[serde(flatten)]
+    of: Node,
+    #[serde(flatten)]
+    configuration: Configuration,
 }
 
-async fn configure(call: Call, settings: Settings) -> Result<Done> {
-    settings.of.ask(&call, true, "configure", Some(settings.form(&call).await?)).await?;
-    done(format!("Configured the node {:?}.", settings.of.node))
+async fn get(call: Call, of: Node) -> Result<Details> {
+    Ok(Details { configuration: Configuration::read(&configuration(&call, &of).await?), of })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewNode {
+    #[serde(flatten)]
+    details: Details,
+    /// Further settings by their names in XEP-0060, each as NAME=VALUE.
+    #[serde(default)]
+    settings: Vec<String>,
+}
+
+async fn create(
+    call: Call,
+    NewNode { details: Details { of, configuration }, settings }: NewNode,
+) -> Result<Saved<Details>> {
+    let create = Element::new(ns::PUBSUB, "create").with("node", &of.node);
+    let configure = Element::new(ns::PUBSUB, "configure").with_child(form(&settings, &configuration)?);
+    of.send(&call, true, Element::new(ns::PUBSUB, "pubsub").with_children([create, configure])).await?;
+    saved(format!("Created the node {:?}.", of.node), get(call, of).await?)
+}
+
+async fn update(call: Call, Details { of, configuration }: Details) -> Result<Saved<Details>> {
+    of.ask(&call, true, "configure", Some(form(&[], &configuration)?)).await?;
+    saved(format!("Saved the node {:?}.", of.node), get(call, of).await?)
+}
+
+async fn configure(call: Call, Settings { of, settings }: Settings) -> Result<Done> {
+    of.ask(&call, true, "configure", Some(form(&settings, &Configuration::default())?)).await?;
+    done(format!("Configured the node {:?}.", of.node))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -167,7 +218,7 @@ struct People {
     #[serde(flatten)]
     of: Node,
     #[serde(flatten)]
-    paging: Paging,
+    listing: Listing,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -176,11 +227,11 @@ struct Affiliate {
     affiliation: String,
 }
 
-async fn affiliations(call: Call, People { of, paging }: People) -> Result<Page<Affiliate>> {
+async fn affiliations(call: Call, People { of, listing }: People) -> Result<Page<Affiliate>> {
     let list = of.ask(&call, false, "affiliations", None).await?;
     let rows = grandchildren(&list)
         .map(|it| Affiliate { member: attribute(it, "jid"), affiliation: attribute(it, "affiliation") });
-    Ok(paging.select(rows, |it| it.member.clone()))
+    listing.select(rows, |it| it.member.clone())
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -189,11 +240,11 @@ struct Subscription {
     state: String,
 }
 
-async fn subscriptions(call: Call, People { of, paging }: People) -> Result<Page<Subscription>> {
+async fn subscriptions(call: Call, People { of, listing }: People) -> Result<Page<Subscription>> {
     let list = of.ask(&call, false, "subscriptions", None).await?;
     let rows = grandchildren(&list)
         .map(|it| Subscription { subscriber: attribute(it, "jid"), state: attribute(it, "subscription") });
-    Ok(paging.select(rows, |it| it.subscriber.clone()))
+    listing.select(rows, |it| it.subscriber.clone())
 }
 
 #[derive(Deserialize, JsonSchema)]

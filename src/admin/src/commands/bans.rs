@@ -1,0 +1,82 @@
+//! Banned addresses.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::access::Role::{Operator, Viewer};
+use crate::error::{Result, invalid};
+use crate::registry::{Call, Effect, Registry};
+use crate::settings::BAN;
+use crate::types::{Done, Page, Paging, Period, Time, done, now};
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add("ban.list", "GET /bans", Viewer, "Banned addresses", bans);
+    registry.add(
+        "ban.add",
+        "POST /bans",
+        Operator,
+        "Ban address. New connections are refused, and open ones stay.",
+        ban,
+    );
+    registry.add("ban.lift", "DELETE /bans/{network}", Operator, "Lift", lift).effect = Effect::Change;
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Ban {
+    network: String,
+    until: Time,
+    /// `administrator`, or `automatic` after failed logins.
+    source: &'static str,
+}
+
+async fn bans(call: Call, paging: Paging) -> Result<Page<Ban>> {
+    let reported = call.nodes.reports().into_iter().flat_map(|(_, report)| report.bans);
+    let mut bans: BTreeMap<_, _> = reported.map(|(network, until)| (network, (until, "automatic"))).collect();
+    for entry in call.entries().await?.into_iter().filter(|entry| entry.key == BAN) {
+        let until = entry.value.parse().unwrap_or(0);
+        // The reports lag behind a ban that was just lifted.
+        if until > now() || entry.changed_at + 10_000 > now() {
+            bans.insert(entry.scope, (until, "administrator"));
+        }
+    }
+    let bans = bans.into_iter().filter(|(_, (until, _))| *until > now());
+    Ok(paging.select(bans.map(|(network, (until, source))| Ban { network, until: Time(until), source }), |it| {
+        it.network.clone()
+    }))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Network {
+    /// An IPv4 address, or any address of an IPv6 /64 network.
+    network: String,
+}
+
+impl Network {
+    async fn ban_until(&self, call: &Call, until: u64) -> Result<IpAddr> {
+        let address: IpAddr =
+            self.network.trim().parse().map_err(|_| invalid(format!("{:?} is not an IP address", self.network)))?;
+        let network = vesta_common::client_address::network_of(address);
+        call.put_entry(&network.to_string(), BAN, Some(&until.to_string())).await?;
+        Ok(network)
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewBan {
+    #[serde(flatten)]
+    network: Network,
+    /// How long the ban lasts, such as 12h. Default: one hour.
+    duration: Option<Period>,
+}
+
+async fn ban(call: Call, NewBan { network, duration }: NewBan) -> Result<Done> {
+    let until = now() + duration.map_or(3_600_000, |duration| duration.as_millis() as u64);
+    done(format!("Banned {} until {}.", network.ban_until(&call, until).await?, Time(until)))
+}
+
+async fn lift(call: Call, network: Network) -> Result<Done> {
+    done(format!("{} is not banned.", network.ban_until(&call, now()).await?))
+}

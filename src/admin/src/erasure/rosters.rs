@@ -1,0 +1,16 @@
+//! Removes an erased account from rosters.
+
+use vesta_xmpp::{BareJid, Element, ns};
+
+use crate::Admin;
+use crate::error::{Result, optional};
+
+/// Returns how many entries there were.
+pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<usize> {
+    let entries = admin.store.roster_entries_for(account).await?;
+    for (holder, contact) in entries.iter().filter_map(|(holder, jid)| Some((BareJid::parse(holder).ok()?, jid))) {
+        let item = Element::new(ns::ROSTER, "item").with("jid", contact).with("subscription", "remove");
+        optional(admin.ask_as_owner(&holder, true, Element::new(ns::ROSTER, "query").with_child(item)).await)?;
+    }
+    Ok(entries.len())
+}

@@ -1,0 +1,90 @@
+//! The router and the caller, as a module's command, job or erasure sees them.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use futures_util::TryStreamExt;
+use object_store::ObjectStoreExt;
+use object_store::path::Path;
+use vesta_engine::login::Generation;
+use vesta_engine::{Engine, Timestamp};
+use vesta_management::call::Server;
+use vesta_management::{Database, Result};
+use vesta_wire::administration::AccountAction;
+use vesta_xmpp::{BareJid, Element};
+
+use crate::Admin;
+use crate::access::Caller;
+use crate::registry::Call;
+
+impl Call {
+    /// The same call, for a module's function.
+    pub(crate) fn for_modules(&self) -> vesta_management::Call {
+        vesta_management::Call(Arc::new(Port { admin: self.admin.clone(), caller: self.caller.clone() }))
+    }
+}
+
+impl Admin {
+    /// A call of the server itself, for a module's function.
+    pub(crate) fn own_call(self: &Arc<Self>) -> vesta_management::Call {
+        Call { admin: self.clone(), caller: Caller::unrestricted("the server", "server") }.for_modules()
+    }
+}
+
+struct Port {
+    admin: Arc<Admin>,
+    caller: Caller,
+}
+
+#[async_trait]
+impl Server for Port {
+    fn engine(&self) -> Arc<Engine> {
+        self.admin.router.engine().clone()
+    }
+
+    fn database(&self) -> &dyn Database {
+        &*self.admin.store
+    }
+
+    fn now(&self) -> Timestamp {
+        Timestamp(crate::types::now())
+    }
+
+    fn is_ctl(&self) -> bool {
+        self.caller.via == Caller::ctl().via
+    }
+
+    fn issuer(&self) -> Option<(&BareJid, Generation)> {
+        self.caller.account.as_ref().zip(self.caller.generation)
+    }
+
+    async fn check_outranks(&self, account: &BareJid) -> Result<()> {
+        self.admin.check_outranks(&self.caller, account).await
+    }
+
+    async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        self.admin.ask(to, is_set, payload).await
+    }
+
+    async fn remove_account(&self, account: &BareJid) -> Result<()> {
+        self.admin.act(account, AccountAction::Remove).await.map(drop)
+    }
+
+    /// The connection managers' sweep deletes the files that this router cannot.
+    async fn delete_files(&self, folder: &[String]) -> usize {
+        let (Ok(files), false) = (&self.admin.files, folder.is_empty()) else { return 0 };
+        let (folder, mut deleted) = (Path::from_iter(folder.iter().map(String::as_str)), 0);
+        let deleting = async {
+            // The upload quota bounds the list.
+            for file in files.list(Some(&folder)).try_collect::<Vec<_>>().await? {
+                files.delete(&file.location).await?;
+                deleted += 1;
+            }
+            Ok::<_, object_store::Error>(())
+        };
+        if let Err(error) = deleting.await {
+            tracing::warn!(%error, "cannot delete an erased account's files; the next sweep retries");
+        }
+        deleted
+    }
+}

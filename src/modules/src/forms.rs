@@ -1,0 +1,147 @@
+//! The configuration forms of rooms and pubsub nodes, as administrators see them: typed fields, or lines of `NAME=VALUE`.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use vesta_management::error::{Result, invalid};
+use vesta_management::list::Page;
+use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Setting {
+    name: String,
+    /// Several values are on separate lines. A password is left out.
+    value: String,
+    description: String,
+    /// The same values as a list, since one value can have several lines.
+    #[schemars(extend("x-column" = false))]
+    values: Vec<String>,
+}
+
+pub(crate) fn settings(form: &Form, prefix: &str, with_password: bool) -> Page<Setting> {
+    let setting = |field: &Field| {
+        let name = field.name.as_deref().filter(|name| *name != "FORM_TYPE")?;
+        let choices: Vec<_> = field.options.iter().map(|option| option.value.as_str()).collect();
+        let hint = match field.kind {
+            Some(FieldKind::Boolean) => " (0 or 1)".into(),
+            _ if choices.is_empty() => String::new(),
+            _ => format!(" ({})", choices.join(", ")),
+        };
+        let values = if name.ends_with("secret") && !with_password { Vec::new() } else { field.values.clone() };
+        Some(Setting {
+            name: name.strip_prefix(prefix).unwrap_or(name).into(),
+            value: values.join("\n"),
+            values,
+            description: field.label.clone().unwrap_or_default() + &hint,
+        })
+    };
+    form.fields.iter().filter_map(setting).collect()
+}
+
+/// A submitted form from `NAME=VALUE` lines. A repeated name gives several values.
+pub(crate) fn submit(form_type: &str, prefix: &str, lines: &[String]) -> Result<Form> {
+    let mut fields = BTreeMap::<String, Vec<&str>>::new();
+    for line in lines {
+        // The rest of the line may be a password, and the error goes to the audit log.
+        let start = || String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
+        let (name, value) =
+            line.split_once('=').ok_or_else(|| invalid(format!("{:?} is not written NAME=VALUE", start())))?;
+        fields.entry(if name.contains('#') { name.into() } else { [prefix, name].concat() }).or_default().push(value);
+    }
+    Ok(fields
+        .into_iter()
+        .fold(Form::of_type(FormKind::Submit, form_type), |form, (name, values)| form.with(Field::new(&name, values))))
+}
+
+/// The lines that give one setting this value.
+pub(crate) fn lines(name: &str, value: Option<&str>) -> Vec<String> {
+    value.unwrap_or_default().split('\n').map(|line| format!("{name}={line}")).collect()
+}
+
+/// Services ignore unknown fields, so their names are checked against the form that the service offers.
+pub(crate) fn check_names(submitted: &Form, offered: &Form, prefix: &str) -> Result<()> {
+    match submitted.fields.iter().filter_map(|field| field.name.as_deref()).find(|name| offered.field(name).is_none()) {
+        Some(name) => Err(invalid(format!("there is no setting {:?}", name.strip_prefix(prefix).unwrap_or(name)))),
+        None => Ok(()),
+    }
+}
+
+/// Adds the typed fields to a form from `NAME=VALUE` lines.
+pub(crate) fn merge(form: Form, typed: Vec<Field>) -> Result<Form> {
+    match typed.iter().filter_map(|field| field.name.as_deref()).find(|name| form.field(name).is_some()) {
+        Some(name) => Err(invalid(format!("{name} is given twice: as a field, and in settings"))),
+        None => Ok(typed.into_iter().fold(form, Form::with)),
+    }
+}
+
+/// The type of a typed field.
+pub(crate) trait FormValue: Sized {
+    fn read(values: &[String]) -> Self;
+    fn write(&self) -> Vec<String>;
+}
+
+impl FormValue for String {
+    fn read(values: &[String]) -> Self {
+        values.concat()
+    }
+
+    fn write(&self) -> Vec<String> {
+        vec![self.clone()]
+    }
+}
+
+impl FormValue for Vec<String> {
+    fn read(values: &[String]) -> Self {
+        values.to_vec()
+    }
+
+    fn write(&self) -> Vec<String> {
+        self.clone()
+    }
+}
+
+impl FormValue for bool {
+    fn read(values: &[String]) -> Self {
+        crate::entity::boolean(&values.concat()) == Some(true)
+    }
+
+    fn write(&self) -> Vec<String> {
+        vec![u8::from(*self).to_string()]
+    }
+}
+
+/// `none` is read as 0.
+impl FormValue for u32 {
+    fn read(values: &[String]) -> Self {
+        values.concat().parse().unwrap_or(0)
+    }
+
+    fn write(&self) -> Vec<String> {
+        vec![self.to_string()]
+    }
+}
+
+/// Defines a struct with one optional field for each field of a form. It is both the input and the output of commands.
+macro_rules! typed_form {
+    ($name:ident { $($(#[$meta:meta])* $field:ident: $type:ty = $variable:literal,)* }) => {
+        #[derive(Default, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+        #[schemars(transform = vesta_management::types::keep_missing_fields)]
+        pub(super) struct $name {
+            $($(#[$meta])* pub(super) $field: Option<$type>,)*
+        }
+
+        impl $name {
+            pub(super) fn read(form: &vesta_xmpp::payload::data_form::Form) -> Self {
+                Self { $($field: form.field($variable).map(|it| $crate::forms::FormValue::read(&it.values)),)* }
+            }
+
+            /// The fields that are given.
+            pub(super) fn fields(&self) -> Vec<vesta_xmpp::payload::data_form::Field> {
+                let values = [$(($variable, self.$field.as_ref().map($crate::forms::FormValue::write)),)*].into_iter();
+                values.filter_map(|(name, values)| Some(vesta_xmpp::payload::data_form::Field::new(name, values?))).collect()
+            }
+        }
+    };
+}
+pub(crate) use typed_form;

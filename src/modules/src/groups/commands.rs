@@ -1,0 +1,316 @@
+//! The administrators' commands for groups.
+
+use std::collections::BTreeSet;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_management::Role::{UserManager, Viewer};
+use vesta_management::command::Effect;
+use vesta_management::error::{ErrorKind, Result, invalid, missing, optional};
+use vesta_management::list::{Listing, Page};
+use vesta_management::personal_data::{Export, PersonalData};
+use vesta_management::types::{Domain, Done, OneAccount, Properties, Saved, done, keep_missing_fields, saved};
+use vesta_management::{Call, Database, Declarations};
+use vesta_xmpp::{BareJid, Element, Jid};
+
+use super::requests::{NAMESPACE, Request, members_of};
+use super::{GROUP, check_name, group_address, member_key};
+use crate::entity::{attribute, stored};
+
+/// Members per request.
+const BATCH: usize = 500;
+
+pub(crate) fn declare(it: &mut Declarations) {
+    it.command("group.list", "GET /domains/{domain}/groups", Viewer, "Groups", list);
+    it.command("group.create", "POST /domains/{domain}/groups", UserManager, "Create group", create);
+    it.command("group.get", "GET /domains/{domain}/groups/{name}", Viewer, "Group", get);
+    let text = "Edit group. Fields that are left out stay.";
+    it.command("group.update", "PATCH /domains/{domain}/groups/{name}", UserManager, text, update);
+    it.command("group.show", "GET /domains/{domain}/groups/{name}/members", Viewer, "Members", show);
+    it.command("group.add", "POST /domains/{domain}/groups/{name}/members", UserManager, "Add members", add);
+    it.command(
+        "group.remove",
+        "DELETE /domains/{domain}/groups/{name}/members",
+        UserManager,
+        "Remove members",
+        remove,
+    )
+    .effect = Effect::Change;
+    it.command(
+        "group.delete",
+        "DELETE /domains/{domain}/groups/{name}",
+        UserManager,
+        "Delete group. Its members' accounts stay.",
+        delete,
+    );
+    it.command("group.properties", "GET /domains/{domain}/groups/{name}/properties", Viewer, "Properties", properties);
+    it.command(
+        "group.set-properties",
+        "PUT /domains/{domain}/groups/{name}/properties",
+        UserManager,
+        "Edit properties. They are notes for administrators and scripts, and have no effect.",
+        set_properties,
+    );
+    it.command(
+        "group.configure",
+        "PUT /domains/{domain}/groups/{name}/sharing",
+        UserManager,
+        "Set sharing. Decides how the group appears in its members' rosters.",
+        configure,
+    );
+    it.command("user.groups", "GET /users/{account}/groups", Viewer, "Groups", of_user);
+    it.personal_data.push(Box::new(Memberships));
+}
+
+struct Memberships;
+
+#[async_trait]
+impl PersonalData for Memberships {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+        export.add_memberships(database, "group", &member_key(account), GROUP).await
+    }
+}
+
+/// Names a group.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[schemars(description = "")]
+pub struct Group {
+    /// The domain of its members.
+    pub domain: Domain,
+    /// The group's name.
+    pub name: String,
+}
+
+fn address(call: &Call, domain: &str, name: Option<&str>) -> Result<BareJid> {
+    call.check_host(domain)?;
+    group_address(domain, name).ok_or_else(|| invalid(format!("the domain {domain} is too long to have groups")))
+}
+
+impl Group {
+    fn address(&self, call: &Call) -> Result<BareJid> {
+        address(call, self.domain.as_str(), Some(&self.name))
+    }
+
+    async fn ask(&self, call: &Call, request: Request) -> Result<Element> {
+        let answer = optional(call.ask(&self.address(call)?, true, request.to_element()).await)?;
+        answer.ok_or_else(|| missing(format!("group {:?}", self.name)))
+    }
+
+    /// Its members.
+    pub async fn members(&self, call: &Call) -> Result<BTreeSet<Jid>> {
+        members_of(&self.ask(call, Request::Show).await?)
+            .map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
+    }
+
+    /// Creates it if necessary, and gives it exactly these members.
+    pub async fn set_members(&self, call: &Call, wanted: &BTreeSet<Jid>) -> Result<()> {
+        let present = optional(self.members(call).await)?;
+        if present.is_none() {
+            self.ask(call, Request::Create { name: self.name.clone() }).await?;
+        }
+        let present = present.unwrap_or_default();
+        self.change(call, Request::Remove, Vec::from_iter(&present - wanted)).await?;
+        self.change(call, Request::Add, Vec::from_iter(wanted - &present)).await
+    }
+
+    async fn change(&self, call: &Call, request: fn(BTreeSet<Jid>) -> Request, members: Vec<Jid>) -> Result<()> {
+        for batch in members.chunks(BATCH) {
+            self.ask(call, request(batch.iter().cloned().collect())).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes it.
+    pub async fn delete(&self, call: &Call) -> Result<()> {
+        self.ask(call, Request::Delete).await.map(drop)
+    }
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Name {
+    name: String,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Listed {
+    name: String,
+    /// Its name in rosters, if that differs.
+    label: Option<String>,
+    /// Whether it is left out of rosters.
+    hidden: bool,
+}
+
+impl Listed {
+    fn read(head: &Element) -> Self {
+        let (label, hidden) = (head.attribute("label").map(str::to_owned), head.attribute("hidden").is_some());
+        Self { name: attribute(head, "name"), label, hidden }
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct List {
+    /// The domain.
+    domain: Domain,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Listed>> {
+    let list = call.ask(&address(&call, domain.as_str(), None)?, false, Element::new(NAMESPACE, "list")).await?;
+    let is_found = |it: &Listed| listing.finds(&it.name) || it.label.as_ref().is_some_and(|label| listing.finds(label));
+    listing.arrange(list.children().map(Listed::read).filter(is_found), |it| it.name.clone())
+}
+
+async fn of_user(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Name>> {
+    call.check_account(&account).await?;
+    let (service, mut names) = (address(&call, account.domain(), None)?, Vec::new());
+    for (group, _) in call.database().data_by_account(service.domain(), &member_key(&account), None, 1000).await? {
+        let head = call.database().data(&group, GROUP).await?.map(|value| stored(&value)).transpose()?;
+        names.extend(head.map(|head| Name { name: attribute(&head, "name") }));
+    }
+    Ok(names.into_iter().collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Details {
+    domain: Domain,
+    #[serde(flatten)]
+    group: Listed,
+    member_count: u64,
+}
+
+async fn get(call: Call, group: Group) -> Result<Details> {
+    let member_count = group.members(&call).await?.len() as u64;
+    let head = call.database().data(&group.address(&call)?, GROUP).await?;
+    let head = stored(&head.ok_or_else(|| missing(format!("group {:?}", group.name)))?)?;
+    Ok(Details { domain: group.domain, group: Listed::read(&head), member_count })
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = keep_missing_fields)]
+struct Fields {
+    /// Its name in rosters. Empty for the group's name.
+    label: Option<String>,
+    /// Leaves it out of rosters, so that its members do not see each other.
+    hidden: Option<bool>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Update {
+    #[serde(flatten)]
+    group: Group,
+    #[serde(flatten)]
+    fields: Fields,
+}
+
+/// Writes the fields that differ from `current`.
+async fn write(call: &Call, Update { group, fields }: &Update, current: Listed) -> Result<()> {
+    let label = fields.label.clone().or(current.label.clone()).filter(|label| !label.is_empty());
+    let is_hidden = fields.hidden.unwrap_or(current.hidden);
+    if (&label, is_hidden) != (&current.label, current.hidden) {
+        group.ask(call, Request::Configure { label, is_hidden }).await?;
+    }
+    Ok(())
+}
+
+async fn create(call: Call, input: Update) -> Result<Saved<Details>> {
+    input.fields.label.as_deref().filter(|label| !label.is_empty()).map(check_name).transpose().map_err(invalid)?;
+    input.group.ask(&call, Request::Create { name: input.group.name.clone() }).await?;
+    write(&call, &input, Listed { name: String::new(), label: None, hidden: false }).await?;
+    saved(format!("Created the group {:?}.", input.group.name), get(call, input.group).await?)
+}
+
+async fn update(call: Call, input: Update) -> Result<Saved<Details>> {
+    let same = Group { domain: input.group.domain.clone(), name: input.group.name.clone() };
+    write(&call, &input, get(call.clone(), same).await?.group).await?;
+    saved(format!("Saved the group {:?}.", input.group.name), get(call, input.group).await?)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Sharing {
+    #[serde(flatten)]
+    group: Group,
+    /// Its name in rosters. Default: the group's name.
+    label: Option<String>,
+    /// Leaves it out of rosters, so that its members do not see each other.
+    #[serde(default)]
+    hidden: bool,
+}
+
+async fn configure(call: Call, Sharing { group, label, hidden }: Sharing) -> Result<Done> {
+    group.ask(&call, Request::Configure { label, is_hidden: hidden }).await?;
+    done(format!("Saved the sharing of {:?}.", group.name))
+}
+
+async fn delete(call: Call, group: Group) -> Result<Done> {
+    group.delete(&call).await?;
+    done(format!("Deleted the group {:?}.", group.name))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct MemberSearch {
+    #[serde(flatten)]
+    group: Group,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Member {
+    #[schemars(extend("format" = "account"))]
+    account: String,
+}
+
+async fn show(call: Call, MemberSearch { group, listing }: MemberSearch) -> Result<Page<Member>> {
+    let members = group.members(&call).await?.into_iter().map(|member| Member { account: member.to_string() });
+    listing.select(members, |it| it.account.clone())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Members {
+    #[serde(flatten)]
+    group: Group,
+    /// Accounts, as user or user@domain.
+    accounts: Vec<String>,
+}
+
+impl Members {
+    fn addresses(&self) -> Result<Vec<Jid>> {
+        let address = |name: &String| {
+            let text = if name.contains('@') { name.clone() } else { format!("{name}@{}", self.group.domain) };
+            Jid::parse(&text)
+                .map(|jid| jid.to_bare().into())
+                .map_err(|_| invalid(format!("{name:?} is not an account")))
+        };
+        self.accounts.iter().map(address).collect()
+    }
+}
+
+async fn add(call: Call, members: Members) -> Result<Done> {
+    members.group.change(&call, Request::Add, members.addresses()?).await?;
+    done(format!("Added {} to {:?}.", members.accounts.len(), members.group.name))
+}
+
+async fn remove(call: Call, members: Members) -> Result<Done> {
+    members.group.change(&call, Request::Remove, members.addresses()?).await?;
+    done(format!("Removed {} from {:?}.", members.accounts.len(), members.group.name))
+}
+
+async fn properties(call: Call, group: Group) -> Result<Properties> {
+    call.properties(&group.address(&call)?).await
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewProperties {
+    #[serde(flatten)]
+    group: Group,
+    #[serde(flatten)]
+    properties: Properties,
+}
+
+async fn set_properties(call: Call, NewProperties { group, properties }: NewProperties) -> Result<Done> {
+    group.ask(&call, Request::Show).await?;
+    call.set_properties(&group.address(&call)?, &properties).await?;
+    done(format!("Saved the properties of {:?}.", group.name))
+}

@@ -1,0 +1,75 @@
+//! The administrators' requests to a group's entity, and their form on the wire.
+
+use std::collections::BTreeSet;
+
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Jid, StanzaError};
+
+use crate::entity::jid_of;
+
+/// The namespace of the requests, and of a `list` to the service.
+pub(super) const NAMESPACE: &str = "urn:vesta:groups";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Request {
+    Create {
+        name: String,
+    },
+    /// Answered with the members.
+    Show,
+    Add(BTreeSet<Jid>),
+    Remove(BTreeSet<Jid>),
+    /// `label` is the name in rosters, if that differs.
+    Configure {
+        label: Option<String>,
+        is_hidden: bool,
+    },
+    Delete,
+}
+
+impl Request {
+    pub(super) fn verb(&self) -> &'static str {
+        match self {
+            Request::Create { .. } => "create",
+            Request::Show => "show",
+            Request::Add(_) => "add",
+            Request::Remove(_) => "remove",
+            Request::Configure { .. } => "configure",
+            Request::Delete => "delete",
+        }
+    }
+
+    pub(super) fn to_element(&self) -> Element {
+        let empty = Element::new(NAMESPACE, self.verb());
+        match self {
+            Request::Create { name } => empty.with("name", name),
+            Request::Add(members) | Request::Remove(members) => member_list(self.verb(), members),
+            Request::Configure { label, is_hidden } => {
+                empty.with_optional("label", label.as_ref()).with_optional("hidden", is_hidden.then_some("true"))
+            }
+            Request::Show | Request::Delete => empty,
+        }
+    }
+
+    pub(super) fn parse(element: &Element) -> Result<Self, StanzaError> {
+        let text = |name| element.attribute(name).map(str::to_owned);
+        Ok(match element.name() {
+            "create" => Request::Create { name: text("name").unwrap_or_default() },
+            "show" => Request::Show,
+            "add" => Request::Add(members_of(element)?),
+            "remove" => Request::Remove(members_of(element)?),
+            "configure" => Request::Configure { label: text("label"), is_hidden: text("hidden").is_some() },
+            "delete" => Request::Delete,
+            _ => return Err(Condition::BadRequest.into()),
+        })
+    }
+}
+
+pub(super) fn member_list<'a>(name: &str, members: impl IntoIterator<Item = &'a Jid>) -> Element {
+    Element::new(NAMESPACE, name)
+        .with_children(members.into_iter().map(|it| Element::new(NAMESPACE, "member").with("jid", it.as_str())))
+}
+
+pub(super) fn members_of(list: &Element) -> Result<BTreeSet<Jid>, StanzaError> {
+    list.children().map(|member| Ok(jid_of(member, "jid")?.to_bare().into())).collect()
+}

@@ -1,0 +1,66 @@
+//! Rooms for administrators. The commands reach a room with the requests of XEP-0045, in the service's own name.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `rooms` | listing, creating, reading, changing and destroying rooms |
+//! | `configuration` | a room's configuration as typed fields |
+//! | `people` | occupants and affiliations |
+//! | `personal_data` | an account's affiliations and messages in exports and erasures |
+
+mod configuration;
+mod people;
+mod personal_data;
+mod rooms;
+
+use vesta_engine::Engine;
+use vesta_engine::admin_requests::NAMESPACE;
+use vesta_management::error::{Result, missing, optional};
+use vesta_management::{Call, Declarations};
+use vesta_xmpp::{BareJid, Element, Jid};
+
+pub use self::people::{affiliations_of, set_affiliations};
+
+const MODULE: &str = "muc";
+
+pub(crate) fn declare(declarations: &mut Declarations) {
+    rooms::declare(declarations);
+    people::declare(declarations);
+    declarations.personal_data.push(Box::new(personal_data::InRooms));
+}
+
+/// The main room service of a virtual host.
+pub fn main_service(call: &Call, domain: &str) -> Result<BareJid> {
+    call.service(MODULE, domain)
+}
+
+/// The room services of a virtual host, beginning with the main one. None if rooms are disabled.
+pub fn services(call: &Call, domain: &str) -> Result<Vec<BareJid>> {
+    call.services(MODULE, domain)
+}
+
+/// The domains at which a host may have stored rooms, whether or not they are served.
+pub fn claimed_domains(engine: &Engine, host: &str) -> Vec<String> {
+    engine.hooks(host).into_iter().flat_map(|hooks| hooks.claimed_domains(MODULE)).map(str::to_owned).collect()
+}
+
+/// Fails unless the address is at a room service.
+pub fn check_room(call: &Call, room: &BareJid) -> Result<()> {
+    main_service(call, room.domain())?;
+    let is_served = services(call, room.domain())?.contains(&room.to_domain());
+    is_served.then_some(()).ok_or_else(|| missing(format!("room {room}")))
+}
+
+async fn ask(call: &Call, room: &BareJid, is_set: bool, request: Element) -> Result<Element> {
+    check_room(call, room)?;
+    optional(call.ask(room, is_set, request).await)?.ok_or_else(|| missing(format!("room {room}")))
+}
+
+/// The accounts behind a room's occupant JIDs. Other addresses stay as they are. None if there is no such room.
+pub async fn real_addresses(call: &Call, room: &BareJid, targets: &[Jid]) -> Result<Vec<Jid>> {
+    if check_room(call, room).is_err() {
+        return Ok(Vec::new());
+    }
+    let items = Vec::from_iter(targets.iter().map(|jid| Element::new(NAMESPACE, "item").with("jid", jid.as_str())));
+    let answer = optional(call.ask(room, false, Element::new(NAMESPACE, "real-addresses").with_children(items)).await)?;
+    Ok(answer.iter().flat_map(Element::children).filter_map(|it| Jid::parse(it.attribute("jid")?).ok()).collect())
+}

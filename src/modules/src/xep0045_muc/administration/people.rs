@@ -1,0 +1,141 @@
+//! A room's occupants and affiliations.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_management::Role::{Operator, Viewer};
+use vesta_management::error::{Result, invalid, missing, optional};
+use vesta_management::list::{Listing, Page};
+use vesta_management::types::{Address, Done, Room, done};
+use vesta_management::{Call, Declarations};
+use vesta_xmpp::BareJid;
+use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin};
+
+use super::ask;
+use super::rooms::configuration;
+
+pub(super) fn declare(it: &mut Declarations) {
+    it.command("room.occupants", "GET /rooms/{room}/occupants", Viewer, "Occupants", occupants);
+    it.command(
+        "room.kick",
+        "DELETE /rooms/{room}/occupants/{nick}",
+        Operator,
+        "Kick. The occupant can join again.",
+        kick,
+    );
+    it.command("room.affiliations", "GET /rooms/{room}/affiliations", Viewer, "Affiliations", affiliations);
+    it.command("room.affiliation", "PUT /rooms/{room}/affiliations/{member}", Operator, "Set affiliation", affiliate);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct People {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+async fn people(call: &Call, room: &BareJid, lists: impl IntoIterator<Item = Item>) -> Result<Vec<Item>> {
+    let mut items = Vec::new();
+    for wanted in lists {
+        let answer = ask(call, room, false, admin::Query { items: vec![wanted] }.to_element()).await?;
+        items.extend(admin::Query::parse(&answer)?.items);
+    }
+    Ok(items)
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Occupant {
+    nick: String,
+    address: Option<Address>,
+    role: &'static str,
+    affiliation: &'static str,
+}
+
+async fn occupants(call: Call, People { room, listing }: People) -> Result<Page<Occupant>> {
+    let lists =
+        [Role::Moderator, Role::Participant, Role::Visitor].map(|role| Item { role: Some(role), ..Item::default() });
+    let occupants = people(&call, &room, lists).await?.into_iter().map(|item| Occupant {
+        nick: item.nick.unwrap_or_default(),
+        address: item.jid.map(Address),
+        role: item.role.map_or("none", Role::name),
+        affiliation: item.affiliation.map_or("none", Affiliation::name),
+    });
+    listing.select(occupants, |it| it.nick.clone())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Affiliate {
+    member: String,
+    affiliation: &'static str,
+    nick: Option<String>,
+}
+
+async fn affiliated(call: &Call, room: &BareJid) -> Result<Vec<Item>> {
+    let lists = [Affiliation::Owner, Affiliation::Admin, Affiliation::Member, Affiliation::Outcast];
+    people(call, room, lists.map(|affiliation| Item { affiliation: Some(affiliation), ..Item::default() })).await
+}
+
+/// All affiliations with a room.
+pub async fn affiliations_of(call: &Call, room: &BareJid) -> Result<BTreeMap<BareJid, Affiliation>> {
+    Ok(affiliated(call, room).await?.into_iter().filter_map(|it| Some((it.jid?.to_bare(), it.affiliation?))).collect())
+}
+
+/// Changes affiliations, all or none.
+pub async fn set_affiliations(call: &Call, room: &BareJid, changes: &[(&BareJid, Affiliation)]) -> Result<()> {
+    let item = |(account, to): &(&BareJid, _)| Item {
+        affiliation: Some(*to),
+        jid: Some((*account).clone().into()),
+        ..Item::default()
+    };
+    ask(call, room, true, admin::Query { items: changes.iter().map(item).collect() }.to_element()).await.map(drop)
+}
+
+async fn affiliations(call: Call, People { room, listing }: People) -> Result<Page<Affiliate>> {
+    let affiliates = affiliated(&call, &room).await?.into_iter().map(|item| Affiliate {
+        member: item.jid.map(|jid| jid.to_string()).unwrap_or_default(),
+        affiliation: item.affiliation.map_or("none", Affiliation::name),
+        nick: item.nick,
+    });
+    listing.select(affiliates, |it| it.member.clone())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewAffiliation {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// The user's address.
+    member: Address,
+    /// `outcast` bans the user.
+    #[schemars(extend("enum" = ["member", "admin", "owner", "outcast", "none"]))]
+    affiliation: String,
+    /// The reason that the affected users see.
+    reason: Option<String>,
+}
+
+async fn affiliate(call: Call, NewAffiliation { room, member, affiliation, reason }: NewAffiliation) -> Result<Done> {
+    let to = Affiliation::from_name(&affiliation)
+        .ok_or_else(|| invalid(format!("{affiliation:?} is not an affiliation")))?;
+    let item = Item { affiliation: Some(to), jid: Some(member.to_bare().into()), reason, ..Item::default() };
+    ask(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await?;
+    done(format!("The affiliation of {member} is now {affiliation}."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Kick {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// The occupant's nickname.
+    nick: String,
+    /// The reason that the occupants see.
+    reason: Option<String>,
+}
+
+async fn kick(call: Call, Kick { room, nick, reason }: Kick) -> Result<Done> {
+    configuration(&call, &room).await?;
+    let item = Item { role: Some(Role::None), nick: Some(nick.clone()), reason, ..Item::default() };
+    let kicked = optional(ask(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await)?;
+    kicked.ok_or_else(|| missing(format!("occupant {nick:?}")))?;
+    done(format!("Kicked {nick:?}."))
+}

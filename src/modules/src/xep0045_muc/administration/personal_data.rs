@@ -1,0 +1,98 @@
+//! An account's affiliations and messages in rooms, for its export and erasure.
+
+use async_trait::async_trait;
+use vesta_engine::log::{LogId, LoggedMessage};
+use vesta_engine::{DomainKind, StoreError};
+use vesta_management::error::{Result, optional};
+use vesta_management::personal_data::{Erasure, Export, Part, PersonalData};
+use vesta_management::{Call, Database};
+use vesta_xmpp::{BareJid, Element, Jid, ns};
+
+use super::super::removal::erase_request;
+use super::super::room::stored::{is_from_occupant, occupant_id_in};
+use super::super::room::{ROOM, person_key};
+use crate::erasure::names;
+
+pub(super) struct InRooms;
+
+#[async_trait]
+impl PersonalData for InRooms {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+        let key = person_key(account);
+        export.add_memberships(database, "room", &key, &key).await?;
+        let mut messages = RoomMessages::new(database, account);
+        while let Some((room, part)) = messages.next().await? {
+            for message in part {
+                export.add(Part::Message { archive: room.clone(), message }).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+        if erasure.keep_conversations {
+            return Ok(());
+        }
+        let (mut messages, mut previous) = (RoomMessages::new(call.database(), &erasure.account), None::<BareJid>);
+        loop {
+            let next = messages.next().await?;
+            // A room is told after its last part, so that it cannot load a message again.
+            if let Some(room) = previous.take_if(|room| next.as_ref().is_none_or(|(other, _)| other != room))
+                && call.engine().host_of(room.domain()).is_some()
+            {
+                optional(call.ask(&room, true, erase_request(&erasure.account)).await)?;
+            }
+            let Some((room, part)) = next else { return Ok(()) };
+            let ids = Vec::from_iter(part.iter().map(|message| message.id));
+            erasure.messages += call.database().delete_messages(&room, &ids).await?;
+            previous = Some(room);
+        }
+    }
+
+    /// An invitation or its refusal (§7.8.2), or a private message.
+    async fn has_relayed(&self, call: &Call, message: &Element, account: &BareJid) -> Result<bool> {
+        if message.child(ns::MUC_USER, "x").into_iter().flat_map(Element::children).any(|it| names(it, "from", account))
+        {
+            return Ok(true);
+        }
+        let is_at_service =
+            |from: &Jid| call.engine().routes().domains(DomainKind::Service).any(|it| it == from.domain());
+        let from = message.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(is_at_service);
+        let Some(from) = from else { return Ok(false) };
+        let room = call.database().data(&from.to_bare(), ROOM).await?;
+        Ok(room.and_then(|room| occupant_id_in(&room, account)).is_some_and(|id| is_from_occupant(message, &id)))
+    }
+}
+
+/// Reads an account's messages in the archives of all rooms, a part at a time.
+struct RoomMessages<'a> {
+    store: &'a dyn Database,
+    account: &'a BareJid,
+    /// The last room, with the account's occupant id in it.
+    room: Option<(BareJid, String)>,
+    /// Where that room's next part begins.
+    after: Option<LogId>,
+}
+
+impl<'a> RoomMessages<'a> {
+    /// Before the first room.
+    fn new(store: &'a dyn Database, account: &'a BareJid) -> Self {
+        Self { store, account, room: None, after: None }
+    }
+
+    /// The next part, which may be empty. Every room has at least one.
+    async fn next(&mut self) -> std::result::Result<Option<(BareJid, Vec<LoggedMessage>)>, StoreError> {
+        if self.after.is_none() {
+            let last = self.room.as_ref().map_or("", |(room, _)| room.as_str());
+            let Some((name, value)) = self.store.next_value(ROOM, last).await? else { return Ok(None) };
+            let room = BareJid::from_prepared(&name).ok().zip(occupant_id_in(&value, self.account));
+            self.room = Some(room.ok_or_else(|| StoreError::Broken(format!("the room {name} is corrupt")))?);
+        }
+        let Some((room, id)) = &self.room else { return Ok(None) };
+        let (mut messages, after) = self.store.messages_containing(room, id, self.after.unwrap_or_default()).await?;
+        // Somebody else may have quoted the id.
+        messages.retain(|message| Element::parse(&message.stanza).is_ok_and(|it| is_from_occupant(&it, id)));
+        self.after = after;
+        Ok(Some((room.clone(), messages)))
+    }
+}

@@ -1,0 +1,322 @@
+//! Lists, creates, reads, changes and destroys rooms.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::admin_requests;
+use vesta_management::Role::{Operator, Viewer};
+use vesta_management::database::AccountValue;
+use vesta_management::error::{ErrorKind, Result, invalid, missing, optional};
+use vesta_management::list::{Listing, Page};
+use vesta_management::types::{
+    Address, Domain, Done, Password, Prose, Room, Saved, Time, done, keep_missing_fields, saved,
+};
+use vesta_management::{Call, Declarations};
+use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
+use vesta_xmpp::payload::muc::owner::{Destroy, Query};
+use vesta_xmpp::{Element, Jid, ns};
+
+use super::super::room::{OWNERS, ROOM, RoomConfig};
+use super::configuration::Configuration;
+use super::{ask, main_service, services};
+use crate::forms::{self, Setting};
+
+const PREFIX: &str = "muc#roomconfig_";
+/// Rooms per query, when all are read.
+const SCAN_PAGE: u64 = 1_000;
+
+pub(super) fn declare(it: &mut Declarations) {
+    it.command("room.list", "GET /rooms", Viewer, "Rooms", list);
+    it.command("room.create", "POST /rooms", Operator, "Create room. The room is persistent.", create);
+    it.command("room.get", "GET /rooms/{room}", Viewer, "Room", get);
+    it.command("room.update", "PATCH /rooms/{room}", Operator, "Edit room. Fields that are left out stay.", update);
+    it.command("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show);
+    it.command("room.configure", "PATCH /rooms/{room}/settings", Operator, "Configure room", configure);
+    it.command("room.set", "PUT /rooms/{room}/settings/{name}", Operator, "Change", set);
+    it.command("room.subject", "GET /rooms/{room}/subject", Viewer, "Subject", subject);
+    it.command("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject);
+    it.command("room.close", "DELETE /rooms/{room}", Operator, "Destroy room. Its archive is deleted too.", close);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct List {
+    /// The domain, or that of its room service.
+    domain: Domain,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Row {
+    #[schemars(extend("format" = "room"))]
+    room: String,
+    title: String,
+    public: bool,
+    members_only: bool,
+    persistent: bool,
+    created: Time,
+}
+
+fn row(stored: AccountValue) -> Row {
+    let form = Element::parse(&stored.value).ok().and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
+    let it = form.as_ref().map(Configuration::read).unwrap_or_default();
+    let [public, members_only, persistent] = [it.public, it.members_only, it.persistent].map(|flag| flag == Some(true));
+    let (room, title, created) = (stored.account, it.title.unwrap_or_default(), Time(stored.created_at));
+    Row { room, title, public, members_only, persistent, created }
+}
+
+async fn rows_from(call: &Call, service: &str, start: &str, limit: u64) -> Result<Vec<Row>> {
+    let end = char::MAX.to_string();
+    Ok(call.database().values_at(service, ROOM, start..&end, limit).await?.into_iter().map(row).collect())
+}
+
+/// A search or another order must read all rooms.
+async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Row>> {
+    main_service(&call, domain.as_str())?;
+    let (services, mut rows, mut total) = (services(&call, domain.as_str())?, Vec::new(), 0);
+    if listing.search.is_none() && listing.has_default_order() {
+        for service in &services {
+            rows.extend(rows_from(&call, service.as_str(), listing.paging.start(), listing.paging.fetch()).await?);
+            total += call.database().data_count(service.as_str(), ROOM).await?;
+        }
+        return Ok(Page { total: Some(total), ..listing.paging.select(rows, |row| row.room.clone()) });
+    }
+    for service in &services {
+        let mut start = Some(String::new());
+        while let Some(from) = start {
+            let mut page = rows_from(&call, service.as_str(), &from, SCAN_PAGE + 1).await?;
+            start = page.split_off(page.len().min(SCAN_PAGE as usize)).pop().map(|next| next.room);
+            rows.extend(page.into_iter().filter(|row| listing.finds_address(&row.room) || listing.finds(&row.title)));
+        }
+    }
+    listing.arrange(rows, |row| row.room.clone())
+}
+
+pub(super) async fn configuration(call: &Call, room: &Room) -> Result<Form> {
+    match Query::parse(&ask(call, room, false, Query::Configure(None).to_element()).await?)? {
+        Query::Configure(Some(form)) => Ok(form),
+        _ => Err(missing(format!("configuration of {room}"))),
+    }
+}
+
+async fn submit(call: &Call, room: &Room, form: Form) -> Result<()> {
+    let people = ["muc#roomconfig_roomadmins", OWNERS].map(|name| Field::new(name, [""; 0]));
+    let offered = people.into_iter().fold(RoomConfig::default().to_form(FormKind::Form), Form::with);
+    forms::check_names(&form, &offered, PREFIX)?;
+    ask(call, room, true, Query::Configure(Some(form)).to_element()).await.map(drop)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneRoom {
+    /// The room, as name@rooms.domain.
+    room: Room,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Details {
+    room: Room,
+    owner: Vec<Address>,
+    subject: String,
+    #[serde(flatten)]
+    configuration: Configuration,
+}
+
+async fn get(call: Call, OneRoom { room }: OneRoom) -> Result<Details> {
+    let (form, subject) = (configuration(&call, &room).await?, read_subject(&call, &room).await?);
+    let owners = form.field(OWNERS).into_iter().flat_map(|field| &field.values);
+    let owner = owners.filter_map(|owner| Jid::parse(owner).ok().map(Address)).collect();
+    Ok(Details { room, owner, subject, configuration: Configuration::read(&form) })
+}
+
+/// What a creation and an update have in common.
+#[derive(Deserialize, JsonSchema)]
+#[schemars(description = "", transform = keep_missing_fields)]
+struct Fields {
+    #[serde(flatten)]
+    configuration: Configuration,
+    /// The text that occupants see when they join.
+    subject: Option<String>,
+    /// The password for joining.
+    password: Option<Password>,
+}
+
+/// The form for the fields, and for the lines of `NAME=VALUE`.
+fn form_of(fields: &Fields, owners: Option<&[Address]>, settings: &[String]) -> Result<Form> {
+    let mut form = forms::submit(ns::MUC_CONFIGURATION_FORM, PREFIX, settings)?;
+    let mut typed = fields.configuration.fields();
+    typed.extend(
+        fields
+            .password
+            .as_ref()
+            .map(|it| Field::new("muc#roomconfig_roomsecret", [String::from_utf8_lossy(it.expose())])),
+    );
+    if let Some(owners) = owners {
+        if owners.is_empty() {
+            return Err(invalid("a room needs an owner"));
+        }
+        let in_settings =
+            form.fields.extract_if(.., |field| field.name.as_deref() == Some(OWNERS)).flat_map(|it| it.values);
+        typed.push(Field::new(
+            OWNERS,
+            Vec::from_iter(in_settings.chain(owners.iter().map(|it| it.bare_str().to_owned()))),
+        ));
+    }
+    forms::merge(form, typed)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewRoom {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// The owners' addresses.
+    owner: Vec<Address>,
+    #[serde(flatten)]
+    fields: Fields,
+    /// Further settings by their names in XEP-0045, each as NAME=VALUE, such as membersonly=1.
+    #[serde(default)]
+    settings: Vec<String>,
+}
+
+async fn create(call: Call, NewRoom { room, owner, mut fields, mut settings }: NewRoom) -> Result<Saved<Details>> {
+    if optional(configuration(&call, &room).await)?.is_some() {
+        return Err(ErrorKind::Conflict.because(format!("{room} exists already")));
+    }
+    if fields.configuration.persistent.replace(true) == Some(false) {
+        return Err(invalid("a new room is empty, so it must be persistent"));
+    }
+    let sets = |setting: &String, name| setting.trim_start_matches(PREFIX).starts_with(name);
+    settings.retain(|setting| !sets(setting, "persistentroom="));
+    // As in release 0.1.1.
+    fields.configuration.title.take_if(|_| settings.iter().any(|setting| sets(setting, "roomname=")));
+    submit(&call, &room, form_of(&fields, Some(&owner), &settings)?).await?;
+    if let Some(subject) = fields.subject.filter(|subject| !subject.is_empty())
+        && let Err(error) = write_subject(&call, &room, subject).await
+    {
+        close(call, Close { room, reason: None, alternate: None }).await?;
+        return Err(error);
+    }
+    saved(format!("Created {room}."), get(call, OneRoom { room }).await?)
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = keep_missing_fields)]
+struct Update {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// All its owners' addresses.
+    owner: Option<Vec<Address>>,
+    #[serde(flatten)]
+    fields: Fields,
+}
+
+async fn update(call: Call, Update { room, owner, mut fields }: Update) -> Result<Saved<Option<Details>>> {
+    let (old, old_form) =
+        (get(call.clone(), OneRoom { room: room.clone() }).await?, configuration(&call, &room).await?);
+    // The room would otherwise take this field for the other one too.
+    let it = &mut fields.configuration;
+    it.archived = it.archived.or(it.logging_notice.and(old.configuration.archived));
+    // Its last owner's account may have been removed.
+    let owner = owner.filter(|owner| !owner.is_empty() || !old.owner.is_empty());
+    let form = form_of(&fields, owner.as_deref(), &[])?;
+    // Checked first, so that a refused request changes nothing.
+    let checked = RoomConfig::default().changed_by(&old_form).and_then(|config| config.changed_by(&form));
+    checked.map_err(|error| invalid(error.to_string()))?;
+    if let Some(subject) = fields.subject.filter(|subject| *subject != old.subject) {
+        write_subject(&call, &room, subject).await?;
+    }
+    submit(&call, &room, form).await?;
+    // An empty room that is no longer persistent has ended.
+    saved(format!("Saved {room}."), optional(get(call, OneRoom { room }).await)?)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Show {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// Includes the room's password. Only for `vesta ctl`.
+    #[serde(default)]
+    with_password: bool,
+}
+
+async fn show(call: Call, Show { room, with_password }: Show) -> Result<Page<Setting>> {
+    if with_password && !call.is_ctl() {
+        return Err(ErrorKind::Forbidden.because("only vesta ctl can read a room's password"));
+    }
+    Ok(forms::settings(&configuration(&call, &room).await?, PREFIX, with_password))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Settings {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// Each as NAME=VALUE, such as membersonly=1.
+    settings: Vec<String>,
+}
+
+async fn configure(call: Call, Settings { room, settings }: Settings) -> Result<Done> {
+    let form = forms::submit(ns::MUC_CONFIGURATION_FORM, PREFIX, &settings)?;
+    configuration(&call, &room).await?;
+    submit(&call, &room, form).await?;
+    done(format!("Configured {room}."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneSetting {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// The setting's name.
+    name: String,
+    /// The new value. Several values are on separate lines.
+    value: Option<Prose>,
+}
+
+async fn set(call: Call, OneSetting { room, name, value }: OneSetting) -> Result<Done> {
+    configure(call, Settings { room, settings: forms::lines(&name, value.as_ref().map(|it| it.as_str())) }).await
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct Subject {
+    /// The text that occupants see when they join.
+    subject: Option<String>,
+}
+
+async fn read_subject(call: &Call, room: &Room) -> Result<String> {
+    Ok(ask(call, room, false, Element::new(admin_requests::NAMESPACE, "subject")).await?.text())
+}
+
+async fn write_subject(call: &Call, room: &Room, subject: String) -> Result<()> {
+    ask(call, room, true, Element::new(admin_requests::NAMESPACE, "subject").with_text(subject)).await.map(drop)
+}
+
+async fn subject(call: Call, OneRoom { room }: OneRoom) -> Result<Subject> {
+    Ok(Subject { subject: Some(read_subject(&call, &room).await?).filter(|text| !text.is_empty()) })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewSubject {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    #[serde(flatten)]
+    new: Subject,
+}
+
+async fn set_subject(call: Call, NewSubject { room, new }: NewSubject) -> Result<Done> {
+    configuration(&call, &room).await?;
+    write_subject(&call, &room, new.subject.unwrap_or_default()).await?;
+    done(format!("Set the subject of {room}."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Close {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// The reason that the occupants see.
+    reason: Option<String>,
+    /// A room to point them to.
+    alternate: Option<Room>,
+}
+
+async fn close(call: Call, Close { room, reason, alternate }: Close) -> Result<Done> {
+    let destroy = Destroy { alternate: alternate.map(|room| room.0.into()), reason, password: None };
+    ask(&call, &room, true, Query::Destroy(destroy).to_element()).await?;
+    done(format!("Destroyed {room}."))
+}

@@ -1,0 +1,147 @@
+//! The administrators' commands for an account's vCard.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_management::Role::{UserManager, Viewer};
+use vesta_management::error::{Result, invalid, optional};
+use vesta_management::types::{Account, Done, OneAccount, Prose, done, parse_document};
+use vesta_management::{Call, Declarations};
+use vesta_xmpp::{BareJid, Element, ns};
+
+use super::KEY;
+use crate::entity::stored;
+
+pub(crate) fn declare(it: &mut Declarations) {
+    it.command("user.profile", "GET /users/{account}/profile", Viewer, "Profile", profile);
+    it.command(
+        "user.set-profile",
+        "PUT /users/{account}/profile",
+        UserManager,
+        "Edit profile. Fields that are left out are cleared.",
+        set_profile,
+    );
+    it.command("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);
+    it.command("user.set-vcard", "PUT /users/{account}/vcard", UserManager, "Replace vCard", set_vcard);
+}
+
+/// The common fields of a vCard.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Profile {
+    /// The full name.
+    pub name: Option<String>,
+    /// The nickname.
+    pub nickname: Option<String>,
+    /// The email address.
+    pub email: Option<String>,
+    /// The telephone number.
+    pub phone: Option<String>,
+    /// The organisation.
+    pub organisation: Option<String>,
+    /// The job title.
+    pub title: Option<String>,
+}
+
+/// The element of each field of [`Profile`], and the child that has its text.
+const VCARD_FIELDS: [(&str, Option<&str>); 6] = [
+    ("FN", None),
+    ("NICKNAME", None),
+    ("EMAIL", Some("USERID")),
+    ("TEL", Some("NUMBER")),
+    ("ORG", Some("ORGNAME")),
+    ("TITLE", None),
+];
+
+/// An account's whole vCard.
+pub async fn vcard(call: &Call, account: &BareJid) -> Result<Element> {
+    call.check_account(account).await?;
+    let empty = Element::new(ns::VCARD, "vCard");
+    Ok(optional(call.ask_as_owner(account, false, empty.clone()).await)?.unwrap_or(empty))
+}
+
+fn read(card: &Element, (outer, inner): (&str, Option<&str>)) -> Option<String> {
+    let field = card.child(ns::VCARD, outer)?;
+    Some(inner.map_or(Some(field), |inner| field.child(ns::VCARD, inner))?.text())
+}
+
+async fn profile(call: Call, OneAccount { account }: OneAccount) -> Result<Profile> {
+    Ok(Profile::of(&vcard(&call, &account).await?))
+}
+
+impl Profile {
+    fn of(card: &Element) -> Self {
+        let [name, nickname, email, phone, organisation, title] = VCARD_FIELDS.map(|field| read(card, field));
+        Self { name, nickname, email, phone, organisation, title }
+    }
+
+    /// From the database, so also while the module is disabled.
+    pub async fn stored(call: &Call, account: &BareJid) -> Result<Self> {
+        let card = call.database().data(account, KEY).await?.map(|value| stored(&value)).transpose()?;
+        Ok(card.as_ref().map(Self::of).unwrap_or_default())
+    }
+}
+
+/// Keeps the rest of the vCard.
+pub async fn save(call: &Call, account: &BareJid, profile: Profile) -> Result<()> {
+    let Profile { name, nickname, email, phone, organisation, title } = profile;
+    let mut card = vcard(call, account).await?;
+    for (field @ (outer, inner), value) in
+        VCARD_FIELDS.into_iter().zip([name, nickname, email, phone, organisation, title])
+    {
+        if read(&card, field) == value {
+            continue;
+        }
+        let mut element = card
+            .take_child(ns::VCARD, outer)
+            .filter(|_| inner.is_some())
+            .unwrap_or_else(|| Element::new(ns::VCARD, outer));
+        let Some(value) = value else { continue };
+        card.push(match inner {
+            Some(inner) => {
+                element.take_child(ns::VCARD, inner);
+                element.with_child(Element::new(ns::VCARD, inner).with_text(value))
+            }
+            None => element.with_text(value),
+        });
+    }
+    call.ask_as_owner(account, true, card).await.map(drop)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewProfile {
+    /// The account, as user@domain.
+    account: Account,
+    #[serde(flatten)]
+    profile: Profile,
+}
+
+async fn set_profile(call: Call, NewProfile { account, profile }: NewProfile) -> Result<Done> {
+    save(&call, &account, profile).await?;
+    done(format!("Saved the profile of {account}."))
+}
+
+#[derive(Serialize, JsonSchema)]
+struct VCard {
+    #[schemars(extend("format" = "xml"))]
+    vcard: String,
+}
+
+async fn show_vcard(call: Call, OneAccount { account }: OneAccount) -> Result<VCard> {
+    Ok(VCard { vcard: String::from_utf8_lossy(&vcard(&call, &account).await?.to_bytes("")).into_owned() })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewVCard {
+    /// The account, as user@domain.
+    account: Account,
+    /// A vCard element of XEP-0054. Without one, the vCard is cleared.
+    vcard: Option<Prose>,
+}
+
+async fn set_vcard(call: Call, NewVCard { account, vcard }: NewVCard) -> Result<Done> {
+    let card = vcard.map_or_else(|| Ok(Element::new(ns::VCARD, "vCard")), |text| parse_document(&text))?;
+    if !card.is(ns::VCARD, "vCard") {
+        return Err(invalid(format!("the element must be <vCard xmlns='{}'>", ns::VCARD)));
+    }
+    call.ask_as_owner(&account, true, card).await?;
+    done(format!("Saved the vCard of {account}."))
+}

@@ -1,0 +1,81 @@
+//! An account's traces in nodes that outlive it: its memberships, its name as their creator, and its items.
+
+use async_trait::async_trait;
+use vesta_engine::{DomainKind, Timestamp};
+use vesta_management::personal_data::{Erasure, Export, PersonalData};
+use vesta_management::{Call, Database, Result, database};
+use vesta_xmpp::{BareJid, Element, ns};
+
+use super::Item;
+use super::node::{NODES, collection, member_key};
+use super::service::INTERNAL;
+use super::transaction::Transaction;
+use crate::erasure::{ask_holders, names};
+use crate::xep0490_displayed;
+
+pub(super) struct InNodes;
+
+#[async_trait]
+impl PersonalData for InNodes {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+        let key = member_key(account);
+        export.add_memberships(database, "pubsub", &key, &key).await
+    }
+
+    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+        ask_holders(call, erasure, DomainKind::Service, NODES, erase_request).await?;
+        if erasure.keep_conversations { Ok(()) } else { retract_items(call, erasure).await }
+    }
+}
+
+/// Retracts the account's items from all nodes, and others' read markers (XEP-0490) for their conversations with it.
+async fn retract_items(call: &Call, erasure: &mut Erasure) -> Result<()> {
+    let (head, mut after) = (item_head(&erasure.account), database::Item::default());
+    loop {
+        let mut items = call.database().items_after(&after, head.len()).await?;
+        for item in &items {
+            let (Some(node), Ok(owner)) = (node_of(&item.collection), BareJid::parse(&item.owner)) else { continue };
+            if item.head != head && (node, item.key.as_str()) != (xep0490_displayed::NODE, erasure.account.as_str()) {
+                continue;
+            }
+            let retract = Element::new(ns::PUBSUB, "retract").with("node", node);
+            let retract = retract.with_child(Element::new(ns::PUBSUB, "item").with("id", &item.key));
+            let request = Element::new(ns::PUBSUB, "pubsub").with_child(retract);
+            let outcome = match call.check_host(owner.domain()) {
+                Ok(()) => call.ask_as_owner(&owner, true, request).await,
+                Err(_) => call.ask(&owner, true, request).await,
+            };
+            erasure.note(&owner, outcome)?;
+        }
+        let Some(last) = items.pop() else { return Ok(()) };
+        after = last;
+    }
+}
+
+/// The request for an entity with these stored nodes, if the account has created one of them.
+fn erase_request(nodes: &Element, account: &BareJid) -> Option<Element> {
+    let is_creator = nodes.children().any(|node| names(node, "creator", account));
+    is_creator.then(|| Element::new(INTERNAL, "erase").with("jid", account.as_str()))
+}
+
+/// The start tag of a stored item, up to the end of its publisher.
+fn item_head(publisher: &BareJid) -> Vec<u8> {
+    let item = Item { id: String::new(), payload: None, publisher: publisher.to_string(), published: Timestamp(0) };
+    let bytes = item.to_bytes();
+    bytes.strip_suffix(b"/>").unwrap_or(&bytes).to_vec()
+}
+
+/// The node whose items a collection has.
+fn node_of(name: &str) -> Option<&str> {
+    name.strip_prefix(&collection(""))
+}
+
+impl Transaction<'_> {
+    /// Makes the service the creator of the account's nodes.
+    pub(super) fn erase_creator(&mut self, account: &BareJid) {
+        for node in self.state.nodes.values_mut().filter(|node| node.creator == *account) {
+            node.creator = self.address.clone();
+            self.nodes_changed = true;
+        }
+    }
+}

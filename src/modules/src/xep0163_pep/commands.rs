@@ -1,0 +1,114 @@
+//! The administrators' commands for an account's personal nodes, and for the devices that it has published or registered for push.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_management::Role::{UserManager, Viewer};
+use vesta_management::error::{ErrorKind, Result, invalid, missing};
+use vesta_management::list::Page;
+use vesta_management::types::{Account, Done, OneAccount, done};
+use vesta_management::{Call, Declarations};
+use vesta_xmpp::{Element, ns};
+
+use crate::entity::attribute;
+use crate::xep0060_pubsub::collection;
+
+/// The nodes with OMEMO's device lists.
+const DEVICE_LISTS: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
+
+pub(crate) fn declare(it: &mut Declarations) {
+    it.command("user.devices", "GET /users/{account}/devices", Viewer, "Devices", devices);
+    it.command("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", nodes);
+    it.command(
+        "user.remove-node",
+        "DELETE /users/{account}/nodes/{node}",
+        UserManager,
+        "Remove node. Deletes the personal node with its items.",
+        remove_node,
+    );
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Device {
+    /// `OMEMO` for a published key, or `push` for a push registration.
+    kind: &'static str,
+    /// The OMEMO device id, or the push service.
+    id: String,
+    label: String,
+}
+
+fn descendants<'a>(element: &'a Element, found: &mut Vec<&'a Element>) {
+    found.push(element);
+    element.children().for_each(|child| descendants(child, found));
+}
+
+async fn devices(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
+    call.check_account(&account).await?;
+    let mut values = Vec::from_iter(
+        call.database().data(&account, crate::xep0357_push::KEY).await?.map(|value| ("push", "jid", value)),
+    );
+    for list in DEVICE_LISTS {
+        values.extend(
+            call.database()
+                .items(&account, &collection(list), 0..=u64::MAX, 1)
+                .await?
+                .into_iter()
+                .map(|(_, value)| ("OMEMO", "id", value)),
+        );
+    }
+    let mut devices = Vec::new();
+    for (kind, name, value) in values {
+        let (root, mut elements) = (Element::parse(&value).map_err(|error| invalid(error.to_string()))?, Vec::new());
+        descendants(&root, &mut elements);
+        elements.retain(|element| element.attribute(name).is_some() && (kind == "push" || element.name() == "device"));
+        devices.extend(elements.iter().map(|it| Device {
+            kind,
+            id: attribute(it, name),
+            label: attribute(it, "label"),
+        }));
+    }
+    Ok(devices.into_iter().collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Node {
+    node: String,
+    published: u64,
+    #[schemars(extend("format" = "bytes"))]
+    size: u64,
+}
+
+async fn node_names(call: &Call, account: &Account) -> Result<Vec<String>> {
+    call.check_account(account).await?;
+    let items = call.ask_as_owner(account, false, Element::new(ns::DISCO_ITEMS, "query")).await?;
+    Ok(items.children().filter_map(|item| item.attribute("node")).map(str::to_owned).collect())
+}
+
+async fn nodes(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Node>> {
+    let mut nodes = Vec::new();
+    for node in node_names(&call, &account).await? {
+        let index = call.database().item_index(&account, &collection(&node)).await?;
+        nodes.push(Node { node, published: index.len() as u64, size: index.iter().map(|item| item.bytes).sum() });
+    }
+    Ok(nodes.into_iter().collect())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneNode {
+    /// The account, as user@domain.
+    account: Account,
+    /// The node's name.
+    node: String,
+}
+
+async fn remove_node(call: Call, OneNode { account, node }: OneNode) -> Result<Done> {
+    if !node_names(&call, &account).await?.contains(&node) {
+        return Err(missing(format!("node {node:?}")));
+    }
+    let delete = Element::new(ns::PUBSUB_OWNER, "delete").with("node", &node);
+    call.ask_as_owner(&account, true, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(delete)).await?;
+    // That request has no result.
+    match node_names(&call, &account).await?.contains(&node) {
+        true => Err(ErrorKind::Unavailable.because("the node could not be removed; try again")),
+        false => done(format!("Removed the node {node:?}.")),
+    }
+}

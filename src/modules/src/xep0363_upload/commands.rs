@@ -1,0 +1,88 @@
+//! An account's uploaded files: their list for administrators, their export and their erasure.
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_management::command::Effect;
+use vesta_management::list::{Listing, Page};
+use vesta_management::personal_data::{Erasure, Export, Part, PersonalData};
+use vesta_management::types::{Account, Time};
+use vesta_management::{Call, Database, Declarations, Result, Role};
+use vesta_xmpp::BareJid;
+
+use super::SUBDOMAIN;
+use super::records::{PREFIX, Record};
+use crate::entity::{address, hashed};
+
+pub(crate) fn declare(it: &mut Declarations) {
+    it.command("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list).effect =
+        Effect::AuditedRead;
+    it.personal_data.push(Box::new(Files));
+}
+
+async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<Record>> {
+    let Some(entity) = address(Some(&hashed(account.as_str())), SUBDOMAIN, account.domain()) else {
+        return Ok(Vec::new());
+    };
+    let mut files = Vec::new();
+    for (_, value) in database.data_with_prefix(&entity, PREFIX).await? {
+        files.extend(Some(Record::parse(&value)?).filter(|record| record.is_stored));
+    }
+    Ok(files)
+}
+
+/// The segments of the account's folder in the file storage.
+fn folder(account: &BareJid) -> Vec<String> {
+    vec![account.domain().into(), hashed(account.as_str())]
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct List {
+    /// The account, as user@domain.
+    account: Account,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct File {
+    name: String,
+    #[schemars(extend("format" = "bytes"))]
+    size: u64,
+    /// Missing if it is kept until the account is removed.
+    expires: Option<Time>,
+    id: String,
+}
+
+async fn list(call: Call, List { account, listing }: List) -> Result<Page<File>> {
+    call.check_account(&account).await?;
+    let file =
+        |Record { id, name, size, until, .. }| File { name, size, expires: until.checked_mul(1_000).map(Time), id };
+    let files =
+        stored_files(call.database(), &account).await?.into_iter().map(file).filter(|it| listing.finds(&it.name));
+    listing.arrange(files, |it| format!("{} {}", it.name, it.id))
+}
+
+struct Files;
+
+#[async_trait]
+impl PersonalData for Files {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+        for Record { id, name, .. } in stored_files(database, account).await? {
+            export.add(Part::File { object: [folder(account), vec![id]].concat(), name }).await?;
+        }
+        Ok(())
+    }
+
+    /// The records are deleted with the account.
+    async fn prepare_erasure(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+        erasure.files_left += stored_files(call.database(), &erasure.account).await?.len();
+        Ok(())
+    }
+
+    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+        let deleted = call.delete_files(&folder(&erasure.account)).await;
+        (erasure.files, erasure.files_left) = (erasure.files + deleted, erasure.files_left.saturating_sub(deleted));
+        Ok(())
+    }
+}

@@ -1,0 +1,72 @@
+//! The administrators' list of reports, and the erasure of those about an account.
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::DomainKind;
+use vesta_management::list::Page;
+use vesta_management::personal_data::{Erasure, PersonalData};
+use vesta_management::types::Domain;
+use vesta_management::{Call, Declarations, Result, Role};
+use vesta_xmpp::{BareJid, Element};
+
+use super::{ADMINISTRATION, KEY};
+use crate::entity::attribute;
+use crate::erasure::{ask_holders, names};
+
+pub(crate) fn declare(it: &mut Declarations) {
+    it.command("report.list", "GET /domains/{domain}/reports", Role::UserManager, "Reports of abuse", reports);
+    it.personal_data.push(Box::new(InReports));
+}
+
+struct InReports;
+
+#[async_trait]
+impl PersonalData for InReports {
+    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+        ask_holders(call, erasure, DomainKind::Host, KEY, erase_request).await
+    }
+}
+
+/// The request for a reporter with these stored reports, if one of them is about the account.
+fn erase_request(reports: &Element, account: &BareJid) -> Option<Element> {
+    let is_reported = reports.children().any(|report| names(report, "jid", account));
+    is_reported.then(|| Element::new(ADMINISTRATION, "erase").with("jid", account.as_str()))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Reports {
+    /// The domain.
+    domain: Domain,
+    /// The `next` value of the previous page.
+    cursor: Option<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Report {
+    #[schemars(extend("format" = "date-time"))]
+    time: String,
+    reported: String,
+    reason: String,
+    #[schemars(extend("format" = "account"))]
+    by: String,
+    text: String,
+    /// The archive ids of the reported messages.
+    #[schemars(extend("x-column" = false))]
+    messages: String,
+}
+
+async fn reports(call: Call, Reports { domain, cursor }: Reports) -> Result<Page<Report>> {
+    call.check_host(domain.as_str())?;
+    let page = call.ask(&domain, false, Element::new(ADMINISTRATION, "list").with_optional("after", cursor)).await?;
+    let report = |it: &Element| {
+        let [time, reported, reason, by, messages] =
+            ["at", "jid", "reason", "by", "messages"].map(|name| attribute(it, name));
+        Report { time, reported, reason, by, text: it.text(), messages }
+    };
+    Ok(Page {
+        items: page.children().map(report).collect(),
+        next: page.attribute("last").map(str::to_owned),
+        total: None,
+    })
+}

@@ -1,0 +1,123 @@
+//! The administrators' commands for invitations, their expiry, and their erasure.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_management::Role::UserManager;
+use vesta_management::error::{Result, invalid, missing, optional};
+use vesta_management::list::Page;
+use vesta_management::personal_data::{Erasure, PersonalData};
+use vesta_management::types::{Address, Domain, Done, OneDomain, done};
+use vesta_management::{Call, Declarations};
+use vesta_xmpp::{BareJid, Element};
+
+use super::tokens::{DeleteEnded, NAMESPACE, PREFIX, service_address};
+use crate::entity::{attribute, stored};
+use crate::erasure::names;
+
+pub(crate) fn declare(it: &mut Declarations) {
+    it.command("invite.list", "GET /domains/{domain}/invitations", UserManager, "Invitations", invitations);
+    let text = "Create invitation. It needs modules.invitations.accounts.";
+    it.command("invite.create", "POST /invitations", UserManager, text, invite);
+    it.command("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
+    it.job("invitations", Duration::from_secs(6 * 3600), delete_ended);
+    it.personal_data.push(Box::new(InInvitations));
+}
+
+async fn delete_ended(call: Call, host: BareJid) -> Result<()> {
+    call.send(&call.service("invitations", host.as_str())?, DeleteEnded).await
+}
+
+struct InInvitations;
+
+#[async_trait]
+impl PersonalData for InInvitations {
+    /// Deletes the invitations that the account has created, and those made out to its name or claimed for it. The service caches none.
+    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+        let account = &erasure.account;
+        let Some(service) = service_address(account.domain()) else { return Ok(()) };
+        for (key, value) in call.database().data_with_prefix(&service, PREFIX).await? {
+            let invitation = stored(&value)?;
+            let is_for_name = |name| invitation.attribute(name).is_some_and(|it| Some(it) == account.local());
+            if is_for_name("username")
+                || is_for_name("claimed")
+                || ["creator", "issuer"].into_iter().any(|role| names(&invitation, role, account))
+            {
+                call.database().delete_uncached_value(&service, &key).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn ask(call: &Call, host: &str, request: Element) -> Result<Element> {
+    call.check_host(host)?;
+    call.ask(
+        &service_address(host).ok_or_else(|| invalid("the domain is too long to have invitations"))?,
+        true,
+        request,
+    )
+    .await
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Invitation {
+    id: String,
+    user_name: String,
+    creator: String,
+    #[schemars(extend("format" = "date-time"))]
+    expires: String,
+}
+
+async fn invitations(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<Invitation>> {
+    let invitation = |it: &Element| {
+        let [id, user_name, creator, expires] =
+            ["id", "username", "creator", "expires"].map(|name| attribute(it, name));
+        Invitation { id, user_name, creator, expires }
+    };
+    Ok(ask(&call, domain.as_str(), Element::new(NAMESPACE, "list")).await?.children().map(invitation).collect())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Invited {
+    /// The domain, or user@domain to fix the user name.
+    invited: Address,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Link {
+    /// It registers one account.
+    #[schemars(extend("format" = "secret"))]
+    link: String,
+}
+
+async fn invite(call: Call, Invited { invited }: Invited) -> Result<Link> {
+    // An invitation must not create an account that the configuration names as an administrator.
+    call.check_outranks(&invited.to_bare()).await?;
+    let request = Element::new(NAMESPACE, "create").with("account", "true").with_optional("username", invited.local());
+    let request = match call.issuer() {
+        Some((issuer, generation)) => {
+            request.with("issuer", issuer.as_str()).with("generation", generation.0.to_string())
+        }
+        None => request,
+    };
+    let answer = ask(&call, invited.domain(), request).await?;
+    Ok(Link { link: answer.attribute("uri").ok_or_else(|| invalid(answer.text()))?.into() })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneInvitation {
+    /// The domain.
+    domain: Domain,
+    /// The invitation's id.
+    id: String,
+}
+
+async fn revoke(call: Call, OneInvitation { domain, id }: OneInvitation) -> Result<Done> {
+    call.check_host(domain.as_str())?;
+    let revoked = optional(ask(&call, domain.as_str(), Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
+    revoked.ok_or_else(|| missing(format!("open invitation {id:?}")))?;
+    done("Revoked the invitation.")
+}
