@@ -1,9 +1,12 @@
 //! The front end for `vesta ctl`: the registry's commands, and the service's older methods with audit entries.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::maybe_done;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use vesta_wire::administration::{
@@ -30,18 +33,46 @@ pub struct Request {
 /// The gRPC service.
 pub struct Service(pub Arc<Admin>);
 
+/// How long a command that works without the database waits for its audit entry.
+const AUDIT_TIMEOUT: Duration = Duration::from_secs(1);
+
 impl Service {
-    /// The entry follows the change, so that the cluster can be administered while the database is down.
-    async fn record(&self, command: &'static str, domain: &str, input: Value, outcome: &Result<Outcome>) {
-        let (admin, error) = (self.0.clone(), outcome.as_ref().err().map(ToString::to_string));
-        let domain = admin.host_of(domain).unwrap_or_default();
-        let (sender, written) = tokio::sync::oneshot::channel();
+    /// Writes the audit entry, and then acts. In a task, so that a caller who disconnects leaves nothing half done.
+    async fn audited(
+        &self,
+        command: &'static str,
+        domain: &str,
+        input: Value,
+        action: impl Future<Output = Result<Outcome>> + Send + 'static,
+    ) -> Result<Outcome> {
+        let (admin, domain) = (self.0.clone(), self.0.host_of(domain).unwrap_or_default());
+        let (sender, outcome) = tokio::sync::oneshot::channel();
         self.0.router.spawn(async move {
-            audit::record(&admin, &Caller::ctl(), command, &domain, &input, error).await;
-            let _ = sender.send(());
+            let (caller, input) = (Caller::ctl(), input.to_string());
+            let mut entry = pin!(maybe_done(audit::begin(&admin, &caller, command, &domain, &input)));
+            // An operator must be able to repair the cluster while the database is down.
+            if matches!(command, "cluster.decommission" | "cluster.size" | "session.close" | "trace") {
+                let _ = tokio::time::timeout(AUDIT_TIMEOUT, entry.as_mut()).await;
+            } else {
+                entry.as_mut().await;
+                if let Some(Err(error)) = entry.as_mut().output_mut() {
+                    return drop(sender.send(Err(AdministrationError::Unavailable(error.to_string()))));
+                }
+            }
+            let outcome = action.await;
+            let error = outcome.as_ref().err().map(ToString::to_string);
+            let mut finish = pin!(maybe_done(async {
+                entry.as_mut().await;
+                match entry.as_mut().take_output() {
+                    Some(Ok(entry)) => audit::finish(&admin, entry, error).await,
+                    _ => tracing::warn!(command, input, "cannot write to the audit log; check the database"),
+                }
+            }));
+            let _ = tokio::time::timeout(AUDIT_TIMEOUT, finish.as_mut()).await;
+            drop(sender.send(outcome));
+            finish.await;
         });
-        // A slow database only delays the entry.
-        let _ = tokio::time::timeout(std::time::Duration::from_secs(1), written).await;
+        outcome.await.map_err(|_| AdministrationError::Unavailable("the router is stopping".into()))?
     }
 }
 
@@ -61,17 +92,21 @@ impl Administration for Service {
             AccountAction::Create { .. } => "user.add",
             AccountAction::SetPassword { .. } => "user.passwd",
             AccountAction::Remove => "user.remove",
-            AccountAction::CloseSessions { .. } => "session.close",
+            AccountAction::CloseSessions { resource } => {
+                input =
+                    json!({ "session": resource.as_ref().map_or(account.to_string(), |it| format!("{account}/{it}")) });
+                "session.close"
+            }
             AccountAction::Trace { .. } => "trace",
             AccountAction::Ask { is_set: false, .. } => return self.0.backend.administer(command).await,
+            // Only an older `vesta ctl` sends it.
             AccountAction::Ask { payload, .. } => {
                 input = json!({ "to": account.as_str(), "request": String::from_utf8_lossy(&outline(payload).to_bytes("")) });
                 "service.request"
             }
         };
-        let outcome = self.0.backend.administer(command).await;
-        self.record(name, account.domain(), input, &outcome).await;
-        outcome
+        let backend = self.0.backend.clone();
+        self.audited(name, account.domain(), input, async move { backend.administer(command).await }).await
     }
 
     async fn users(&self, host: &str, after: Option<&BareJid>, limit: u32) -> Result<Vec<UserRecord>> {
@@ -91,9 +126,8 @@ impl Administration for Service {
             ClusterCommand::Decommission { router } => ("cluster.decommission", json!({ "router": router })),
             ClusterCommand::Resize { size } => ("cluster.size", json!({ "routers": size })),
         };
-        let outcome = self.0.backend.order(command).await;
-        self.record(name, "", input, &outcome).await;
-        outcome
+        let backend = self.0.backend.clone();
+        self.audited(name, "", input, async move { backend.order(command).await }).await
     }
 
     async fn call(&self, request: Bytes) -> Result<Bytes> {

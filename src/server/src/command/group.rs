@@ -1,20 +1,19 @@
-//! `vesta ctl group …`: groups whose members are in each other's rosters.
+//! The arguments and output of the released `vesta ctl group …` subcommands.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use vesta_modules::groups::{NAMESPACE, group_address};
-use vesta_wire::administration::Outcome;
+use serde_json::{Value, json};
 use vesta_wire::grpc::AdministrationClient;
-use vesta_xmpp::{BareJid, Element};
+use vesta_xmpp::BareJid;
 
 use super::ctl::account_of;
-use super::request::{answered, ask, domain, naming};
+use super::request::{call, list, print_rows};
 use super::{Failure, output};
 
-/// Members per request.
-const BATCH: usize = 500;
+/// Members per command, whose input is limited to 64 KiB.
+const BATCH: usize = 200;
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 #[derive(Debug, Subcommand)]
@@ -57,40 +56,22 @@ pub struct Members {
 }
 
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
-    let request = |verb| Element::new(NAMESPACE, verb);
     match action {
         Action::List { domain } => {
-            let list = answered(ask(server, &entity(domain, None)?, false, request("list")).await?)?;
-            let mut names: Vec<_> = list.children().filter_map(|group| group.attribute("name")).collect();
-            names.sort_unstable();
-            names.into_iter().for_each(|name| output::row([name]));
+            print_rows(&list(server, "group.list", json!({ "domain": domain })).await?, ["name"])
         }
-        Action::Show(group) => answered(group.ask(server, request("show")).await?)?
-            .children()
-            .for_each(|member| output::row(member.attribute("jid"))),
-        Action::Create(group) => {
-            group.ask(server, request("create").with("name", &group.name)).await?;
-            output::line(format_args!("Created the group {:?}.", group.name));
-        }
-        Action::Delete(group) => {
-            group.ask(server, request("delete")).await?;
-            output::line(format_args!("Deleted the group {:?}.", group.name));
-        }
-        Action::Add(members) => members.change(server, "add").await?,
-        Action::Remove(members) => members.change(server, "remove").await?,
+        Action::Show(group) => print_rows(&list(server, "group.show", group.input()).await?, ["account"]),
+        Action::Create(group) => print_rows(&[call(server, "group.create", group.input()).await?], ["message"]),
+        Action::Delete(group) => print_rows(&[call(server, "group.delete", group.input()).await?], ["message"]),
+        Action::Add(members) => members.change(server, "group.add").await?,
+        Action::Remove(members) => members.change(server, "group.remove").await?,
     }
     Ok(())
 }
 
-fn entity(host: &str, name: Option<&str>) -> Result<BareJid, Failure> {
-    group_address(domain(host)?.as_str(), name)
-        .ok_or_else(|| Failure::Usage(format!("the domain {host} is too long to have groups")))
-}
-
 impl Group {
-    async fn ask(&self, server: &AdministrationClient, request: Element) -> Result<Outcome, Failure> {
-        let outcome = ask(server, &entity(&self.domain, Some(&self.name))?, true, request).await;
-        outcome.map_err(naming(format!("group {:?} at {}", self.name, self.domain)))
+    fn input(&self) -> Value {
+        json!({ "domain": self.domain, "name": self.name })
     }
 }
 
@@ -118,11 +99,12 @@ impl Members {
         Ok(accounts)
     }
 
-    async fn change(&self, server: &AdministrationClient, verb: &str) -> Result<(), Failure> {
+    async fn change(&self, server: &AdministrationClient, command: &str) -> Result<(), Failure> {
         let accounts = self.accounts()?;
         for (number, batch) in accounts.chunks(BATCH).enumerate() {
-            let members = batch.iter().map(|account| Element::new(NAMESPACE, "member").with("jid", account.as_str()));
-            self.group.ask(server, Element::new(NAMESPACE, verb).with_children(members)).await.inspect_err(|_| {
+            let mut input = self.group.input();
+            input["accounts"] = batch.iter().map(|account| account.as_str()).collect();
+            call(server, command, input).await.inspect_err(|_| {
                 if number > 0 {
                     output::note(format_args!(
                         "vesta: {} of {} accounts are done; the command can be repeated",
@@ -132,8 +114,8 @@ impl Members {
                 }
             })?;
         }
-        let group = answered(self.group.ask(server, Element::new(NAMESPACE, "show")).await?)?;
-        output::line(format_args!("Members of {:?}: {}", self.group.name, group.children().count()));
+        let members = list(server, "group.show", self.group.input()).await?;
+        output::line(format_args!("Members of {:?}: {}", self.group.name, members.len()));
         Ok(())
     }
 }

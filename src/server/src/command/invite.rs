@@ -1,12 +1,10 @@
 //! `vesta ctl invite …`: links that let someone register an account (XEP-0401).
 
 use clap::Subcommand;
-use vesta_modules::xep0401_invitations::{NAMESPACE, service_address};
-use vesta_wire::administration::Outcome;
+use serde_json::json;
 use vesta_wire::grpc::AdministrationClient;
-use vesta_xmpp::Element;
 
-use super::request::{address, answered, ask, domain, naming};
+use super::request::{call, list, print_rows};
 use super::{Failure, output};
 
 #[derive(Debug, Subcommand)]
@@ -31,38 +29,19 @@ pub enum Action {
     },
 }
 
-async fn send(server: &AdministrationClient, host: &str, request: Element) -> Result<Outcome, Failure> {
-    let service = service_address(domain(host)?.as_str());
-    ask(
-        server,
-        &service.ok_or_else(|| Failure::Usage(format!("the domain {host} is too long to have invitations")))?,
-        true,
-        request,
-    )
-    .await
-}
-
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::Create { invited } => {
-            let invited = address(invited)?;
-            let request =
-                Element::new(NAMESPACE, "create").with("account", "true").with_optional("username", invited.local());
-            let answer = answered(send(server, invited.domain(), request).await?)?;
-            output::line(answer.attribute("uri").ok_or_else(|| Failure::Usage(answer.text()))?);
+            print_rows(&[call(server, "invite.create", json!({ "invited": invited })).await?], ["link"])
         }
         Action::List { domain } => {
-            for invitation in answered(send(server, domain, Element::new(NAMESPACE, "list")).await?)?.children() {
-                output::row(
-                    ["id", "expires", "creator", "username"].map(|name| invitation.attribute(name).unwrap_or("-")),
-                );
+            for it in list(server, "invite.list", json!({ "domain": domain })).await? {
+                let text = |name: &str| it[name].as_str().filter(|text| !text.is_empty()).unwrap_or("-");
+                output::row(["id", "expires", "creator", "user_name"].map(text));
             }
         }
         Action::Revoke { domain, id } => {
-            send(server, domain, Element::new(NAMESPACE, "revoke").with("id", id))
-                .await
-                .map_err(naming(format!("open invitation {id:?}")))?;
-            output::line("Revoked the invitation.");
+            print_rows(&[call(server, "invite.revoke", json!({ "domain": domain, "id": id })).await?], ["message"]);
         }
     }
     Ok(())

@@ -1,18 +1,16 @@
 //! The registry's commands as subcommands of `vesta ctl`.
 //!
-//! Some commands have a hand-written subcommand from an earlier release. It keeps its output, and the registry takes over only for
-//! `--json` or for an option that the older subcommand lacks.
+//! Some commands have a hand-written subcommand from an earlier release. It keeps its arguments and output, and this file takes
+//! over only for `--json` or for an option that the older subcommand lacks. Both run the same command at the server.
 
 use std::io::IsTerminal;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
 use serde_json::{Value, json};
-use vesta_admin::grpc::Request;
 use vesta_admin::registry::{Command, Field, Input, Kind, command, commands, text_of};
-use vesta_wire::administration::Administration;
 
-use super::ctl::{Options, ask_password, patiently};
+use super::ctl::{Options, ask_password};
 use super::{Failure, output};
 
 /// The prefix of the generated arguments' ids.
@@ -156,15 +154,13 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
         }
     }
     let wants_all = !input.contains_key("limit");
-    if wants_all && command.input("limit").is_some() {
-        input.insert("limit".into(), 1000.into());
+    let limit = command.input("limit").filter(|_| wants_all).map(|field| (field.name.clone(), Value::from(1000)));
+    // Each page of an audited read is an audit entry. For other lists, an older server may not know the field.
+    if command.effect == vesta_admin::registry::Effect::AuditedRead {
+        input.extend(limit.clone());
     }
     let call = async |input: &Input| -> Result<Value, Failure> {
-        let request = json!(Request { command: command.name.into(), input: input.clone() }).to_string();
-        let answer: Result<Result<Value, vesta_admin::Error>, _> =
-            serde_json::from_slice(&patiently(server.call(request.into())).await?);
-        let answer =
-            answer.map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))?;
+        let answer = super::request::send(&server, command.name, input.clone()).await?;
         if let Some(error) = answer.as_ref().err().filter(|_| options.json) {
             output::json(&json!({ "error": error }));
         }
@@ -173,6 +169,7 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
     let mut result = call(&input).await?;
     while wants_all && command.is_list && !result["next"].is_null() {
         input.insert("cursor".into(), result["next"].take());
+        input.extend(limit.clone());
         let mut page = call(&input).await?;
         if let (Some(all), Some(more)) = (result["items"].as_array_mut(), page["items"].as_array_mut()) {
             all.append(more);
@@ -192,8 +189,8 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
 }
 
 fn print(command: &Command, result: &Value) {
-    let fields = command.outputs.iter().filter(|field| !command.is_list || field.is_column());
-    let names = fields.map(|field| field.name.as_str());
+    let names = command.outputs.iter().filter(|field| field.is_column()).map(|field| field.name.as_str());
+    let has_several = names.clone().count() > 1;
     let row = |item: &Value| Vec::from_iter(names.clone().map(|name| text_of(&item[name])));
     match result["items"].as_array() {
         Some(items) => {
@@ -207,7 +204,7 @@ fn print(command: &Command, result: &Value) {
                 // A list continues on the next lines. Those have no tab, so they cannot pass for another field.
                 let items = result[name].as_array().map_or(std::slice::from_ref(&result[name]), Vec::as_slice);
                 let first = items.first().map(text_of).unwrap_or_default();
-                output::row((command.outputs.len() > 1).then_some(name).into_iter().chain([first.as_str()]));
+                output::row(has_several.then_some(name).into_iter().chain([first.as_str()]));
                 items.iter().skip(1).for_each(|item| output::line(text_of(item)));
             }
         }

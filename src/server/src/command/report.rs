@@ -1,12 +1,11 @@
 //! `vesta ctl report …`: users' reports of spam and abuse (XEP-0377).
 
 use clap::Subcommand;
-use vesta_modules::xep0377_spam_reports::ADMINISTRATION;
+use serde_json::json;
 use vesta_wire::grpc::AdministrationClient;
-use vesta_xmpp::Element;
 
-use super::request::{self, answered, ask};
-use super::{Failure, output};
+use super::Failure;
+use super::request::{list, print_rows};
 
 #[derive(Debug, Subcommand)]
 pub enum Action {
@@ -18,19 +17,7 @@ pub enum Action {
 }
 
 pub async fn run(server: &AdministrationClient, Action::List { domain }: &Action) -> Result<(), Failure> {
-    let (host, mut after) = (request::domain(domain)?, None);
-    loop {
-        let page = answered(
-            ask(server, &host, false, Element::new(ADMINISTRATION, "list").with_optional("after", after)).await?,
-        )?;
-        for report in page.children() {
-            let attributes =
-                ["at", "jid", "reason", "by", "messages"].map(|name| report.attribute(name).unwrap_or_default());
-            output::row(attributes.into_iter().chain([report.text().as_str()]));
-        }
-        after = page.attribute("last").map(str::to_owned);
-        if after.is_none() {
-            return Ok(());
-        }
-    }
+    let reports = list(server, "report.list", json!({ "domain": domain })).await?;
+    print_rows(&reports, ["time", "reported", "reason", "by", "messages", "text"]);
+    Ok(())
 }

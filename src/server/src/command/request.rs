@@ -1,69 +1,68 @@
-//! An administrator's IQ requests to modules and their services.
+//! Calls the registry's commands for the subcommands that have arguments and output of their own.
 
-use std::collections::BTreeMap;
-
-use vesta_wire::administration::{AccountAction, AccountCommand, Administration, AdministrationError, Outcome};
+use serde_json::{Value, json};
+use vesta_admin::grpc::Request;
+use vesta_admin::registry::{Input, command, text_of};
+use vesta_admin::{Error, ErrorKind};
+use vesta_wire::administration::Administration;
 use vesta_wire::grpc::AdministrationClient;
-use vesta_xmpp::payload::PayloadError;
-use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
-use vesta_xmpp::{BareJid, Element};
+use vesta_xmpp::BareJid;
+use vesta_xmpp::stanza_error::Condition;
 
 use super::Failure;
 use super::ctl::patiently;
 
-pub(super) async fn ask(
+/// The outer error is the connection's.
+pub(super) async fn send(
     server: &AdministrationClient,
-    address: &BareJid,
-    is_set: bool,
-    payload: Element,
-) -> Result<Outcome, Failure> {
-    let command = AccountCommand { account: address.clone(), action: AccountAction::Ask { is_set, payload } };
-    Ok(patiently(server.administer(command)).await?)
+    name: &str,
+    input: Input,
+) -> Result<Result<Value, Error>, Failure> {
+    let request = json!(Request { command: name.into(), input }).to_string();
+    serde_json::from_slice(&patiently(server.call(request.into())).await?)
+        .map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))
 }
 
-pub(super) fn answered(outcome: Outcome) -> Result<Element, Failure> {
-    match outcome {
-        Outcome::Answered(answer) => Ok(answer),
-        Outcome::Done => Err(Failure::Unreachable("the server's answer is empty: it may be an older release".into())),
+/// Runs a command with a JSON object.
+pub(super) async fn call(server: &AdministrationClient, name: &str, input: Value) -> Result<Value, Failure> {
+    // These subcommands exit with 1, not 64, if a room, group or node has refused a value.
+    let is_refusal = |error: &Error| error.detail.split(':').next().and_then(Condition::from_name).is_some();
+    send(server, name, input.as_object().cloned().unwrap_or_default()).await?.map_err(|error| match error.kind {
+        ErrorKind::Invalid if is_refusal(&error) => Failure::Unreachable(error.detail),
+        _ => error.into(),
+    })
+}
+
+/// The items of all pages of a list.
+pub(super) async fn list(server: &AdministrationClient, name: &str, mut input: Value) -> Result<Vec<Value>, Failure> {
+    let mut items = Vec::new();
+    if command(name)?.input("limit").is_some() {
+        input["limit"] = 1000.into();
     }
-}
-
-pub(super) fn unreadable(error: PayloadError) -> Failure {
-    Failure::Unreachable(format!("cannot read the server's answer: {error}"))
-}
-
-/// Names the thing in a "not found" failure.
-pub(super) fn naming(thing: String) -> impl FnOnce(Failure) -> Failure {
-    move |failure| match failure {
-        Failure::Administration(AdministrationError::NotFound(_)) => {
-            AdministrationError::NotFound(format!("there is no {thing}")).into()
+    loop {
+        let mut page = call(server, name, input.clone()).await?;
+        items.append(page["items"].as_array_mut().unwrap_or(&mut Vec::new()));
+        input["cursor"] = page["next"].take();
+        if input["cursor"].is_null() {
+            return Ok(items);
         }
-        other => other,
     }
+}
+
+/// Prints some fields of each item as a row.
+pub(super) fn print_rows<const N: usize>(items: &[Value], fields: [&str; N]) {
+    for item in items {
+        super::output::row(fields.map(|field| text_of(&item[field])).iter().map(String::as_str));
+    }
+}
+
+/// An item of `room.show` or `pubsub.show` as `NAME=VALUE`.
+pub(super) fn setting(item: &Value) -> String {
+    let values = item["values"].as_array().map(|values| Vec::from_iter(values.iter().map(text_of)).join(","));
+    // Release 0.1.1 has only the text.
+    format!("{}={}", text_of(&item["name"]), values.unwrap_or_else(|| text_of(&item["value"]).replace('\n', ",")))
 }
 
 pub(super) fn address(text: &str) -> Result<BareJid, Failure> {
     BareJid::parse(text).map_err(|error| Failure::Usage(format!("{text:?} is not an address: {error}")))
-}
-
-pub(super) fn domain(text: &str) -> Result<BareJid, Failure> {
-    Some(address(text)?)
-        .filter(|it| it.local().is_none())
-        .ok_or_else(|| Failure::Usage(format!("{text:?} is not a domain")))
-}
-
-/// A form from `NAME=VALUE` settings. `prefix` is added to names without a `#`. A repeated name gives several values.
-pub(super) fn form(form_type: &str, prefix: &str, settings: &[String]) -> Result<Form, Failure> {
-    let mut fields = BTreeMap::<String, Vec<&str>>::new();
-    for setting in settings {
-        let (name, value) =
-            setting.split_once('=').ok_or_else(|| Failure::Usage(format!("{setting:?} is not written NAME=VALUE")))?;
-        fields
-            .entry(if name.contains('#') { name.to_owned() } else { [prefix, name].concat() })
-            .or_default()
-            .push(value);
-    }
-    Ok(fields
-        .into_iter()
-        .fold(Form::of_type(FormKind::Submit, form_type), |form, (name, values)| form.with(Field::new(&name, values))))
 }
