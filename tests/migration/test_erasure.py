@@ -81,6 +81,7 @@ def plant_own_data(vesta, user):
     execute(user, "localhost", "urn:xmpp:invite#invite")
     vesta.ctl("user", "set-properties", ACCOUNT, "--properties", f"city={WORD}")
     vesta.ctl("user", "set-profile", ACCOUNT, "--name", WORD, "--email", f"{NAME}@mail.example")
+    vesta.ctl("user", "update", ACCOUNT, "--name", WORD)
 
 
 def plant_messages(user, ann):

@@ -20,7 +20,8 @@ const ERASED: &str = "(erased)";
 const ATTEMPTS: usize = 10;
 
 /// The fields that describe the account in another field: the command, that other field, and the fields.
-const PERSONAL: [(&str, &str, &[&str]); 6] = [
+const PERSONAL: [(&str, &str, &[&str]); 7] = [
+    ("user.update", "account", &["name", "email"]),
     ("user.add", "account", &["name", "email"]),
     ("user.set-profile", "account", &["name", "nickname", "email", "phone", "organisation", "title"]),
     ("user.set-vcard", "account", &["vcard"]),

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::login::Cause;
 use vesta_storage::tokens::StoredToken;
+use vesta_xmpp::BareJid;
 
 use super::{Nothing, OneAccount, or_empty, users};
 use crate::access::Role::{self, Administrator};
@@ -11,7 +12,7 @@ use crate::access::{Grant, tokens};
 use crate::error::{ErrorKind, Result, invalid, missing};
 use crate::registry::{Call, Effect, Registry};
 use crate::settings::Source;
-use crate::types::{Account, DAY_MS, Domain, Done, Page, Paging, Period, Time, done};
+use crate::types::{Account, DAY_MS, Domain, Done, Listing, Page, Paging, Period, Saved, Time, done, saved};
 
 /// A token's id is the beginning of its hash.
 const ID_DIGITS: usize = 12;
@@ -25,6 +26,9 @@ pub(super) fn register(registry: &mut Registry) {
         "Grant role. It replaces the account's current one, and the account must log in again.",
         grant,
     );
+    registry.add("role.get", "GET /roles/{account}", Administrator, "Role", get_role);
+    let text = "Edit role. Fields that are left out stay. After a change, the account must log in again.";
+    registry.add("role.update", "PATCH /roles/{account}", Administrator, text, update_role);
     registry.add("role.revoke", "DELETE /roles/{account}", Administrator, "Revoke role", revoke_role).effect =
         Effect::Change;
     registry.add("token.list", "GET /tokens", Administrator, "API tokens", list_tokens);
@@ -73,8 +77,17 @@ struct Holder {
     provider: Option<String>,
 }
 
-async fn roles(call: Call, List { domain, paging }: List) -> Result<Page<Holder>> {
-    let configured = call.config.admins.iter().filter(|_| domain.is_none());
+#[derive(Deserialize, JsonSchema)]
+struct RoleList {
+    /// Only this domain's entries.
+    domain: Option<Domain>,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+async fn holders(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>) -> Result<Vec<Holder>> {
+    let configured =
+        call.config.admins.iter().filter(|it| domain.is_none() && account.is_none_or(|account| account == *it));
     let mut holders: Vec<_> = configured
         .map(|it| Holder {
             account: it.to_string(),
@@ -84,7 +97,7 @@ async fn roles(call: Call, List { domain, paging }: List) -> Result<Page<Holder>
             provider: None,
         })
         .collect();
-    for held in call.roles(None, or_empty(&domain)).await? {
+    for held in call.roles(account, or_empty(domain)).await? {
         if domain.is_some() || !call.config.admins.contains(&held.account) {
             let (Grant { role, domain }, provider) = (held.grant, Some(held.provider).filter(|it| !it.is_empty()));
             holders.push(Holder {
@@ -96,8 +109,19 @@ async fn roles(call: Call, List { domain, paging }: List) -> Result<Page<Holder>
             });
         }
     }
-    Ok(paging
-        .select(holders, |holder| format!("{} {}", holder.account, holder.provider.as_deref().unwrap_or_default())))
+    Ok(holders)
+}
+
+async fn roles(call: Call, RoleList { domain, listing }: RoleList) -> Result<Page<Holder>> {
+    let found = holders(&call, None, &domain).await?.into_iter().filter(|holder| listing.finds(&holder.account));
+    listing.arrange(found, |holder| format!("{} {}", holder.account, holder.provider.as_deref().unwrap_or_default()))
+}
+
+/// The greatest of the account's roles, among those that the caller can list.
+async fn get_role(call: Call, OneAccount { account }: OneAccount) -> Result<Holder> {
+    let is_visible = |it: &Holder| call.caller.grant.domain.is_none() || it.domain == call.caller.grant.domain;
+    let holders = holders(&call, Some(&account), &None).await?.into_iter().filter(is_visible);
+    holders.max_by_key(|it| (it.role, it.domain.is_none())).ok_or_else(|| missing(format!("role of {account}")))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -117,12 +141,41 @@ fn check_changeable(call: &Call, account: &Account) -> Result<()> {
     if call.caller.account.as_ref() == Some(account) { Err(invalid("you cannot change your own role")) } else { Ok(()) }
 }
 
-async fn grant(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Done> {
+async fn grant(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Saved<Holder>> {
     users::check(&call, &account).await?;
     check_changeable(&call, &account)?;
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
-    call.change_role(&account, Some(&Grant { role, domain: domain.map(|it| it.to_string()) }), "").await?;
-    done(format!("{account} has the role {}.", role.name()))
+    let domain = domain.map(|it| it.to_string());
+    call.change_role(&account, Some(&Grant { role, domain: domain.clone() }), "").await?;
+    let holder = Holder { account: account.to_string(), role, domain, source: Source::Database, provider: None };
+    saved(format!("{account} has the role {}.", role.name()), holder)
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = crate::types::keep_missing_fields)]
+struct RoleUpdate {
+    /// The account, as user@domain.
+    account: Account,
+    /// The role. Each includes those before it.
+    role: Option<Role>,
+    /// Limit the role to this domain. Empty removes the limit.
+    #[schemars(extend("format" = "domain"))]
+    domain: Option<String>,
+}
+
+async fn update_role(call: Call, RoleUpdate { account, role, domain }: RoleUpdate) -> Result<Saved<Holder>> {
+    let old = get_role(
+        Call { admin: call.admin.clone(), caller: call.caller.clone() },
+        OneAccount { account: account.clone() },
+    )
+    .await?;
+    let domain = domain.or(old.domain.clone()).filter(|domain| !domain.trim().is_empty());
+    let domain: Option<Domain> = serde_json::from_value(domain.into()).map_err(|error| invalid(error.to_string()))?;
+    let role = role.unwrap_or(old.role);
+    if role == old.role && domain.as_ref().map(|it| it.as_str()) == old.domain.as_deref() {
+        return saved(format!("{account} has the role {}.", role.name()), old);
+    }
+    grant(call, NewRole { account, role, domain }).await
 }
 
 async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {

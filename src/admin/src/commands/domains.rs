@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
+use vesta_modules::xep0045_muc::administration as rooms;
 use vesta_xmpp::BareJid;
 
 use super::or_empty;
@@ -10,7 +11,7 @@ use crate::access::Role::{Administrator, Viewer};
 use crate::error::{ErrorKind, Result, invalid, missing};
 use crate::registry::{Call, Effect, Registry};
 use crate::settings::{Entry, HOST, Setting, Source};
-use crate::types::{Domain, Done, Page, Paging, Prose, done, matches};
+use crate::types::{Domain, Done, Listing, Page, Paging, Prose, Saved, done, matches, saved};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("domain.list", "GET /domains", Viewer, "Domains", list);
@@ -21,6 +22,7 @@ pub(super) fn register(registry: &mut Registry) {
         "Add domain. All nodes serve it within seconds, with a certificate from a local CA or by ACME.",
         add,
     );
+    registry.add("domain.get", "GET /domains/{name}", Viewer, "Domain", get);
     registry.add(
         "domain.remove",
         "DELETE /domains/{name}",
@@ -51,13 +53,25 @@ struct Host {
     source: Source,
 }
 
-async fn list(call: Call, paging: Paging) -> Result<Page<Host>> {
+async fn hosts(call: &Call) -> Result<Vec<Host>> {
     let entries = call.entries().await?;
     let host = |name: String| {
         let is_added = entries.iter().any(|entry| entry.key == HOST && entry.scope == name);
         Host { name, source: if is_added { Source::Database } else { Source::File } }
     };
-    Ok(paging.select(call.hosts().into_iter().map(host), |host| host.name.clone()))
+    Ok(call.hosts().into_iter().map(host).collect())
+}
+
+async fn list(call: Call, listing: Listing) -> Result<Page<Host>> {
+    listing.select(hosts(&call).await?, |host| host.name.clone())
+}
+
+async fn get(call: Call, OneHost { name }: OneHost) -> Result<Host> {
+    hosts(&call)
+        .await?
+        .into_iter()
+        .find(|host| host.name == name.as_str())
+        .ok_or_else(|| missing(format!("domain {name}")))
 }
 
 /// Its field is not called `domain`, because a domain's own administrator may not run these commands.
@@ -67,13 +81,13 @@ struct OneHost {
     name: Domain,
 }
 
-async fn add(call: Call, OneHost { name }: OneHost) -> Result<Done> {
+async fn add(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
     if let Some(host) = call.host_of(name.as_str()) {
         return Err(ErrorKind::Conflict.because(format!("{name} is served already, by {host}")));
     }
     check_stored_data(&call, name.as_str(), HOST, Some("")).await?;
     call.put_entry(name.as_str(), HOST, Some("")).await?;
-    done(format!("Added {name}."))
+    saved(format!("Added {name}."), Host { name: name.to_string(), source: Source::Database })
 }
 
 /// Fails if writing or deleting this row would give a host the stored data of another one (T63). Data whose owner is unknown, because
@@ -108,7 +122,8 @@ async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     if !call.entries().await?.iter().any(|entry| entry.key == HOST && entry.scope == name.as_str()) {
         return Err(ErrorKind::Conflict.because(format!("{name} is in the configuration file; remove it there")));
     }
-    for domain in [name.0.clone()].into_iter().chain(call.configured_room_services(name.as_str())?) {
+    let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
+    for domain in [name.to_string()].into_iter().chain(room_services) {
         if let Some(record) = call.store.accounts(domain.as_str(), None, 1).await?.first() {
             return Err(
                 ErrorKind::Conflict.because(format!("{name} still has accounts or rooms, such as {}", record.account))

@@ -5,23 +5,40 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::login::{Cause, INTERNAL};
-use vesta_storage::administration::users::StoredUser;
+use vesta_modules::xep0054_vcard::commands::{self as profiles, Profile};
+use vesta_storage::administration::users::{StoredUser, UserQuery};
 use vesta_wire::administration::AccountAction;
 use vesta_xmpp::Element;
 
-use super::profiles::{self, Profile};
 use super::sessions::{self, Filter};
 use super::{OneAccount, OneDomain};
 use crate::access::Role::{self, Administrator, UserManager, Viewer};
 use crate::error::{Result, invalid, missing};
 use crate::registry::{Call, Effect, Registry};
-use crate::types::{Account, Domain, Done, Page, Paging, Password, Time, done};
+use crate::types::{
+    Account, Domain, Done, Listing, Page, Password, Properties, Saved, Time, done, keep_missing_fields, saved,
+};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("user.list", "GET /users", Viewer, "Users", list);
     registry.add("user.count", "GET /domains/{domain}/user-count", Viewer, "Count users", count);
     registry.add("user.add", "POST /users", UserManager, "Create user", add);
     registry.add("user.show", "GET /users/{account}", Viewer, "Account", show);
+    registry.add(
+        "user.update",
+        "PATCH /users/{account}",
+        UserManager,
+        "Edit user. Fields that are left out stay.",
+        update,
+    );
+    registry.add("user.properties", "GET /users/{account}/properties", Viewer, "Properties", properties);
+    registry.add(
+        "user.set-properties",
+        "PUT /users/{account}/properties",
+        UserManager,
+        "Edit properties. They are notes for administrators and scripts, and have no effect.",
+        set_properties,
+    );
     registry.add(
         "user.passwd",
         "PUT /users/{account}/password",
@@ -57,13 +74,11 @@ pub(super) fn register(registry: &mut Registry) {
 struct List {
     /// The domain.
     domain: Domain,
-    /// The beginning of the user name.
-    search: Option<String>,
     /// Only locked accounts.
     #[serde(default)]
     locked: bool,
     #[serde(flatten)]
-    paging: Paging,
+    listing: Listing,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -89,18 +104,19 @@ fn user(stored: StoredUser) -> User {
     }
 }
 
-async fn list(call: Call, List { domain, search, locked, paging }: List) -> Result<Page<User>> {
+async fn list(call: Call, List { domain, locked, listing }: List) -> Result<Page<User>> {
     call.check_host(domain.as_str())?;
-
-    let (from, to) = paging.range(search.as_deref());
-    let users = call
-        .store
-        .users(domain.as_str(), from.as_str()..to.as_str(), locked, paging.fetch())
-        .await?
-        .into_iter()
-        .map(user)
-        .collect();
-    Ok(paging.page(users, |user| user.account.clone()))
+    let search = listing.search.as_deref().unwrap_or_default().trim().to_lowercase();
+    let (query, paging) =
+        (UserQuery { domain: domain.as_str(), search: &search, only_locked: locked }, &listing.paging);
+    let total = call.store.count_matching_users(query).await?;
+    if listing.has_default_order() {
+        let users = call.store.users(query, paging.start(), paging.fetch()).await?.into_iter().map(user).collect();
+        return Ok(Page { total: Some(total), ..paging.page(users, |user| user.account.clone()) });
+    }
+    let order = (listing.sort_field::<User>()?.unwrap_or("account"), listing.descending);
+    let users = call.store.sorted_users(query, order, paging.offset()?, paging.fetch()).await?;
+    paging.page_at_offset(users.into_iter().map(user).collect(), total)
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -124,6 +140,12 @@ struct Details {
     offline_messages: u64,
     /// The provider that owns the account. Missing if none has vouched for it, and it has no password.
     provider: Option<String>,
+    #[schemars(extend("x-column" = false))]
+    name: Option<String>,
+    #[schemars(extend("x-column" = false))]
+    email: Option<String>,
+    #[schemars(extend("x-column" = false))]
+    locked: bool,
 }
 
 /// Fails unless the account exists. Rooms and other entities are in the same table.
@@ -133,14 +155,16 @@ pub(super) async fn check(call: &Call, account: &Account) -> Result<StoredUser> 
 }
 
 async fn show(call: Call, OneAccount { account }: OneAccount) -> Result<Details> {
-    let user = user(check(&call, &account).await?);
+    let stored = check(&call, &account).await?;
+    let (locked, user) = (stored.is_locked, user(stored));
+    let Profile { name, email, .. } = Profile::stored(&call.for_modules(), &account).await?;
     let offline_messages = call.store.count_offline_messages(&account).await?;
     let stored = call.roles(Some(&account), "").await?.into_iter().map(|held| held.grant.role);
     let role = stored.chain(call.config.admins.contains(&account).then_some(Role::Administrator)).max();
     let access = call.store.access(&account).await?.unwrap_or_default();
     let provider = access.owner().or(access.has_password.then_some(INTERNAL)).map(str::to_owned);
     let sessions = sessions::total(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
-    Ok(Details { user, role, sessions, offline_messages, provider })
+    Ok(Details { user, role, sessions, offline_messages, provider, name, email, locked })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -153,15 +177,54 @@ struct NewUser {
     name: Option<String>,
     /// The email address.
     email: Option<String>,
+    /// Creates it locked.
+    #[serde(default)]
+    locked: bool,
 }
 
-async fn add(call: Call, NewUser { account, password, name, email }: NewUser) -> Result<Done> {
+async fn add(call: Call, NewUser { account, password, name, email, locked }: NewUser) -> Result<Saved<Details>> {
     call.act(&account, AccountAction::Create { password: password.0 }).await?;
+    if locked {
+        set_locked(&call, &account, true).await?;
+    }
     if name.is_some() || email.is_some() {
-        let saved = profiles::save(&call, &account, Profile { name, email, ..Profile::default() }).await;
+        let saved = profiles::save(&call.for_modules(), &account, Profile { name, email, ..Profile::default() }).await;
         saved.map_err(|error| invalid(format!("{account} was created without a profile: {error}")))?;
     }
-    done(format!("Created {account}."))
+    saved(format!("Created {account}."), show(call, OneAccount { account }).await?)
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = keep_missing_fields)]
+struct Update {
+    /// The account, as user@domain.
+    account: Account,
+    /// The full name. Empty removes it.
+    name: Option<String>,
+    /// The email address. Empty removes it.
+    email: Option<String>,
+    /// Whether it is locked. A lock ends the account's sessions and tokens.
+    locked: Option<bool>,
+    /// A new password. It ends the account's sessions and tokens.
+    password: Option<Password>,
+}
+
+async fn update(call: Call, Update { account, name, email, locked, password }: Update) -> Result<Saved<Details>> {
+    let is_locked = check(&call, &account).await?.is_locked;
+    if let Some(password) = password {
+        call.act(&account, AccountAction::SetPassword { password: password.0 }).await?;
+    }
+    if let Some(locked) = locked.filter(|locked| *locked != is_locked) {
+        set_locked(&call, &account, locked).await?;
+    }
+    let old = Profile::stored(&call.for_modules(), &account).await?;
+    let merged =
+        |new: Option<String>, old: &Option<String>| new.map_or(old.clone(), |it| Some(it).filter(|it| !it.is_empty()));
+    let new = Profile { name: merged(name, &old.name), email: merged(email, &old.email), ..old.clone() };
+    if new != old {
+        profiles::save(&call.for_modules(), &account, new).await?;
+    }
+    saved(format!("Saved {account}."), show(call, OneAccount { account }).await?)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -228,29 +291,55 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
     done(format!("{account} belongs to the provider {provider}."))
 }
 
+async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> {
+    if locked {
+        if call.caller.account.as_ref() == Some(account) {
+            return Err(invalid("you cannot lock your own account"));
+        }
+        call.store.set_locked(account, true).await?;
+        call.end_access(account, Cause::Lock).await?;
+        // A leader of release 0.1.1 has ended only the tokens.
+        call.act(account, AccountAction::CloseSessions { resource: None }).await?;
+    } else if call.store.is_locked(account).await? {
+        // An earlier release or an import has locked it without ending anything.
+        call.end_access(account, Cause::Lock).await?;
+        call.store.set_locked(account, false).await?;
+    }
+    Ok(())
+}
+
 async fn lock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     check(&call, &account).await?;
-    if call.caller.account.as_ref() == Some(&account) {
-        return Err(invalid("you cannot lock your own account"));
-    }
-    call.store.set_locked(&account, true).await?;
-    call.end_access(&account, Cause::Lock).await?;
-    // A leader of release 0.1.1 has ended only the tokens.
-    call.act(&account, AccountAction::CloseSessions { resource: None }).await?;
+    set_locked(&call, &account, true).await?;
     done(format!("Locked {account}."))
 }
 
 async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     check(&call, &account).await?;
-    if call.store.is_locked(&account).await? {
-        // An earlier release or an import has locked it without ending anything.
-        call.end_access(&account, Cause::Lock).await?;
-        call.store.set_locked(&account, false).await?;
-    }
+    set_locked(&call, &account, false).await?;
     done(format!("Unlocked {account}."))
 }
 
 async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     call.act(&account, AccountAction::Remove).await?;
     done(format!("Removed {account}."))
+}
+
+async fn properties(call: Call, OneAccount { account }: OneAccount) -> Result<Properties> {
+    check(&call, &account).await?;
+    call.for_modules().properties(&account).await
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewProperties {
+    /// The account, as user@domain.
+    account: Account,
+    #[serde(flatten)]
+    properties: Properties,
+}
+
+async fn set_properties(call: Call, NewProperties { account, properties }: NewProperties) -> Result<Done> {
+    check(&call, &account).await?;
+    call.for_modules().set_properties(&account, &properties).await?;
+    done(format!("Saved the properties of {account}."))
 }

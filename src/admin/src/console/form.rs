@@ -27,6 +27,8 @@ pub(super) struct Control {
     value: String,
     choices: Vec<String>,
     is_required: bool,
+    /// The label of a choice's empty option.
+    blank: &'static str,
 }
 
 impl Control {
@@ -34,6 +36,7 @@ impl Control {
         let kind = match (field.kind, field.format.as_str()) {
             _ if !field.choices.is_empty() => "select",
             (Kind::List, _) | (_, "multiline") => "textarea",
+            (Kind::Flag, _) if field.is_kept_if_missing() => "select",
             (Kind::Flag, _) => "checkbox",
             (Kind::Number, _) => "number",
             _ if field.is_file() => "file",
@@ -53,8 +56,9 @@ impl Control {
                 + if field.kind == Kind::List { " One per line." } else { "" },
             kind,
             value: values.collect::<Vec<_>>().join("\n"),
-            choices: field.choices.clone(),
+            choices: if field.kind == Kind::Flag { vec!["true".into(), "false".into()] } else { field.choices.clone() },
             is_required: field.is_required,
+            blank: if field.name == "domain" && !field.is_kept_if_missing() { "All domains" } else { "Unchanged" },
         }
     }
 }
@@ -120,6 +124,9 @@ fn form(visit: &Visit, command: &'static Command, each: Vec<String>, error: Opti
     let bulk_input = input_for(command, field).map(|it| &it.name);
     let control = |field: &Field| {
         let mut control = Control::new(field, &visit.parameters, 0);
+        if command.name.ends_with(".create") && field.is_kept_if_missing() {
+            control.blank = "Default";
+        }
         let is_subject = command.path.contains(&format!("{{{}}}", field.name));
         // After an error, the user may have to correct it.
         if is_subject && !control.value.is_empty() && error.is_none() {
@@ -154,8 +161,12 @@ pub(super) async fn submit(Path(name): Path<String>, visit: Visit) -> Response {
         Ok(command) => command,
         Err(error) => return visit.failure(&error),
     };
-    let values =
-        || visit.parameters.iter().filter(|(name, _)| !name.starts_with('_')).map(|(name, value)| (name, value));
+    // A form sends every field, so an empty one must change nothing.
+    let is_given = |(name, value): &&(String, String)| {
+        let is_unchanged = value.trim().is_empty() && command.input(name).is_some_and(Field::is_kept_if_missing);
+        !name.starts_with('_') && !is_unchanged
+    };
+    let values = || visit.parameters.iter().filter(is_given).map(|(name, value)| (name, value));
     let back = local(visit.get("_back").unwrap_or("/commands"));
     if let Some(field) = input_for(command, visit.get("_field").unwrap_or_default()) {
         let each = selected(&visit);

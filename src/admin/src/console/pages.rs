@@ -143,7 +143,7 @@ pub(super) static PAGES: &[Page] = &[
         path: "/user", title: "account", parent: Some("/users"),
         actions: &["message.send", "user.passwd", "user.set-provider", "user.lock", "user.unlock", "user.export", "user.remove", "user.erase"],
         panels: &[
-            Panel { hidden: &["account"], actions: &["role.grant"], ..half("user.show") },
+            Panel { hidden: &["account", "name", "email", "locked"], actions: &["role.grant"], ..half("user.show") },
             Panel { actions: &["user.set-profile"], ..half("user.profile") },
             SESSIONS,
             Panel { actions: &["user.set-contact"], row_actions: &["user.set-contact", "user.remove-contact"], ..searchable("user.roster") },
@@ -200,7 +200,7 @@ pub(super) static PAGES: &[Page] = &[
             Panel { is_live: true, row_actions: &["room.kick"], ..panel("room.occupants") },
             Panel { actions: &["room.affiliation"], row_actions: &["room.affiliation"], ..panel("room.affiliations") },
             Panel { is_on_demand: true, hidden: &["to", "archive"], ..panel("room.history") },
-            Panel { actions: &["room.configure"], row_actions: &["room.set"], ..panel("room.show") },
+            Panel { actions: &["room.configure"], row_actions: &["room.set"], hidden: &["values"], ..panel("room.show") },
         ],
         ..PAGE
     },
@@ -216,7 +216,7 @@ pub(super) static PAGES: &[Page] = &[
             Panel { actions: &["pubsub.affiliation"], row_actions: &["pubsub.affiliation"], ..half("pubsub.affiliations") },
             half("pubsub.subscriptions"),
             Panel { is_on_demand: true, ..panel("pubsub.items") },
-            Panel { actions: &["pubsub.configure"], row_actions: &["pubsub.set"], ..panel("pubsub.show") },
+            Panel { actions: &["pubsub.configure"], row_actions: &["pubsub.set"], hidden: &["values"], ..panel("pubsub.show") },
         ],
         ..PAGE
     },
@@ -228,7 +228,7 @@ pub(super) static PAGES: &[Page] = &[
     },
     Page {
         path: "/abuse", title: "Abuse", section: "Content", icon: "M5 21V4h13l-3 4 3 4H5", scope: Scope::OneDomain,
-        panels: &[panel("report.list"), Panel { actions: &["ban.add"], bulk_actions: &["ban.lift"], ..panel("ban.list") }],
+        panels: &[Panel { hidden: &["messages"], ..panel("report.list") }, Panel { actions: &["ban.add"], bulk_actions: &["ban.lift"], ..panel("ban.list") }],
         ..PAGE
     },
     Page {

@@ -6,16 +6,17 @@ use std::sync::Arc;
 
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{RawPathParams, Request, State};
-use axum::http::{HeaderValue, Method, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::http::{Method, StatusCode};
+use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, any, get, on};
 use axum::{Json, Router};
-use serde_json::{Value, json};
+use serde_json::Value;
+use vesta_management::front_ends::problem;
 
+use crate::Admin;
 use crate::error::{Result, invalid, missing};
 use crate::listener::{body, credentials, pairs};
-use crate::registry::{Command, Input, commands};
-use crate::{Admin, Error};
+use crate::registry::{Command, Input, commands, text_of};
 
 const BASE: &str = "/api/v1";
 
@@ -51,21 +52,14 @@ async fn call(
             .map_err(|error| invalid(format!("the body is not a JSON object: {error}")))?,
     };
     input.extend(command.input_from_text(pairs(head.uri.query().unwrap_or_default().as_bytes())));
-    input.extend(command.input_from_text(&path.map_err(|_| invalid("the path is not UTF-8"))?));
+    for (name, value) in command.input_from_text(&path.map_err(|_| invalid("the path is not UTF-8"))?) {
+        let differs =
+            |other: &Value| !other.is_null() && text_of(other).to_lowercase() != text_of(&value).to_lowercase();
+        // Released routes ignore the body's value.
+        if command.name.ends_with(".update") && input.get(&name).is_some_and(differs) {
+            return Err(invalid(format!("{name} differs from the path, and cannot be changed")));
+        }
+        input.insert(name, value);
+    }
     admin.call(&caller, command.name, input).await
-}
-
-fn problem(status: StatusCode, detail: &str) -> Response {
-    let body = json!({ "type": "about:blank", "title": status.canonical_reason(), "status": status.as_u16(), "detail": detail });
-    let mut response = (status, [(header::CONTENT_TYPE, "application/problem+json")], body.to_string()).into_response();
-    if status == StatusCode::UNAUTHORIZED {
-        response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-    }
-    response
-}
-
-impl IntoResponse for Error {
-    fn into_response(self) -> Response {
-        problem(self.kind.status(), &self.detail)
-    }
 }

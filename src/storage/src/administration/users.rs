@@ -1,7 +1,5 @@
 //! Accounts as administrators see them.
 
-use std::ops::Range;
-
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
@@ -23,12 +21,53 @@ pub struct StoredUser {
     pub client: Option<String>,
 }
 
+/// Which accounts a list has.
+#[derive(Clone, Copy, Debug)]
+pub struct UserQuery<'a> {
+    /// Their domain.
+    pub domain: &'a str,
+    /// A part of the user name in lower case, or with an `@` of the address.
+    pub search: &'a str,
+    /// Only locked accounts.
+    pub only_locked: bool,
+}
+
+impl UserQuery<'_> {
+    fn pattern(&self) -> String {
+        let text = self.search.replace('!', "!!").replace('%', "!%").replace('_', "!_");
+        if text.contains('@') { format!("%{text}%") } else { format!("%{text}%@%") }
+    }
+}
+
+/// The condition of a [`UserQuery`], with three parameters.
+macro_rules! matching {
+    () => {
+        "a.domain = $1 AND a.account LIKE $2 ESCAPE '!' AND (l.account IS NOT NULL OR CAST($3 AS BIGINT) = 0)"
+    };
+}
+
+/// The order of [`SqlStore::sorted_users`]. `$4` names the field.
+macro_rules! order_by {
+    ($direction:literal) => {
+        concat!(
+            " ORDER BY CASE CAST($4 AS TEXT) WHEN 'created' THEN a.created_at WHEN 'last_seen' THEN COALESCE(s.seen_at, 0) \
+             WHEN 'status' THEN CASE WHEN l.account IS NULL THEN 0 ELSE 1 END ELSE 0 END ",
+            $direction,
+            ", CASE CAST($4 AS TEXT) WHEN 'client' THEN lower(COALESCE(s.client, '')) ELSE '' END ",
+            $direction,
+            ", a.account ",
+            $direction,
+            " LIMIT $5 OFFSET $6"
+        )
+    };
+}
+
 macro_rules! select_users {
-    ($rest:literal) => {
+    ($($rest:expr),+) => {
         concat!(
             "SELECT a.account, a.created_at, COALESCE(s.seen_at, 0) AS seen_at, s.client, l.account AS locked FROM accounts a \
              LEFT JOIN account_activity s ON s.account = a.account LEFT JOIN account_locks l ON l.account = a.account WHERE ",
-            $rest
+            $($rest),+
         )
     };
 }
@@ -49,27 +88,55 @@ impl SqlStore {
         self.query(select_users!("a.account = $1"), &[account.as_str().into()]).await?.first().map(read).transpose()
     }
 
-    /// A domain's first accounts in a range of addresses.
-    pub async fn users(
+    /// The first matching accounts from an address on.
+    pub async fn users(&self, query: UserQuery<'_>, start: &str, limit: u64) -> Result<Vec<StoredUser>, StoreError> {
+        let sql = select_users!(matching!(), " AND a.account >= $4 ORDER BY a.account LIMIT $5");
+        let pattern = query.pattern();
+        let params = [
+            query.domain.into(),
+            pattern.as_str().into(),
+            u64::from(query.only_locked).into(),
+            start.into(),
+            limit.into(),
+        ];
+        self.query(sql, &params).await?.iter().map(read).collect()
+    }
+
+    /// Matching accounts in the order of `account`, `status`, `created`, `last_seen` or `client`. It reads all of them.
+    pub async fn sorted_users(
         &self,
-        domain: &str,
-        range: Range<&str>,
-        only_locked: bool,
+        query: UserQuery<'_>,
+        (field, descending): (&str, bool),
+        offset: u64,
         limit: u64,
     ) -> Result<Vec<StoredUser>, StoreError> {
-        let sql = match only_locked {
-            true => {
-                select_users!(
-                    "(a.domain || '') = $1 AND l.account >= $2 AND l.account < $3 ORDER BY l.account LIMIT $4"
-                )
-            }
-            false => select_users!("a.domain = $1 AND a.account >= $2 AND a.account < $3 ORDER BY a.account LIMIT $4"),
+        let sql = match descending {
+            true => select_users!(matching!(), order_by!("DESC")),
+            false => select_users!(matching!(), order_by!("ASC")),
         };
-        self.query(sql, &[domain.into(), range.start.into(), range.end.into(), limit.into()])
-            .await?
-            .iter()
-            .map(read)
-            .collect()
+        let (pattern, only_locked) = (query.pattern(), u64::from(query.only_locked));
+        let params = [
+            query.domain.into(),
+            pattern.as_str().into(),
+            only_locked.into(),
+            field.into(),
+            limit.into(),
+            offset.into(),
+        ];
+        self.query(sql, &params).await?.iter().map(read).collect()
+    }
+
+    /// How many accounts match.
+    pub async fn count_matching_users(&self, query: UserQuery<'_>) -> Result<u64, StoreError> {
+        let sql = concat!(
+            "SELECT COUNT(*) AS count FROM accounts a LEFT JOIN account_locks l ON l.account = a.account WHERE ",
+            matching!()
+        );
+        let pattern = query.pattern();
+        let rows = self
+            .query(sql, &[query.domain.into(), pattern.as_str().into(), u64::from(query.only_locked).into()])
+            .await?;
+        rows.first().map_or(Ok(0), |row| row.number("count"))
     }
 
     /// How many accounts a domain has, and how many of them are locked.

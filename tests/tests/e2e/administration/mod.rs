@@ -4,6 +4,7 @@ mod access;
 mod commands;
 mod console;
 mod listener;
+mod objects;
 mod output;
 mod rights;
 mod runtime;

@@ -33,6 +33,13 @@ struct Named {
     name: String,
 }
 
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[schemars(transform = crate::types::keep_missing_fields)]
+struct Switch {
+    /// Whether it is in use.
+    enabled: Option<bool>,
+}
+
 fn scope<L: List>(name: &str) -> String {
     format!("{}/{name}", L::KEY)
 }
@@ -68,13 +75,27 @@ fn entry_of(form: &impl Serialize) -> Result<(String, Input)> {
     Ok((entry.get("name").and_then(Value::as_str).unwrap_or_default().to_owned(), entry))
 }
 
-async fn add<L: List>(call: Call, form: impl Serialize) -> Result<Done> {
+async fn add<L: List>(call: &Call, form: impl Serialize) -> Result<String> {
     let (name, entry) = entry_of(&form)?;
-    if stored::<L>(&call, &name).await?.is_some() {
+    if stored::<L>(call, &name).await?.is_some() {
         return Err(ErrorKind::Conflict.because(format!("the {} {name} exists already", L::NOUN)));
     }
-    save::<L>(&call, &name, entry).await?;
-    done(format!("Added the {} {name}.", L::NOUN))
+    save::<L>(call, &name, entry).await?;
+    Ok(format!("Added the {} {name}.", L::NOUN))
+}
+
+/// Changes the fields of an entry that `form` has. An empty text removes one, unless that is its value.
+async fn update<L: List>(call: &Call, form: impl Serialize) -> Result<String> {
+    let (name, fields) = entry_of(&form)?;
+    let mut entry = existing::<L>(call, &name).await?;
+    for (name, value) in fields {
+        match value == "" && entry.get(&name) != Some(&value) {
+            true => entry.remove(&name),
+            false => entry.insert(name, value),
+        };
+    }
+    save::<L>(call, &name, entry).await?;
+    Ok(format!("Changed the {} {name}.", L::NOUN))
 }
 
 /// Replaces an entry. It keeps its secret unless a new one is given, and stays enabled or disabled.

@@ -13,12 +13,14 @@ use crate::commands::Nothing;
 use crate::error::Result;
 use crate::peers::Request;
 use crate::registry::{Call, Registry};
-use crate::types::{Page, Password, Period};
+use crate::types::{Page, Password, Period, done};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("plugin.list", "GET /plugins", Operator, "Plug-ins", list);
     let text = "Add plug-in. It sees the stanzas that it selects, and can send as any user.";
-    registry.add("plugin.add", "POST /plugins", Administrator, text, |call, form: Form| add::<Plugins>(call, form));
+    registry.add("plugin.add", "POST /plugins", Administrator, text, |call: Call, form: Form| async move {
+        done(add::<Plugins>(&call, form).await?)
+    });
     let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
     registry.add("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: Form| {
         replace::<Plugins>(call, form)

@@ -2,19 +2,30 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_modules::groups::commands::Group;
 use vesta_plugins::config::{Action, Rule};
+use vesta_xmpp::BareJid;
 
-use super::{List, add, remove, replace, switch};
+use super::{List, Named, add, remove, replace, switch, update};
 use crate::access::Role::{Administrator, Operator};
-use crate::commands::Nothing;
-use crate::error::{Result, missing, optional};
+use crate::error::{Result, invalid, missing, optional};
 use crate::registry::{Call, Registry};
-use crate::types::{Done, Page};
+use crate::types::{Domain, Done, Listing, Page, Saved, keep_missing_fields, saved};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("rule.list", "GET /rules", Operator, "Rules", list);
     let text = "Add rule. A stanza must meet all its conditions.";
     registry.add("rule.add", "POST /rules", Administrator, text, add_rule);
+    registry.add("rule.get", "GET /rules/{name}", Operator, "Rule", |call: Call, Named { name }| async move {
+        find(&call, &name)
+    });
+    registry.add(
+        "rule.update",
+        "PATCH /rules/{name}",
+        Administrator,
+        "Edit rule. Fields that are left out stay.",
+        update_rule,
+    );
     registry.add("rule.set", "PUT /rules/{name}", Administrator, "Edit. Replaces all fields.", replace_rule);
     registry.add("rule.enable", "POST /rules/{name}/enable", Administrator, "Enable", switch::<Rules, true>);
     registry.add("rule.disable", "POST /rules/{name}/disable", Administrator, "Disable", switch::<Rules, false>);
@@ -33,11 +44,11 @@ impl List for Rules {
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
-struct Form {
+struct Form<A = Action> {
     /// Its name, of lower-case letters, digits, - and _. Rules apply in the order of their names.
     name: String,
     /// What it does.
-    action: Action,
+    action: A,
     /// A regular expression, searched in any letter case in all text that a user can see.
     pattern: Option<String>,
     /// message (the default), chat, groupchat, presence, subscribe or iq.
@@ -50,11 +61,25 @@ struct Form {
     text: Option<String>,
     /// Accounts that get a message for each match.
     notify: Option<Vec<String>>,
+    #[serde(flatten)]
+    switch: super::Switch,
 }
 
-async fn add_rule(call: Call, form: Form) -> Result<Done> {
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = keep_missing_fields)]
+struct Update {
+    #[serde(flatten)]
+    form: Form<Option<Action>>,
+}
+
+async fn add_rule(call: Call, form: Form) -> Result<Saved<Row>> {
     check_groups(&call, &form).await?;
-    add::<Rules>(call, form).await
+    saved(add::<Rules>(&call, &form).await?, find(&call, &form.name)?)
+}
+
+async fn update_rule(call: Call, Update { form }: Update) -> Result<Saved<Row>> {
+    check_groups(&call, &form).await?;
+    saved(update::<Rules>(&call, &form).await?, find(&call, &form.name)?)
 }
 
 async fn replace_rule(call: Call, form: Form) -> Result<Done> {
@@ -63,14 +88,14 @@ async fn replace_rule(call: Call, form: Form) -> Result<Done> {
 }
 
 /// A rule with a mistyped group would silently match nobody.
-async fn check_groups(call: &Call, form: &Form) -> Result<()> {
+async fn check_groups<A>(call: &Call, form: &Form<A>) -> Result<()> {
     for party in [form.senders.clone().unwrap_or_default(), form.recipients.clone().unwrap_or_default()].concat() {
         let Some((name, domain)) = party.trim().strip_prefix("group:").and_then(|it| it.rsplit_once('@')) else {
             continue;
         };
-        let input = serde_json::json!({ "domain": domain, "name": name });
-        optional(call.admin.list(&call.caller, "group.show", input, 1).await)?
-            .ok_or_else(|| missing(format!("group {name}@{domain}")))?;
+        let host = BareJid::parse(domain).map_err(|_| invalid(format!("{domain:?} is not a domain")))?;
+        let members = Group { domain: Domain(host), name: name.into() }.members(&call.for_modules()).await;
+        optional(members)?.ok_or_else(|| missing(format!("group {name}@{domain}")))?;
     }
     Ok(())
 }
@@ -88,7 +113,7 @@ struct Row {
     notify: Vec<String>,
 }
 
-async fn list(call: Call, _: Nothing) -> Result<Page<Row>> {
+fn rows(call: &Call) -> Vec<Row> {
     let row = |Rule { name, enabled, action, kinds, senders, recipients, pattern, text, notify }| Row {
         name,
         enabled,
@@ -100,5 +125,13 @@ async fn list(call: Call, _: Nothing) -> Result<Page<Row>> {
         text,
         notify,
     };
-    Ok(call.configuration.plugins().rules.into_iter().map(row).collect())
+    call.configuration.plugins().rules.into_iter().map(row).collect()
+}
+
+fn find(call: &Call, name: &str) -> Result<Row> {
+    rows(call).into_iter().find(|row| row.name == name).ok_or_else(|| missing(format!("rule {name}")))
+}
+
+async fn list(call: Call, listing: Listing) -> Result<Page<Row>> {
+    listing.select_all(rows(&call), |row| &row.name)
 }

@@ -7,14 +7,15 @@ use vesta_plugins::config::Webhook;
 use vesta_plugins::webhook::{Sender, new_secret};
 use vesta_storage::administration::webhooks::StoredDelivery;
 
-use super::{List, Named, add, remove, replace, switch};
+use super::{List, Named, add, remove, replace, switch, update};
 use crate::access::Role::Administrator;
-use crate::commands::Nothing;
 use crate::commands::federation::Step;
 use crate::error::{Result, invalid, missing};
 use crate::plugins::webhooks::new_id;
 use crate::registry::{Call, Registry};
-use crate::types::{Done, Page, Paging, Password, Time, done, now};
+use crate::types::{
+    Done, Listing, Page, Paging, Password, Saved, Time, done, keep_missing_fields, now, print_only_first_field, saved,
+};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("webhook.list", "GET /webhooks", Administrator, "Webhooks", list);
@@ -25,6 +26,9 @@ pub(super) fn register(registry: &mut Registry) {
         "Add webhook. A generated secret is shown only once.",
         create,
     );
+    registry.add("webhook.get", "GET /webhooks/{name}", Administrator, "Webhook", get);
+    let text = "Edit webhook. Fields that are left out stay.";
+    registry.add("webhook.update", "PATCH /webhooks/{name}", Administrator, text, update_webhook);
     let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
     registry.add("webhook.set", "PUT /webhooks/{name}", Administrator, text, |call, form: Form| {
         replace::<Webhooks>(call, form)
@@ -55,6 +59,9 @@ pub(super) fn register(registry: &mut Registry) {
     );
 }
 
+/// What a creation answers in place of a secret that it was given. That answer may be sent back in an update.
+const AS_GIVEN: &str = "(as given)";
+
 struct Webhooks;
 
 impl List for Webhooks {
@@ -67,11 +74,11 @@ impl List for Webhooks {
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
-struct Form {
+struct Form<U = String> {
     /// Its name, of lower-case letters, digits, - and _.
     name: String,
     /// Where events are posted.
-    url: String,
+    url: U,
     /// account.created, login, message.offline, room.created or report. Default: all.
     events: Option<Vec<String>>,
     /// Whether events include the text of messages and reports.
@@ -79,19 +86,36 @@ struct Form {
     /// The key of the signatures, instead of a generated one.
     #[serde(serialize_with = "super::expose")]
     secret: Option<Password>,
+    #[serde(flatten)]
+    switch: super::Switch,
 }
 
 #[derive(Serialize, JsonSchema)]
+#[schemars(transform = print_only_first_field)]
 struct Created {
     /// The key of the signatures.
     secret: String,
+    #[serde(flatten)]
+    webhook: Row,
 }
 
 async fn create(call: Call, form: Form) -> Result<Created> {
-    let generated = form.secret.is_none().then(new_secret);
+    let (name, generated) = (form.name.clone(), form.secret.is_none().then(new_secret));
     let secret = form.secret.or(generated.as_deref().map(|it| Password(it.into())));
-    add::<Webhooks>(call, Form { secret, ..form }).await?;
-    Ok(Created { secret: generated.unwrap_or_else(|| "(as given)".into()) })
+    add::<Webhooks>(&call, Form { secret, ..form }).await?;
+    Ok(Created { secret: generated.unwrap_or_else(|| AS_GIVEN.into()), webhook: get(call, Named { name }).await? })
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = keep_missing_fields)]
+struct Update {
+    #[serde(flatten)]
+    form: Form<Option<String>>,
+}
+
+async fn update_webhook(call: Call, Update { mut form }: Update) -> Result<Saved<Row>> {
+    form.secret.take_if(|secret| secret.expose() == AS_GIVEN.as_bytes());
+    saved(update::<Webhooks>(&call, &form).await?, get(call, Named { name: form.name }).await?)
 }
 
 async fn delete(call: Call, Named { name }: Named) -> Result<Done> {
@@ -121,14 +145,22 @@ struct Row {
     failed: u64,
 }
 
-async fn list(call: Call, _: Nothing) -> Result<Page<Row>> {
+async fn row(call: &Call, Webhook { name, enabled, url, events, include_body, .. }: Webhook) -> Result<Row> {
+    let (pending, failed) =
+        (call.store.count_deliveries(&name, "pending").await?, call.store.count_deliveries(&name, "failed").await?);
+    Ok(Row { name, enabled, url, events, include_body, pending, failed })
+}
+
+async fn get(call: Call, Named { name }: Named) -> Result<Row> {
+    row(&call, find(&call, &name)?).await
+}
+
+async fn list(call: Call, listing: Listing) -> Result<Page<Row>> {
     let mut rows = Vec::new();
-    for Webhook { name, enabled, url, events, include_body, .. } in call.configuration.plugins().webhooks {
-        let (pending, failed) =
-            (call.store.count_deliveries(&name, "pending").await?, call.store.count_deliveries(&name, "failed").await?);
-        rows.push(Row { name, enabled, url, events, include_body, pending, failed });
+    for webhook in call.configuration.plugins().webhooks {
+        rows.push(row(&call, webhook).await?);
     }
-    Ok(rows.into_iter().collect())
+    listing.select_all(rows, |row| &row.name)
 }
 
 async fn test(call: Call, Named { name }: Named) -> Result<Page<Step>> {
