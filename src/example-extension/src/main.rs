@@ -1,26 +1,26 @@
 //! Vesta with one more module, which refuses messages that are too long.
 
+mod administration;
+
 use std::sync::Arc;
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-use vesta_server::extension::admin::Error;
-use vesta_server::extension::admin::access::Role;
-use vesta_server::extension::admin::registry::{Call, Registry};
-use vesta_server::extension::admin::types::Domain;
+use serde::Deserialize;
 use vesta_server::extension::engine::Host;
 use vesta_server::extension::engine::extension::body_of;
-use vesta_server::extension::engine::hooks::{
-    Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, Order, OutboundMessage,
-};
+use vesta_server::extension::engine::hooks::{Context, Flow, Hook, Hooks, Order, OutboundMessage};
+use vesta_server::extension::engine::http::{HttpHandler, HttpRequest, HttpResponse};
 use vesta_server::extension::engine::module::{Module, Spec};
+use vesta_server::extension::engine::store::Change;
+use vesta_server::extension::management::{Declarations, request};
 use vesta_server::extension::prometheus_client::metrics::counter::Counter;
+use vesta_server::extension::xmpp::StanzaError;
 use vesta_server::extension::xmpp::stanza_error::Condition;
-use vesta_server::extension::xmpp::{Element, StanzaError};
 use vesta_server::extension::{Metrics, MiMalloc, async_trait};
 use vesta_server::{Builder, Extension};
 
 const NAMESPACE: &str = "urn:example:brevity";
+/// The key of an account's last refused text.
+const DRAFT: &str = "brevity:draft";
 
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
@@ -48,8 +48,8 @@ impl Extension for Brevity {
         Arc::new(Limit { characters_max: config.characters_max.unwrap_or(280), refused: self.refused.clone() })
     }
 
-    fn commands(&self, commands: &mut Registry) {
-        commands.add("brevity.show", "GET /domains/{domain}/brevity", Role::Viewer, "Show the longest message", show);
+    fn declare(&self, declarations: &mut Declarations) {
+        administration::declare(declarations);
     }
 
     fn metrics(&self, metrics: &mut Metrics) {
@@ -74,15 +74,21 @@ impl Module for Limit {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.server.feature(NAMESPACE);
         hooks.outbound_message(Order::Filters, self.clone());
-        hooks.admin(NAMESPACE, self);
+        hooks.http_route("GET", "/brevity", self.clone());
+        request::register::<administration::GetLimit>(hooks, self.clone());
+        request::register::<administration::DeleteDraft>(hooks, self);
     }
 }
 
 #[async_trait]
 impl Hook<OutboundMessage> for Limit {
-    async fn on(&self, _: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
-        if body_of(&event.stanza).is_none_or(|body| body.chars().count() <= self.characters_max) {
+    async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
+        let Some(body) = body_of(&event.stanza).filter(|body| body.chars().count() > self.characters_max) else {
             return Flow::Continue;
+        };
+        let draft = String::from_iter(body.chars().take(1_000));
+        if let Err(error) = context.write(vec![Change::DataPut { key: DRAFT.into(), value: draft.into() }]).await {
+            return Flow::Reject(error.into());
         }
         self.refused.inc();
         let text = format!("Write at most {} characters.", self.characters_max);
@@ -90,25 +96,9 @@ impl Hook<OutboundMessage> for Limit {
     }
 }
 
-/// Answers the command's request, on the router that leads the host.
 #[async_trait]
-impl IqHandler for Limit {
-    async fn answer(&self, _: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
-        Ok(Some(Element::new(NAMESPACE, "limit").with_text(self.characters_max.to_string())))
+impl HttpHandler for Limit {
+    async fn respond(&self, _: &mut Context<'_>, _: HttpRequest) -> Result<HttpResponse, StanzaError> {
+        Ok(HttpResponse::new("text/plain; charset=utf-8", format!("At most {} characters.\n", self.characters_max)))
     }
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct Input {
-    /// The virtual host.
-    domain: Domain,
-}
-
-#[derive(Serialize, JsonSchema)]
-struct Output {
-    characters_max: String,
-}
-
-async fn show(call: Call, Input { domain }: Input) -> Result<Output, Error> {
-    Ok(Output { characters_max: call.ask(&domain, false, Element::new(NAMESPACE, "limit")).await?.text() })
 }

@@ -45,9 +45,10 @@ pub async fn ctl(access: &Access, command: &str) -> String {
 }
 
 #[test]
-fn an_extension_brings_its_configuration_commands_and_metrics() {
+fn an_extension_brings_its_configuration_commands_jobs_routes_export_and_metrics() {
     run(async {
-        let mut single = Single::start_with(&Options::default()).await;
+        let web = vesta_tests::deployment::free_address(None);
+        let mut single = Single::start_with(&Options::with_overrides(&format!("web.http = ['{web}']"))).await;
         single.process.terminate().await;
         let (program, config) =
             (binary().with_file_name("vesta-example-extension"), single.directory().join("extended.toml"));
@@ -77,5 +78,24 @@ fn an_extension_brings_its_configuration_commands_and_metrics() {
         juliet.expect(&[">why<"]).await;
         assert_eq!(run_program(&program, &["ctl", "--data", data, "brevity", "show", DOMAIN]).await.trim(), "5");
         assert_eq!(http::metric(single.http, "brevity_refused_total").await, Some(1));
+
+        let page = http::get(web, &format!("/modules/{DOMAIN}/brevity")).await.unwrap();
+        assert!(page.0 == 200 && page.1.contains("At most 5 characters."), "{page:?}");
+        for path in [format!("/modules/{DOMAIN}/other"), "/modules/other.example/brevity".into(), "/modules/".into()] {
+            assert_eq!(http::get(web, &path).await.unwrap().0, 404, "{path}");
+        }
+
+        let has_draft = async |name: &str| {
+            let file = single.directory().join(name);
+            let file = file.to_str().unwrap();
+            run_program(&program, &["export", "--data", data, "--config", config, "--account", &romeo.bare, file])
+                .await;
+            let unzip = "import sys, zipfile; print(zipfile.ZipFile(sys.argv[1]).read('elsewhere.xml'))";
+            run_program("python3", &["-c", unzip, file]).await.contains(">wherefore</draft>")
+        };
+        assert!(has_draft("before.zip").await);
+        let job = "vesta_module_events_total{module=\"brevity\",event=\"job_done\"}";
+        until("the job", async || http::metric(single.http, job).await).await;
+        assert!(!has_draft("after.zip").await);
     });
 }

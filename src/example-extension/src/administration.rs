@@ -1,0 +1,82 @@
+//! The module's command, its periodic job, and its part of an export.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_server::extension::async_trait;
+use vesta_server::extension::engine::hooks::Context;
+use vesta_server::extension::engine::store::Change;
+use vesta_server::extension::management::personal_data::{Export, Part, PersonalData};
+use vesta_server::extension::management::request::{Request, Respond};
+use vesta_server::extension::management::types::OneDomain;
+use vesta_server::extension::management::{Call, Database, Declarations, Result, Role};
+use vesta_server::extension::xmpp::{BareJid, Element};
+
+use crate::{DRAFT, Limit, NAMESPACE};
+
+pub fn declare(it: &mut Declarations) {
+    it.command("brevity.show", "GET /domains/{domain}/brevity", Role::Viewer, "Show the longest message", show);
+    it.job("brevity", Duration::from_secs(15), delete_drafts);
+    it.personal_data.push(Box::new(Drafts));
+}
+
+/// Asks the module's instance at a host, which has the configuration.
+#[derive(Serialize, Deserialize)]
+pub struct GetLimit;
+
+impl Request for GetLimit {
+    const NAME: &'static str = "urn:example:brevity:get-limit";
+    type Response = usize;
+}
+
+#[async_trait]
+impl Respond<GetLimit> for Limit {
+    async fn respond(&self, _: &mut Context<'_>, _: GetLimit) -> Result<usize> {
+        Ok(self.characters_max)
+    }
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Output {
+    characters_max: usize,
+}
+
+async fn show(call: Call, OneDomain { domain }: OneDomain) -> Result<Output> {
+    call.check_host(domain.as_str())?;
+    Ok(Output { characters_max: call.send(&domain, GetLimit).await? })
+}
+
+/// Only an account's own shard writes its data.
+#[derive(Serialize, Deserialize)]
+pub struct DeleteDraft;
+
+impl Request for DeleteDraft {
+    const NAME: &'static str = "urn:example:brevity:delete-draft";
+    type Response = ();
+}
+
+#[async_trait]
+impl Respond<DeleteDraft> for Limit {
+    async fn respond(&self, context: &mut Context<'_>, _: DeleteDraft) -> Result<()> {
+        Ok(context.write(vec![Change::DataRemove { key: DRAFT.into() }]).await?)
+    }
+}
+
+async fn delete_drafts(call: Call, host: BareJid) -> Result<()> {
+    for (account, _) in call.database().data_by_account(host.as_str(), DRAFT, None, 1_000).await? {
+        call.send(&account, DeleteDraft).await?;
+    }
+    Ok(())
+}
+
+/// It needs no `erase`, because an account's own values are deleted with it.
+struct Drafts;
+
+#[async_trait]
+impl PersonalData for Drafts {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+        let Some(draft) = database.data(account, DRAFT).await? else { return Ok(()) };
+        export.add(Part::Element(Element::new(NAMESPACE, "draft").with_text(String::from_utf8_lossy(&draft)))).await
+    }
+}
