@@ -7,10 +7,10 @@ use super::forwarded::Forwarded;
 use super::{PayloadError, boolean, expect_element, required, rsm};
 use crate::{Element, Jid, ns};
 
-/// `<query/>` of an IQ of type `set`: a page of an archive is asked for (§4.1).
+/// The `<query/>` of an IQ of type `set`: requests one page of an archive (§4.1).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Query {
-    /// What the results are marked with, chosen by the client.
+    /// An id chosen by the client, which each result repeats.
     pub query_id: Option<String>,
     /// A node of a pubsub service.
     pub node: Option<String>,
@@ -20,15 +20,15 @@ pub struct Query {
     pub start: Option<DateTime>,
     /// Only messages of this time or earlier.
     pub end: Option<DateTime>,
-    /// Only messages behind the one of this id (§4.1.4, extended).
+    /// Only messages after the one with this id (§4.1.4, extended).
     pub after_id: Option<String>,
     /// Only messages before the one of this id (extended).
     pub before_id: Option<String>,
-    /// Only the messages of these ids (extended); empty: not asked.
+    /// Only the messages with these ids (extended). An empty list does not filter.
     pub ids: Vec<String>,
-    /// Fields that are none of these, by name: the answer is `feature-not-implemented` (§4.1).
+    /// The names of unrecognized form fields. A query that has any is answered with `feature-not-implemented` (§4.1).
     pub unknown_fields: Vec<String>,
-    /// Which page; `None` where the client leaves it to the archive.
+    /// The requested page, or `None` if the client lets the archive choose.
     pub page: Option<rsm::Request>,
     /// Whether the page's messages come newest first (§4.1.5, extended).
     pub flip_page: bool,
@@ -37,7 +37,7 @@ pub struct Query {
 /// `<result/>` within a message: an archived message (§4.2).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ArchiveResult {
-    /// [`Query::query_id`].
+    /// The [`Query::query_id`] of the query that this result answers.
     pub query_id: Option<String>,
     /// The message's id in the archive.
     pub id: String,
@@ -45,23 +45,23 @@ pub struct ArchiveResult {
     pub forwarded: Forwarded,
 }
 
-/// `<fin/>`: the answer, behind the results of the page (§4.2).
+/// `<fin/>`: the IQ result that follows the page's messages (§4.2).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fin {
-    /// Whether there is nothing beyond the page, in the direction of paging.
+    /// Whether this is the last page in the direction of paging.
     pub complete: bool,
     /// Whether the page may have changed by the time that it is read.
     pub unstable: bool,
-    /// Which page it was.
+    /// The position of the returned page in the result set.
     pub page: rsm::Page,
 }
 
-/// `<metadata/>` of an IQ result: where the archive begins and ends (§5); neither where it is empty.
+/// The `<metadata/>` of an IQ result: the archive's first and last message (§5). An empty archive has neither.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Metadata {
     /// The oldest message.
     pub start: Option<Bound>,
-    /// The newest one.
+    /// The newest message.
     pub end: Option<Bound>,
 }
 
@@ -74,25 +74,25 @@ pub struct Bound {
     pub timestamp: DateTime,
 }
 
-/// `<prefs/>`: what the owner wants archived (XEP-0441).
+/// `<prefs/>`: the owner's archiving preferences (XEP-0441).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Preferences {
-    /// For whom no other list speaks.
+    /// The policy for JIDs that are in neither list.
     pub default: Policy,
-    /// Always archived: bare JIDs mean all of their resources.
+    /// JIDs whose messages are always archived. A bare JID matches all of its resources.
     pub always: Vec<Jid>,
-    /// Never archived.
+    /// JIDs whose messages are never archived.
     pub never: Vec<Jid>,
 }
 
 /// The attribute `default` of [`Preferences`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Policy {
-    /// Everything.
+    /// Archive all messages.
     Always,
     /// Nothing.
     Never,
-    /// What comes from and goes to contacts in the roster.
+    /// Archive messages to and from contacts in the roster.
     Roster,
 }
 
@@ -100,7 +100,7 @@ impl Query {
     /// Reads a `<query/>`.
     ///
     /// # Errors
-    /// Not of this namespace; a form of another type; a time, address or number that is none; a malformed `<set/>`.
+    /// The element is not an archive query, the form has another type, or a time, address, number or `<set/>` is malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ARCHIVE, "query")?;
         let mut query = Self {
@@ -168,7 +168,7 @@ impl Query {
         query
     }
 
-    /// The answer to a `<query/>` of an IQ of type `get`: a form that tells which fields may be asked for (§4.1.6).
+    /// The response to a `<query/>` in an IQ of type `get`: a form that lists the supported filter fields (§4.1.6).
     pub fn form() -> Element {
         let field = |name: &str, kind| Field { kind: Some(kind), ..Field::new(name, [""; 0]) };
         let form = Form::of_type(FormKind::Form, ns::ARCHIVE)
@@ -190,7 +190,7 @@ impl ArchiveResult {
     /// Reads a `<result/>`.
     ///
     /// # Errors
-    /// Not a result; no id; nothing in it, or what can't be read.
+    /// The element is not a result, it has no id, or its `<forwarded/>` is missing or malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ARCHIVE, "result")?;
         let forwarded = element.child(ns::FORWARD, "forwarded").ok_or(PayloadError::Missing("forwarded"))?;
@@ -222,7 +222,7 @@ impl Fin {
     /// Reads a `<fin/>`.
     ///
     /// # Errors
-    /// Not of this namespace; a flag that is none; no page, or a malformed one.
+    /// The element is not a `<fin/>`, a boolean attribute is invalid, or the `<set/>` is missing or malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ARCHIVE, "fin")?;
         let page = element.child(ns::RSM, "set").ok_or(PayloadError::Missing("set"))?;
@@ -241,7 +241,7 @@ impl Fin {
 }
 
 impl Metadata {
-    /// The question, of an IQ of type `get`.
+    /// The request payload, for an IQ of type `get`.
     pub fn question() -> Element {
         Element::new(ns::ARCHIVE, "metadata")
     }
@@ -249,7 +249,7 @@ impl Metadata {
     /// Reads a `<metadata/>`.
     ///
     /// # Errors
-    /// Not of this namespace; an end without id or time.
+    /// The element is not archive metadata, or its `<start/>` or `<end/>` lacks an id or a valid timestamp.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ARCHIVE, "metadata")?;
         let bound = |name| element.child(ns::ARCHIVE, name).map(Bound::parse).transpose();
@@ -275,7 +275,7 @@ impl Bound {
 }
 
 impl Preferences {
-    /// The question, of an IQ of type `get`.
+    /// The request payload, for an IQ of type `get`.
     pub fn question() -> Element {
         Element::new(ns::ARCHIVE, "prefs")
     }
@@ -283,7 +283,7 @@ impl Preferences {
     /// Reads a `<prefs/>`.
     ///
     /// # Errors
-    /// Not of this namespace; `default` that is missing or unknown; an address that is none.
+    /// The element is not a `<prefs/>`, `default` is missing or unknown, or a JID is invalid.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ARCHIVE, "prefs")?;
         Ok(Self {

@@ -6,7 +6,7 @@ use crate::{Element, FullJid, ns};
 /// The initiating entity's request (RFC 6120 §7.6.1, §7.7.1).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Request {
-    /// The resourcepart asked for, as written; `None` lets the server choose one.
+    /// The requested resourcepart, as the client wrote it. `None` lets the server choose one.
     pub resource: Option<String>,
 }
 
@@ -14,7 +14,7 @@ impl Request {
     /// Reads the `<bind/>` of an IQ of type `set`.
     ///
     /// # Errors
-    /// Not a bind.
+    /// The element is not a `<bind/>`.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::BIND, "bind")?;
         Ok(Self { resource: child_text(element, "resource").filter(|resource| !resource.is_empty()) })
@@ -30,7 +30,7 @@ impl Request {
 /// The receiving entity's answer (RFC 6120 §7.6.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bound {
-    /// The full JID that the stream now has.
+    /// The full JID bound to the stream.
     pub jid: FullJid,
 }
 
@@ -38,7 +38,7 @@ impl Bound {
     /// Reads the `<bind/>` of an IQ of type `result`.
     ///
     /// # Errors
-    /// Not a bind; no `<jid/>`, or one that is no full JID.
+    /// The element is not a `<bind/>`, or its `<jid/>` is missing or not a full JID.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::BIND, "bind")?;
         let jid = child_text(element, "jid").ok_or(PayloadError::Missing("jid"))?;

@@ -1,12 +1,12 @@
 //! XEP-0280: Message Carbons (version 1.0.1).
 //!
-//! A copy is believed only where it comes from the own account's bare JID (§11): that check is the client's.
+//! A client must accept a carbon copy only from its own account's bare JID (§11). This module does not check that.
 
 use super::forwarded::Forwarded;
 use super::{PayloadError, expect_element};
 use crate::{Element, ns};
 
-/// Whether a client wants copies from now on (§4, §5): the payload of an IQ of type `set`.
+/// The payload of an IQ of type `set` that enables or disables carbon copies for a client (§4, §5).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Switch {
     /// `<enable/>`
@@ -30,12 +30,12 @@ impl Switch {
     }
 }
 
-/// Which way the message went.
+/// Whether the account received or sent the copied message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
-    /// To another resource of the account (§7).
+    /// Another resource of the account received the message (§7).
     Received,
-    /// From another resource of the account (§8).
+    /// Another resource of the account sent the message (§8).
     Sent,
 }
 
@@ -52,17 +52,17 @@ impl Direction {
 /// `<received/>` or `<sent/>`: a copy of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Carbon {
-    /// Which way it went.
+    /// Whether the account received or sent the message.
     pub direction: Direction,
-    /// The message.
+    /// The copied message.
     pub forwarded: Forwarded,
 }
 
 impl Carbon {
-    /// Reads a copy.
+    /// Reads a carbon copy.
     ///
     /// # Errors
-    /// Not a copy; nothing in it, or what can't be read.
+    /// The element is neither `<received/>` nor `<sent/>`, or its `<forwarded/>` is missing or malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         let direction = if element.is(ns::CARBONS, "sent") { Direction::Sent } else { Direction::Received };
         expect_element(element, ns::CARBONS, direction.name())?;

@@ -4,44 +4,44 @@ use super::data_form::Form;
 use super::{PayloadError, expect_element, required};
 use crate::{Element, ns};
 
-/// `<command/>`, in both directions.
+/// A `<command/>`, as a request or a response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Command {
-    /// Which command.
+    /// The node that identifies the command.
     pub node: String,
-    /// The execution that this belongs to, once it has begun (§3.4).
+    /// The command's session id, once execution has begun (§3.4).
     pub session: Option<String>,
-    /// What the requester wants; nothing means to execute (§3.3).
+    /// The requested action. `None` means execute (§3.3).
     pub action: Option<Action>,
-    /// How far the execution is, in an answer.
+    /// The status of the execution, in a response.
     pub status: Option<Status>,
-    /// What is to be filled in, was filled in, or is the result.
+    /// The form to fill in, the submitted form, or the result form.
     pub form: Option<Form>,
 }
 
-/// What a requester wants.
+/// The action that a requester asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Begin, or go on as is usual.
+    /// Start the command, or continue with the default action.
     Execute,
     /// Give up.
     Cancel,
-    /// Back to the stage before.
+    /// Return to the previous stage.
     Previous,
-    /// On to the next stage.
+    /// Continue to the next stage.
     Next,
-    /// To the end.
+    /// Complete the command.
     Complete,
 }
 
-/// How far an execution is.
+/// The status of a command's execution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// The form wants an answer, which completes the command.
+    /// The responder waits for the form, whose submission completes the command.
     Executing,
     /// Done.
     Completed,
-    /// Given up.
+    /// The command was canceled.
     Canceled,
 }
 
@@ -49,7 +49,7 @@ impl Command {
     /// Reads a `<command/>`.
     ///
     /// # Errors
-    /// Another element, or one without node; an action or a status that there is not; a data form that is none.
+    /// The element is not a `<command/>` or has no `node`, the action or status is unknown, or the data form is malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::COMMANDS, "command")?;
         let action =
@@ -65,13 +65,13 @@ impl Command {
         })
     }
 
-    /// The answer of somebody who keeps nothing from one stage to the next: the name of the execution means nothing then.
+    /// Builds the response of a responder that keeps no state between stages. The session id is then only a placeholder.
     pub fn answer(&self, status: Status, form: Option<Form>) -> Self {
         let session = self.session.clone().or_else(|| Some(self.node.clone()));
         Self { node: self.node.clone(), session, action: None, status: Some(status), form }
     }
 
-    /// Writes the `<command/>`. One that wants an answer says that this is the last stage.
+    /// Writes the `<command/>`. With the status `executing`, it offers only the action `complete`, which marks the last stage.
     pub fn to_element(&self) -> Element {
         let command = Element::new(ns::COMMANDS, "command")
             .with("node", &self.node)

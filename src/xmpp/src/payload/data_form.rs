@@ -6,15 +6,15 @@ use crate::{Element, ns};
 /// `<x xmlns='jabber:x:data'/>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Form {
-    /// What the form is for.
+    /// The form's type.
     pub kind: FormKind,
-    /// A heading for people.
+    /// A human-readable title.
     pub title: Option<String>,
-    /// What people are to do with it, a paragraph each.
+    /// Human-readable instructions, one paragraph each.
     pub instructions: Vec<String>,
     /// The fields of one form, or of the only item of a result.
     pub fields: Vec<Field>,
-    /// The head of a table of results: which fields its items have (§3.4).
+    /// The header of a result table: the fields that each item has (§3.4).
     pub reported: Vec<Field>,
     /// The rows of a table of results.
     pub items: Vec<Vec<Field>>,
@@ -23,30 +23,30 @@ pub struct Form {
 /// The attribute `type` of a form (§3.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FormKind {
-    /// To be filled in.
+    /// A form to fill in.
     Form,
-    /// Filled in.
+    /// A completed form.
     Submit,
-    /// Not wanted after all.
+    /// The submitter canceled the form.
     Cancel,
-    /// Data, not to be filled in.
+    /// Read-only result data.
     Result,
 }
 
 /// The attribute `type` of a field (§3.3). A field of an unknown type counts as one of text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FieldKind {
-    /// Yes or no.
+    /// A boolean.
     Boolean,
-    /// Text for people, nothing to fill in.
+    /// Read-only, human-readable text.
     Fixed,
-    /// Not shown.
+    /// A value that is not shown to the user.
     Hidden,
-    /// Addresses.
+    /// A list of JIDs.
     JidMulti,
-    /// An address.
+    /// One JID.
     JidSingle,
-    /// Some of the options.
+    /// Any number of the options.
     ListMulti,
     /// One of the options.
     ListSingle,
@@ -61,30 +61,30 @@ pub enum FieldKind {
 /// A field, with its values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Field {
-    /// Its name, `var`; only a fixed one may have none.
+    /// The field's name, `var`. Only a fixed field may have none.
     pub name: Option<String>,
-    /// Its type, where it is told.
+    /// The field's type, if the form states it.
     pub kind: Option<FieldKind>,
-    /// A heading for people.
+    /// A human-readable label.
     pub label: Option<String>,
-    /// An explanation for people.
+    /// A human-readable description.
     pub description: Option<String>,
     /// Whether it must be filled in.
     pub required: bool,
     /// The values, more than one for the types that end in `Multi`.
     pub values: Vec<String>,
-    /// What to choose from.
+    /// The options of a list field.
     pub options: Vec<FieldOption>,
-    /// Whether the value is a whole number, from 0 on (XEP-0122).
+    /// Whether the value is a non-negative integer (XEP-0122).
     pub is_count: bool,
 }
 
 /// One choice of a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FieldOption {
-    /// A name for people.
+    /// A human-readable label.
     pub label: Option<String>,
-    /// The value.
+    /// The value that is submitted if the user selects this option.
     pub value: String,
 }
 
@@ -101,7 +101,7 @@ impl Form {
         }
     }
 
-    /// A form whose fields are named in the scope of `form_type` (XEP-0068 §3).
+    /// Creates a form with the hidden `FORM_TYPE` field set to `form_type`, which scopes the field names (XEP-0068 §3).
     pub fn of_type(kind: FormKind, form_type: &str) -> Self {
         Self::new(kind).with(Field { kind: Some(FieldKind::Hidden), ..Field::new("FORM_TYPE", [form_type]) })
     }
@@ -123,7 +123,7 @@ impl Form {
         self.field(name)?.values.first().map(String::as_str)
     }
 
-    /// The scope of the fields' names.
+    /// The value of `FORM_TYPE`, which scopes the field names.
     pub fn form_type(&self) -> Option<&str> {
         self.value("FORM_TYPE")
     }
@@ -131,7 +131,7 @@ impl Form {
     /// Reads an `<x/>`.
     ///
     /// # Errors
-    /// Not a data form; a `type` that is missing or unknown; an option without value.
+    /// The element is not a data form, its `type` is missing or unknown, or an option has no value.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::DATA_FORMS, "x")?;
         let items = element.children().filter(|child| child.is(ns::DATA_FORMS, "item"));
@@ -159,7 +159,7 @@ impl Form {
 }
 
 impl Field {
-    /// A field with values and nothing else.
+    /// Creates a field with only a name and values.
     pub fn new<T: Into<String>>(name: &str, values: impl IntoIterator<Item = T>) -> Self {
         Self { name: Some(name.into()), values: values.into_iter().map(Into::into).collect(), ..Self::default() }
     }
@@ -258,7 +258,7 @@ impl FieldKind {
     }
 }
 
-/// XEP-0122 §3: what makes a value a whole number from 0 on.
+/// XEP-0122 §3: the `<validate/>` element for a non-negative integer.
 fn count() -> Element {
     let range = Element::new(ns::DATA_VALIDATION, "range").with("min", "0");
     Element::new(ns::DATA_VALIDATION, "validate").with("datatype", "xs:integer").with_child(range)

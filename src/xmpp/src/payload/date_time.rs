@@ -12,19 +12,19 @@ const DAY_MS: i64 = 24 * HOUR_MS;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 const MINUTE_MS: i64 = 60 * SECOND_MS;
 const SECOND_MS: i64 = 1000;
-/// 9999-12-31T23:59:59.999Z: what four digits of a year can say.
+/// 9999-12-31T23:59:59.999Z: the last instant with a four-digit year.
 const LAST_MS: i64 = 253_402_300_799_999;
 /// 0000-01-01T00:00:00Z.
 const FIRST_MS: i64 = -62_167_219_200_000;
 
 impl DateTime {
-    /// From milliseconds since 1970, as clocks give them.
+    /// Converts a Unix time in milliseconds.
     pub fn from_unix_ms(milliseconds: u64) -> Self {
         Self(i64::try_from(milliseconds).unwrap_or(LAST_MS))
     }
 
-    /// Reads `CCYY-MM-DDThh:mm:ss[.sss]TZD`; digits behind the millisecond are dropped. `None`: not of that profile, or a day
-    /// or hour that does not exist.
+    /// Reads `CCYY-MM-DDThh:mm:ss[.sss]TZD` and truncates it to milliseconds. Returns `None` if the text does not match the profile, or
+    /// names a date or time that does not exist.
     pub fn parse(text: &str) -> Option<Self> {
         let (date, rest) = text.split_once('T')?;
         let zone_at = rest.find(['Z', '+', '-'])?;
@@ -35,7 +35,7 @@ impl DateTime {
 }
 
 impl fmt::Display for DateTime {
-    /// In UTC, with milliseconds where they are not zero. Instants outside the years 0 to 9999 are written as the nearest inside.
+    /// Writes the instant in UTC, with milliseconds unless they are zero. Instants are clamped to the years 0 to 9999.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let instant = self.0.clamp(FIRST_MS, LAST_MS);
         let (year, month, day) = civil_from_days(instant.div_euclid(DAY_MS));
@@ -77,7 +77,7 @@ fn date_ms(text: &str) -> Option<i64> {
     let mut parts = text.splitn(3, '-');
     let (year, month, day) = (digits(parts.next()?, 4)?, digits(parts.next()?, 2)?, digits(parts.next()?, 2)?);
     let days = days_from_civil(year, month, day);
-    // A day that does not exist comes back as another one.
+    // A date that does not exist does not survive the round trip.
     (civil_from_days(days) == (year, month, day)).then_some(days * DAY_MS)
 }
 
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn zones_and_fractions_are_taken_into_account() {
-        // The two writings of one instant in XEP-0082 §3.2.
+        // The two representations of one instant in XEP-0082 §3.2.
         assert_eq!(DateTime::parse("1969-07-21T02:56:15Z"), DateTime::parse("1969-07-20T21:56:15-05:00"));
         assert_eq!(DateTime::parse("1970-01-01T00:00:00.1234567Z"), Some(DateTime(123)));
         assert_eq!(DateTime::parse("1970-01-01T00:00:00.5Z"), Some(DateTime(500)));

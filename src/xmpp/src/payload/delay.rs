@@ -4,14 +4,14 @@ use super::date_time::DateTime;
 use super::{PayloadError, expect_element, required};
 use crate::{Element, Jid, ns};
 
-/// `<delay/>`: when a stanza was first sent, and who kept it since (§2).
+/// `<delay/>`: when a stanza was originally sent, and which entity delayed it (§2).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delay {
-    /// Who kept it: a server's domain, a room.
+    /// The entity that delayed the stanza, such as a server's domain or a room.
     pub from: Option<Jid>,
-    /// When it was first sent.
+    /// When the stanza was originally sent.
     pub stamp: DateTime,
-    /// Why, for people.
+    /// A human-readable reason for the delay.
     pub reason: Option<String>,
 }
 
@@ -19,7 +19,7 @@ impl Delay {
     /// Reads a `<delay/>`.
     ///
     /// # Errors
-    /// Not a delay; no `stamp` or one that is no XEP-0082 DateTime; a `from` that is no address.
+    /// The element is not a `<delay/>`, `stamp` is missing or not an XEP-0082 DateTime, or `from` is not a valid JID.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::DELAY, "delay")?;
         Ok(Self {

@@ -4,58 +4,57 @@ use super::data_form::Form;
 use super::{PayloadError, expect_element, required, required_jid};
 use crate::{Element, Jid, ns};
 
-/// `<query xmlns='http://jabber.org/protocol/disco#info'/>` (§3): what an entity is and what it can do. Empty but for the node
-/// in a question.
+/// `<query xmlns='http://jabber.org/protocol/disco#info'/>` (§3): an entity's identities and features. A request has at most the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Info {
-    /// Which part of the entity is meant.
+    /// The queried node of the entity.
     pub node: Option<String>,
-    /// What the entity is; at least one in an answer.
+    /// The entity's identities. A response has at least one.
     pub identities: Vec<Identity>,
-    /// What it supports, namespaces mostly.
+    /// The supported features, mostly namespaces.
     pub features: Vec<String>,
-    /// More about it (XEP-0128).
+    /// Extended information (XEP-0128).
     pub forms: Vec<Form>,
 }
 
-/// What an entity is, in the terms of the registry of service discovery identities.
+/// An entity's category and type, from the registry of service discovery identities.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// `server`, `account`, `conference`…
     pub category: String,
-    /// Within the category: `im`, `registered`, `text`…
+    /// The type within the category: `im`, `registered`, `text`…
     pub kind: String,
-    /// A name for people.
+    /// A human-readable name.
     pub name: Option<String>,
     /// The language of the name.
     pub lang: Option<String>,
 }
 
-/// `<query xmlns='http://jabber.org/protocol/disco#items'/>` (§4): what belongs to an entity. Empty but for the node in a question.
+/// `<query xmlns='http://jabber.org/protocol/disco#items'/>` (§4): the items associated with an entity. A request has at most the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Items {
-    /// Which part of the entity is meant.
+    /// The queried node of the entity.
     pub node: Option<String>,
-    /// What belongs to it.
+    /// The items associated with the entity or node.
     pub items: Vec<Item>,
 }
 
-/// One thing that belongs to an entity.
+/// An item associated with an entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
-    /// Its address.
+    /// The item's JID.
     pub jid: Jid,
-    /// Which part of what has the address.
+    /// The item's node at that JID.
     pub node: Option<String>,
-    /// A name for people.
+    /// A human-readable name.
     pub name: Option<String>,
 }
 
 impl Info {
-    /// Reads a `<query/>`, of a question or an answer.
+    /// Reads the `<query/>` of a request or a response.
     ///
     /// # Errors
-    /// Not of this namespace; an identity without category or type; a feature without `var`; a data form that is none.
+    /// The element is not a disco#info query, an identity lacks its category or type, a feature lacks `var`, or a data form is malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::DISCO_INFO, "query")?;
         let named = |name| element.children().filter(move |child| child.is(ns::DISCO_INFO, name));
@@ -85,12 +84,12 @@ impl Info {
 }
 
 impl Identity {
-    /// An identity without name.
+    /// Creates an identity without a name.
     pub fn new(category: &str, kind: &str) -> Self {
         Self { category: category.into(), kind: kind.into(), name: None, lang: None }
     }
 
-    /// Adds a name for people.
+    /// Sets the human-readable name.
     #[must_use]
     pub fn with_name(mut self, name: &str) -> Self {
         self.name = Some(name.into());
@@ -119,10 +118,10 @@ impl Identity {
 }
 
 impl Items {
-    /// Reads a `<query/>`, of a question or an answer.
+    /// Reads the `<query/>` of a request or a response.
     ///
     /// # Errors
-    /// Not of this namespace; an item without `jid`, or with one that is no address.
+    /// The element is not a disco#items query, or an item's `jid` is missing or invalid.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::DISCO_ITEMS, "query")?;
         let items = element.children().filter(|child| child.is(ns::DISCO_ITEMS, "item"));
@@ -138,7 +137,7 @@ impl Items {
 }
 
 impl Item {
-    /// An item that is an address and nothing else.
+    /// Creates an item with only a JID.
     pub fn new(jid: impl Into<Jid>) -> Self {
         Self { jid: jid.into(), node: None, name: None }
     }

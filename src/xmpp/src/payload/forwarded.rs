@@ -4,12 +4,12 @@ use super::delay::Delay;
 use super::{PayloadError, expect_element};
 use crate::{Element, Envelope, ns};
 
-/// `<forwarded/>`: a whole stanza as a payload, and when it was sent or came in (§3).
+/// `<forwarded/>`: a complete stanza as a payload, with the time at which it was sent or received (§3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Forwarded {
     /// When.
     pub delay: Option<Delay>,
-    /// The stanza, as it was.
+    /// The original stanza.
     pub stanza: Envelope,
 }
 
@@ -17,7 +17,7 @@ impl Forwarded {
     /// Reads a `<forwarded/>`.
     ///
     /// # Errors
-    /// Not of this namespace; no stanza in it, or one that can't be read; a malformed delay.
+    /// The element is not a `<forwarded/>`, its stanza is missing or malformed, or its `<delay/>` is malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::FORWARD, "forwarded")?;
         let is_stanza = |child: &&Element| child.namespace() == ns::CLIENT;
@@ -27,7 +27,7 @@ impl Forwarded {
         Ok(Self { delay, stanza })
     }
 
-    /// Writes the `<forwarded/>`, the stanza byte by byte as it is.
+    /// Writes the `<forwarded/>`. The stanza's bytes are copied unchanged.
     pub fn write(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(b"<forwarded xmlns='");
         out.extend_from_slice(ns::FORWARD.as_bytes());

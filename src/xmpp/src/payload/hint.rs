@@ -2,16 +2,16 @@
 
 use crate::{Element, ns};
 
-/// What a sender says about how its message is to be treated (§4).
+/// A sender's hint on how to process its message (§4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hint {
-    /// §4.1: not in archives; may wait for an offline recipient.
+    /// §4.1: do not archive the message. It may still be stored as an offline message.
     NoPermanentStore,
-    /// §4.2: kept nowhere.
+    /// §4.2: do not store the message at all.
     NoStore,
-    /// §4.3: for the addressed resource alone.
+    /// §4.3: deliver the message only to the addressed resource.
     NoCopy,
-    /// §4.4: to be stored, though it might not look so.
+    /// §4.4: store the message, even if it would not be stored by default.
     Store,
 }
 
@@ -29,7 +29,7 @@ impl Hint {
         }
     }
 
-    /// The hint that an element is, if it is one.
+    /// Reads a hint. Returns `None` for any other element.
     pub fn from_element(element: &Element) -> Option<Self> {
         Self::ALL.into_iter().find(|hint| element.is(ns::HINTS, hint.name()))
     }

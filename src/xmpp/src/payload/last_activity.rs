@@ -3,33 +3,32 @@
 use super::{PayloadError, expect_element, required};
 use crate::{Element, ns};
 
-/// The answer to `<query xmlns='jabber:iq:last'/>`; the question is the empty element, [`LastActivity::query`].
+/// The response to `<query xmlns='jabber:iq:last'/>`. The request is the empty element, [`LastActivity::query`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LastActivity {
-    /// Seconds: of an account since its last logout (§3), of a client since its user was active (§4), of a server since it
-    /// was started (§5).
+    /// Seconds since an account's last logout (§3), since a client's user was last active (§4), or since a server started (§5).
     pub seconds: u64,
     /// The status text of the account's last unavailable presence (§3).
     pub status: Option<String>,
 }
 
 impl LastActivity {
-    /// The question.
+    /// The request payload.
     pub fn query() -> Element {
         Element::new(ns::LAST_ACTIVITY, "query")
     }
 
-    /// Reads the `<query/>` of an answer.
+    /// Reads the `<query/>` of a response.
     ///
     /// # Errors
-    /// Not a last activity; no `seconds`, or one that is no number.
+    /// The element is not a last activity query, or `seconds` is missing or not a number.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::LAST_ACTIVITY, "query")?;
         let seconds = required(element, "seconds")?.parse().map_err(|_| PayloadError::Invalid("seconds"))?;
         Ok(Self { seconds, status: Some(element.text()).filter(|status| !status.is_empty()) })
     }
 
-    /// Writes the `<query/>` of an answer.
+    /// Writes the `<query/>` of a response.
     pub fn to_element(&self) -> Element {
         let element = Self::query().with("seconds", self.seconds.to_string());
         match &self.status {

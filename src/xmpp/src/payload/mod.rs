@@ -1,8 +1,7 @@
-//! Typed payloads, one file per specification, for what somebody has to read or build: the server's modules and the
-//! client library share them.
+//! Typed payloads that the server's modules and the client library share, one file per specification.
 //!
-//! Each type has `parse`, from an [`Element`] to the type or a [`PayloadError`], and `to_element`, back. Children and attributes
-//! that a specification does not name are ignored, as RFC 6120 §8.4 asks of extensions.
+//! Each type has `parse`, which turns an [`Element`] into the type or a [`PayloadError`], and `to_element`, which converts back. Children
+//! and attributes that a specification does not define are ignored, as RFC 6120 §8.4 requires for extensions.
 //!
 //! | module | payload |
 //! |---|---|
@@ -54,10 +53,10 @@ use crate::element::Element;
 use crate::jid::{Jid, JidError};
 use crate::stanza_error::{Condition, StanzaError};
 
-/// Why an element is not what its namespace promises. The peer is at fault.
+/// The reason why an element does not conform to its specification. The peer is at fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PayloadError {
-    /// Another element stands where this one was expected.
+    /// The element is not the expected one.
     #[error("a <{0}/> element was expected")]
     Unexpected(&'static str),
     /// A required attribute or child is missing.
@@ -66,10 +65,10 @@ pub enum PayloadError {
     /// A value that the specification does not allow.
     #[error("the value of '{0}' is not allowed")]
     Invalid(&'static str),
-    /// Something that must stand once at most stands twice.
+    /// An attribute or child that may occur at most once occurs twice.
     #[error("'{0}' is given twice")]
     Repeated(&'static str),
-    /// An attribute that should be an address is none.
+    /// An attribute is not a valid JID.
     #[error(transparent)]
     Address(#[from] JidError),
 }
@@ -90,12 +89,12 @@ fn expect_element(element: &Element, namespace: &str, name: &'static str) -> Res
     if element.is(namespace, name) { Ok(()) } else { Err(PayloadError::Unexpected(name)) }
 }
 
-/// An attribute that must be there.
+/// Reads a required attribute.
 fn required<'a>(element: &'a Element, name: &'static str) -> Result<&'a str, PayloadError> {
     element.attribute(name).ok_or(PayloadError::Missing(name))
 }
 
-/// An attribute that must be there and be an address.
+/// Reads a required attribute as a JID.
 fn required_jid(element: &Element, name: &'static str) -> Result<Jid, PayloadError> {
     Ok(Jid::parse(required(element, name)?)?)
 }
@@ -105,7 +104,7 @@ fn child_text(element: &Element, name: &str) -> Option<String> {
     element.child(element.namespace(), name).map(Element::text)
 }
 
-/// An attribute of XML Schema's type boolean (`true`, `1`, `false`, `0`); `false` where it is left out.
+/// Reads an XML Schema boolean attribute (`true`, `1`, `false`, `0`). An absent attribute is `false`.
 fn boolean(element: &Element, name: &'static str) -> Result<bool, PayloadError> {
     match element.attribute(name) {
         None | Some("false" | "0") => Ok(false),

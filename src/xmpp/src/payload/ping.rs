@@ -3,7 +3,7 @@
 use super::{PayloadError, expect_element};
 use crate::{Element, ns};
 
-/// `<ping/>`, of an IQ of type `get`; the answer is an empty result (§4).
+/// The `<ping/>` of an IQ of type `get`. The response is an empty result (§4).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Ping;
 

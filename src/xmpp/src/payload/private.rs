@@ -3,8 +3,8 @@
 use super::{PayloadError, expect_element};
 use crate::{Element, ns};
 
-/// `<query xmlns='jabber:iq:private'/>`. In a get, its elements are empty and name what is asked for; in a set and in a result
-/// they are the data, opaque to everybody but the client.
+/// `<query xmlns='jabber:iq:private'/>`. In a get, its children are empty and name the requested data. In a set or a result, they are the
+/// data, which only the client interprets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Private {
     /// The elements, each in a namespace of its own.
@@ -12,7 +12,7 @@ pub struct Private {
 }
 
 impl Private {
-    /// One element.
+    /// Creates a query with one element.
     pub fn new(element: Element) -> Self {
         Self { elements: vec![element] }
     }
@@ -20,7 +20,7 @@ impl Private {
     /// Reads a `<query/>`.
     ///
     /// # Errors
-    /// Not private storage, or no element in it (§2.3: at least one).
+    /// The element is not a private storage query, or it has no child (§2.3 requires at least one).
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::PRIVATE, "query")?;
         let elements: Vec<Element> = element.children().cloned().collect();

@@ -4,19 +4,19 @@ use super::data_form::Form;
 use super::{PayloadError, child_text, expect_element};
 use crate::{Element, Secret, ns};
 
-/// `<query xmlns='jabber:iq:register'/>` in all its uses (§3): the question and the empty fields that answer it, the
-/// registration, a new password, the removal.
+/// `<query xmlns='jabber:iq:register'/>` in all its uses (§3): the request for the fields and its response, a registration, a password
+/// change, and an account removal.
 #[derive(Clone, Debug, Default)]
 pub struct Register {
-    /// `<registered/>`: whoever asks is registered already (§3.1).
+    /// `<registered/>`: the requester is already registered (§3.1).
     pub registered: bool,
-    /// `<remove/>`: the account is to go (§3.2).
+    /// `<remove/>`: requests deletion of the account (§3.2).
     pub remove: bool,
-    /// What people are to do.
+    /// Human-readable instructions.
     pub instructions: Option<String>,
-    /// The localpart, as typed; empty where it is only asked for.
+    /// The localpart, as typed. It is empty when the server asks for the field.
     pub username: Option<String>,
-    /// The password, as typed; empty where it is only asked for.
+    /// The password, as typed. It is empty when the server asks for the field.
     pub password: Option<Secret>,
     /// A form that replaces the fields (§5).
     pub form: Option<Form>,
@@ -26,7 +26,7 @@ impl Register {
     /// Reads a `<query/>`.
     ///
     /// # Errors
-    /// Not a registration; a data form that is none; `<remove/>` with something beside it (§3.2).
+    /// The element is not a registration query, the data form is malformed, or `<remove/>` has siblings (§3.2).
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::REGISTER, "query")?;
         let has = |name| element.child(ns::REGISTER, name).is_some();
@@ -43,7 +43,7 @@ impl Register {
         })
     }
 
-    /// Writes the `<query/>`. A password that is not UTF-8 is left out: none that was typed can be that.
+    /// Writes the `<query/>`. A password that is not UTF-8 is omitted. A typed password is always UTF-8.
     pub fn to_element(&self) -> Element {
         let mut query = Element::new(ns::REGISTER, "query");
         if self.registered {

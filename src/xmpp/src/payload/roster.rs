@@ -1,6 +1,6 @@
 //! RFC 6121 §2: rosters, `<query xmlns='jabber:iq:roster'/>` and its items.
 //!
-//! The syntax only: which attributes of a client's roster set count, and what is pushed to whom, is for the server's engine.
+//! This module covers only the syntax. The server's engine decides which attributes of a roster set apply, and which resources get a push.
 
 use std::collections::HashSet;
 
@@ -12,7 +12,7 @@ use crate::{Element, Jid, ns};
 pub struct Roster {
     /// The attribute `ver`: opaque, `Some("")` from a client that supports versions and has none yet (RFC 6121 §2.6.2).
     pub version: Option<String>,
-    /// The items, in the order of the document.
+    /// The items, in document order.
     pub items: Vec<Item>,
 }
 
@@ -21,30 +21,30 @@ pub struct Roster {
 pub struct Item {
     /// The contact; nearly always a bare JID.
     pub jid: Jid,
-    /// The name that the user gave; an empty one counts as none.
+    /// The name that the user assigned to the contact. An empty name is read as `None`.
     pub name: Option<String>,
-    /// The groups that the user gave, each once. An empty group name is kept: the server answers it with `not-acceptable`
-    /// (RFC 6121 §2.3.3).
+    /// The groups that the user assigned, without duplicates. An empty group name is kept, so that the server can answer it with
+    /// `not-acceptable` (RFC 6121 §2.3.3).
     pub groups: Vec<String>,
-    /// The state of the subscription, or that the item goes.
+    /// The subscription state, or the removal of the item.
     pub subscription: Subscription,
-    /// `ask='subscribe'`: the user's request is not answered yet (RFC 6121 §3.1.2).
+    /// `ask='subscribe'`: the user's subscription request is pending (RFC 6121 §3.1.2).
     pub ask: bool,
-    /// The user has approved the contact beforehand (RFC 6121 §3.4).
+    /// The user has pre-approved the contact's subscription (RFC 6121 §3.4).
     pub approved: bool,
 }
 
 /// The attribute `subscription` (RFC 6121 §2.1.2.5).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Subscription {
-    /// Neither sees the other. Also where the attribute is left out or not known.
+    /// There is no subscription in either direction. Also used if the attribute is absent or unknown.
     #[default]
     None,
-    /// The user sees the contact.
+    /// The user is subscribed to the contact's presence.
     To,
-    /// The contact sees the user.
+    /// The contact is subscribed to the user's presence.
     From,
-    /// Each sees the other.
+    /// The subscription is mutual.
     Both,
     /// The item is to be removed, or was.
     Remove,
@@ -54,8 +54,8 @@ impl Roster {
     /// Reads a `<query/>`.
     ///
     /// # Errors
-    /// Not a roster; an item without `jid` or with one that is no address; a group twice in one item; an `approved` that is
-    /// no boolean.
+    /// The element is not a roster query, or an item has a missing or invalid `jid`, a duplicate group, or an `approved` that is not a
+    /// boolean.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ROSTER, "query")?;
         Ok(Self {
@@ -77,7 +77,7 @@ impl Roster {
 }
 
 impl Item {
-    /// An item with nothing but an address.
+    /// Creates an item with only a JID.
     pub fn new(jid: impl Into<Jid>) -> Self {
         Self {
             jid: jid.into(),
@@ -146,7 +146,7 @@ impl Subscription {
 fn groups(item: &Element) -> Result<Vec<String>, PayloadError> {
     let groups: Vec<String> =
         item.children().filter(|child| child.is(ns::ROSTER, "group")).map(|child| child.text()).collect();
-    // There may be thousands.
+    // A hash set keeps the check linear, because an item may have thousands of groups.
     match groups.iter().collect::<HashSet<_>>().len() == groups.len() {
         true => Ok(groups),
         false => Err(PayloadError::Repeated("group")),

@@ -1,39 +1,39 @@
-//! XEP-0059: Result Set Management (version 1.0.1): pages of a long list, both directions of `<set/>`.
+//! XEP-0059: Result Set Management (version 1.0.1): the `<set/>` element of requests and responses, for paging through a long list.
 
 use super::{PayloadError, child_text, expect_element};
 use crate::{Element, ns};
 
-/// Which page is asked for.
+/// A request for one page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Request {
-    /// How many items at most; 0 asks for the count alone (§2.6). `None` leaves it to the responding entity.
+    /// The maximum number of items. 0 requests only the count (§2.6). `None` lets the responding entity decide.
     pub max: Option<u32>,
-    /// Where the page lies.
+    /// The position of the requested page.
     pub position: Position,
 }
 
-/// Where a page lies.
+/// The position of a page in the result set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Position {
     /// At the beginning (§2.1).
     #[default]
     First,
-    /// Right behind the item with this identifier (§2.2).
+    /// Immediately after the item with this identifier (§2.2).
     After(String),
-    /// Right before the item with this identifier (§2.3).
+    /// Immediately before the item with this identifier (§2.3).
     Before(String),
     /// At the end (§2.5): an empty `<before/>`.
     Last,
-    /// From the item with this number, counted from 0 (§2.4).
+    /// Starting at the item with this zero-based index (§2.4).
     Index(u32),
 }
 
-/// Which page an answer holds.
+/// Describes the page that a response contains.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
     /// The identifier of its first item; `None` for an empty page.
     pub first: Option<String>,
-    /// The number of its first item in the whole list, counted from 0.
+    /// The zero-based index of its first item in the whole list.
     pub first_index: Option<u32>,
     /// The identifier of its last item; `None` for an empty page.
     pub last: Option<String>,
@@ -42,10 +42,10 @@ pub struct Page {
 }
 
 impl Request {
-    /// Reads the `<set/>` of a question.
+    /// Reads the `<set/>` of a request.
     ///
     /// # Errors
-    /// Not of this namespace; `max` or `index` that is no number; more than one of `after`, `before` and `index`.
+    /// The element is not an RSM `<set/>`, `max` or `index` is not a number, or it has more than one of `after`, `before` and `index`.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::RSM, "set")?;
         let after = child_text(element, "after").map(Position::After);
@@ -78,10 +78,10 @@ impl Request {
 }
 
 impl Page {
-    /// Reads the `<set/>` of an answer.
+    /// Reads the `<set/>` of a response.
     ///
     /// # Errors
-    /// Not of this namespace; `index` or `count` that is no number.
+    /// The element is not an RSM `<set/>`, or `index` or `count` is not a number.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::RSM, "set")?;
         let index = element.child(ns::RSM, "first").and_then(|first| first.attribute("index"));

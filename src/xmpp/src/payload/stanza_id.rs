@@ -3,19 +3,19 @@
 use super::{PayloadError, expect_element, required, required_jid};
 use crate::{Element, Envelope, Flags, Jid, ns};
 
-/// `<stanza-id/>`: how `by` calls the stanza. To be believed only of an entity that takes out others' (§5).
+/// `<stanza-id/>`: the id that `by` assigned to the stanza. Trust it only if that entity strips forged ids (§5).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StanzaId {
-    /// The identifier.
+    /// The assigned id.
     pub id: String,
-    /// Who gave it: an account's bare JID, a room.
+    /// The entity that assigned the id, such as an account's bare JID or a room.
     pub by: Jid,
 }
 
-/// `<origin-id/>`: how the sending client calls the stanza.
+/// `<origin-id/>`: the id that the sending client assigned to the stanza.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OriginId {
-    /// The identifier.
+    /// The assigned id.
     pub id: String,
 }
 
@@ -23,7 +23,7 @@ impl StanzaId {
     /// Reads a `<stanza-id/>`.
     ///
     /// # Errors
-    /// Not a stanza id; no `id`; no `by`, or one that is no address.
+    /// The element is not a `<stanza-id/>`, `id` is missing, or `by` is missing or not a valid JID.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::STANZA_ID, "stanza-id")?;
         Ok(Self { id: required(element, "id")?.to_owned(), by: required_jid(element, "by")? })
@@ -34,7 +34,7 @@ impl StanzaId {
         Element::new(ns::STANZA_ID, "stanza-id").with("by", self.by.as_str()).with("id", &self.id)
     }
 
-    /// The id that `by` has given a stanza, if it has.
+    /// Returns the id that `by` assigned to a stanza, if any.
     pub fn of(stanza: &Element, by: &str) -> Option<Self> {
         stanza.children().filter_map(|child| Self::parse(child).ok()).find(|id| id.by.as_str() == by)
     }
@@ -44,7 +44,7 @@ impl OriginId {
     /// Reads an `<origin-id/>`.
     ///
     /// # Errors
-    /// Not an origin id; no `id`.
+    /// The element is not an `<origin-id/>`, or `id` is missing.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::STANZA_ID, "origin-id")?;
         Ok(Self { id: required(element, "id")?.to_owned() })
@@ -55,7 +55,7 @@ impl OriginId {
         Element::new(ns::STANZA_ID, "origin-id").with("id", &self.id)
     }
 
-    /// The origin id of a scanned stanza. Reads the content only where the scan has seen one.
+    /// Returns the origin id of a scanned stanza. Parses the content only if the scanner flagged an origin id.
     pub fn of(stanza: &Envelope) -> Option<Self> {
         if !stanza.flags.has(Flags::ORIGIN_ID) {
             return None;

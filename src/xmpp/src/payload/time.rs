@@ -4,25 +4,25 @@ use super::date_time::{DateTime, format_offset, parse_offset};
 use super::{PayloadError, child_text, expect_element};
 use crate::{Element, ns};
 
-/// The answer to `<time xmlns='urn:xmpp:time'/>` (§3); the question is the empty element, [`EntityTime::query`].
+/// The response to `<time xmlns='urn:xmpp:time'/>` (§3). The request is the empty element, [`EntityTime::query`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntityTime {
-    /// The time now.
+    /// The current time.
     pub utc: DateTime,
     /// The entity's time zone, minutes east of UTC.
     pub offset_minutes: i16,
 }
 
 impl EntityTime {
-    /// The question.
+    /// The request payload.
     pub fn query() -> Element {
         Element::new(ns::TIME, "time")
     }
 
-    /// Reads the `<time/>` of an answer.
+    /// Reads the `<time/>` of a response.
     ///
     /// # Errors
-    /// Not a time; no `<utc/>` or `<tzo/>`, or one that is not of XEP-0082's profiles.
+    /// The element is not a `<time/>`, or `<utc/>` or `<tzo/>` is missing or does not match its XEP-0082 profile.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::TIME, "time")?;
         let utc = child_text(element, "utc").ok_or(PayloadError::Missing("utc"))?;
@@ -33,7 +33,7 @@ impl EntityTime {
         })
     }
 
-    /// Writes the `<time/>` of an answer.
+    /// Writes the `<time/>` of a response.
     pub fn to_element(self) -> Element {
         let child = |name, text: String| Element::new(ns::TIME, name).with_text(text);
         Self::query()

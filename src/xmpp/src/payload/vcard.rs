@@ -3,35 +3,35 @@
 use super::{PayloadError, expect_element};
 use crate::{Element, ns};
 
-/// `<vCard xmlns='vcard-temp'/>`, opaque: what stands in it is between clients. In a get it is empty.
+/// `<vCard xmlns='vcard-temp'/>`, kept opaque because only clients interpret its content. In a get it is empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VCard(Element);
 
 impl VCard {
-    /// An empty card, which is also the question.
+    /// An empty vCard, which is also the request payload.
     pub fn empty() -> Self {
         Self(Element::new(ns::VCARD, "vCard"))
     }
 
-    /// Takes a `<vCard/>`.
+    /// Wraps a `<vCard/>`.
     ///
     /// # Errors
-    /// Not a vCard.
+    /// The element is not a vCard.
     pub fn parse(element: Element) -> Result<Self, PayloadError> {
         expect_element(&element, ns::VCARD, "vCard").map(|()| Self(element))
     }
 
-    /// The element.
+    /// The underlying `<vCard/>` element.
     pub fn as_element(&self) -> &Element {
         &self.0
     }
 
-    /// The text of a field at the top, `FN` for instance.
+    /// The text of a top-level field, such as `FN`.
     pub fn field(&self, name: &str) -> Option<String> {
         self.0.child(ns::VCARD, name).map(Element::text)
     }
 
-    /// Adds a field at the top with text.
+    /// Adds a top-level text field.
     #[must_use]
     pub fn with_field(mut self, name: &str, text: &str) -> Self {
         self.0.push(Element::new(ns::VCARD, name).with_text(text));

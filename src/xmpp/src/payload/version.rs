@@ -3,27 +3,27 @@
 use super::{PayloadError, child_text, expect_element};
 use crate::{Element, ns};
 
-/// The answer to `<query xmlns='jabber:iq:version'/>` (§3); the question is the empty element, [`Version::query`].
+/// The response to `<query xmlns='jabber:iq:version'/>` (§3). The request is the empty element, [`Version::query`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Version {
     /// The software's name.
     pub name: String,
-    /// Its version.
+    /// The software's version.
     pub version: String,
-    /// The operating system that it runs on, where that is told.
+    /// The operating system, if the entity discloses it.
     pub os: Option<String>,
 }
 
 impl Version {
-    /// The question.
+    /// The request payload.
     pub fn query() -> Element {
         Element::new(ns::VERSION, "query")
     }
 
-    /// Reads the `<query/>` of an answer.
+    /// Reads the `<query/>` of a response.
     ///
     /// # Errors
-    /// Not a version; no `<name/>` or no `<version/>`.
+    /// The element is not a version query, or `<name/>` or `<version/>` is missing.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::VERSION, "query")?;
         Ok(Self {
@@ -33,7 +33,7 @@ impl Version {
         })
     }
 
-    /// Writes the `<query/>` of an answer.
+    /// Writes the `<query/>` of a response.
     pub fn to_element(&self) -> Element {
         let child = |name, text: &String| Element::new(ns::VERSION, name).with_text(text);
         Self::query()

@@ -4,7 +4,7 @@ use super::SaslCondition;
 use super::message::unescape_name;
 use crate::Secret;
 
-/// The registered name.
+/// The mechanism's registered SASL name.
 pub const NAME: &str = "OAUTHBEARER";
 /// The client's response to an error challenge (§3.2.3).
 pub const ERROR_RESPONSE: &[u8] = b"\x01";
@@ -39,7 +39,7 @@ impl Request {
         parse().ok_or(SaslCondition::MalformedRequest)
     }
 
-    /// The message.
+    /// Serializes the client's initial response.
     pub fn to_bytes(&self) -> Vec<u8> {
         let authzid = self.authzid.as_ref().map(|name| format!("a={}", super::message::escape_name(name)));
         [b"n,", authzid.unwrap_or_default().as_bytes(), b",\x01auth=Bearer ", self.token.expose(), b"\x01\x01"].concat()

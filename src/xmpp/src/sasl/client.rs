@@ -5,26 +5,26 @@ use super::scram::{self, Salted};
 use super::{ChannelBindingType, ChannelBindings, Hash, Mechanism, decode_base64, encode_base64};
 use crate::Secret;
 
-/// Iteration counts below this come from no honest server (RFC 7677 §4).
+/// The lowest iteration count that the client accepts. A legitimate server never uses fewer (RFC 7677 §4).
 pub const ITERATIONS_MIN: u32 = 4096;
 
-/// Iteration counts above this would keep a client busy for minutes.
+/// The highest iteration count that the client accepts. More would keep it busy for minutes.
 pub const ITERATIONS_MAX: u32 = 10_000_000;
 
-/// What the server has to offer, and what this client would take.
+/// The server's offer and the client's constraints, from which a mechanism is chosen.
 #[derive(Clone, Copy, Debug)]
 pub struct Terms<'a> {
     /// The names of the mechanisms offered.
     pub mechanisms: &'a [String],
-    /// The types of channel binding offered (XEP-0440); `None` where the server does not say.
+    /// The channel binding types offered (XEP-0440), or `None` if the server does not advertise them.
     pub binding_types: Option<&'a [String]>,
-    /// What this side of the channel can be bound by.
+    /// The channel binding data available on the client's side.
     pub bindings: &'a ChannelBindings,
-    /// The mechanisms that may be chosen. PLAIN must be among them inside TLS only.
+    /// The mechanisms that may be chosen. Include PLAIN only over TLS.
     pub allowed: &'a [Mechanism],
 }
 
-/// Who authenticates.
+/// The username and password to authenticate with.
 #[derive(Clone, Debug)]
 pub struct Credentials {
     /// The localpart of the account.
@@ -33,37 +33,37 @@ pub struct Credentials {
     pub password: Secret,
 }
 
-/// Why a client goes no further. The server is at fault, or is not the server that it says.
+/// The reason why the client aborts authentication. The server is faulty or an impostor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
-    /// A message that is not of the mechanism's form, or out of its order.
+    /// A message is malformed for the mechanism, or arrives out of order.
     #[error("the server's message is malformed: {0}")]
     Malformed(&'static str),
     /// An iteration count outside [`ITERATIONS_MIN`] to [`ITERATIONS_MAX`].
     #[error("the server asks for {0} iterations")]
     Iterations(u32),
-    /// The server has offered other mechanisms or channel bindings than those that came (XEP-0474): somebody has edited them.
+    /// The server offered other mechanisms or channel bindings than the client received (XEP-0474), so the list was tampered with.
     #[error("the server's list of mechanisms or channel bindings was changed on its way")]
     Downgrade,
-    /// The server's signature is wrong or missing: it does not know the account.
+    /// The server's signature is wrong or missing, so the server has not proved that it holds the account's credentials.
     #[error("the server could not prove that it knows the account")]
     NotAuthentic,
 }
 
-/// A mechanism, and how the channel takes part in it.
+/// The chosen mechanism and its channel binding flag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
     /// The mechanism for `<auth/>`.
     pub mechanism: Mechanism,
     flag: BindingFlag,
-    /// What was offered, as XEP-0474 hashes it.
+    /// The server's offer, in the form that XEP-0474 hashes.
     offered: String,
 }
 
-/// Chooses the strongest mechanism of those offered, in the order of [`Mechanism::ALL`]. `None`: none may be used.
+/// Chooses the strongest offered mechanism, in the order of [`Mechanism::ALL`]. Returns `None` if none may be used.
 ///
-/// The flag tells the server what we saw: `y` if we could bind the channel but no `-PLUS` was offered, so that a server which
-/// did offer one learns of the attack (RFC 5802 §6, T13).
+/// The GS2 flag is `y` if the client supports channel binding but saw no `-PLUS` mechanism. A server that did offer one then detects the
+/// downgrade attack (RFC 5802 §6, T13).
 pub fn choose(terms: &Terms<'_>) -> Option<Choice> {
     let offered = |mechanism: Mechanism| terms.mechanisms.iter().any(|name| name == mechanism.name());
     let kind = binding_type(terms);
@@ -80,7 +80,7 @@ pub fn choose(terms: &Terms<'_>) -> Option<Choice> {
     Some(Choice { mechanism, flag: flag(mechanism), offered })
 }
 
-/// The strongest type that both sides have.
+/// The strongest channel binding type that both sides support.
 fn binding_type(terms: &Terms<'_>) -> Option<ChannelBindingType> {
     terms.bindings.types().find(|kind| match terms.binding_types {
         Some(offered) => offered.iter().any(|name| name == kind.name()),
@@ -92,26 +92,26 @@ fn binding_type(terms: &Terms<'_>) -> Option<ChannelBindingType> {
 #[derive(Debug)]
 pub struct Exchange {
     state: State,
-    /// What was derived from the password, here or in an earlier exchange.
+    /// The salted password, derived in this exchange or an earlier one.
     salted: Option<Salted>,
 }
 
 #[derive(Debug)]
 enum State {
-    /// PLAIN: everything has been said.
+    /// PLAIN: the only message has been sent.
     Plain,
     /// SCRAM: waits for salt and iteration count.
     First { hash: Hash, binding: Vec<u8>, bare: String, nonce: String, offered: String, password: Secret },
     /// SCRAM: waits for the server's signature.
     Final { hash: Hash, salted_password: Secret, auth_message: Vec<u8> },
-    /// SCRAM: the signature was right; it came as a challenge of its own.
+    /// SCRAM: the server's signature arrived in a separate challenge and is valid.
     Verified,
-    /// Something was wrong.
+    /// The exchange has failed.
     Failed,
 }
 
 impl Exchange {
-    /// Starts, and gives the initial response. `nonce`: as [`super::server::Context::nonce`].
+    /// Starts an exchange and returns the initial response. `nonce` has the same requirements as [`super::server::Context::nonce`].
     pub fn start(
         choice: &Choice,
         credentials: &Credentials,
@@ -140,18 +140,19 @@ impl Exchange {
         }
     }
 
-    /// The exchange makes use of what an earlier one has derived from the same password.
+    /// Reuses the salted password that an earlier exchange derived from the same password.
     #[must_use]
     pub fn knowing(self, salted: Option<Salted>) -> Self {
         Self { salted, ..self }
     }
 
-    /// What was derived from the password, for later exchanges.
+    /// The salted password, for reuse in later exchanges.
     pub fn salted(&self) -> Option<&Salted> {
         self.salted.as_ref()
     }
 
-    /// Takes a challenge, decoded, and gives the response. Costs milliseconds of CPU where nothing is known of the salt yet: PBKDF2.
+    /// Takes a decoded challenge and returns the response. Runs PBKDF2, which takes milliseconds of CPU, unless the salted password is
+    /// already known.
     ///
     /// # Errors
     /// See [`ClientError`]. Close the stream.

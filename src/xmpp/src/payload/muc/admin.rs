@@ -1,13 +1,13 @@
-//! `<query xmlns='http://jabber.org/protocol/muc#admin'/>`: roles and affiliations, asked for and changed (§8, §9).
+//! `<query xmlns='http://jabber.org/protocol/muc#admin'/>`: lists and changes roles and affiliations (§8, §9).
 
 use super::super::{PayloadError, expect_element};
 use super::Item;
 use crate::{Element, ns};
 
-/// A question has one item, which says what is listed; a change has one for everybody who is meant.
+/// An admin query. A list request has one item, which selects the list. A change has one item per affected user.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Query {
-    /// The items.
+    /// The list selector, the list's entries, or the changes.
     pub items: Vec<Item>,
 }
 
@@ -15,7 +15,7 @@ impl Query {
     /// Reads a `<query/>`.
     ///
     /// # Errors
-    /// Another element, or an item that is none.
+    /// The element is not an admin query, or an item is malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::MUC_ADMIN, "query")?;
         let items = element.children().filter(|child| child.is(ns::MUC_ADMIN, "item"));

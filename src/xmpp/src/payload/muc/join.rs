@@ -1,44 +1,44 @@
-//! `<x xmlns='http://jabber.org/protocol/muc'/>` in the presence of who enters a room (§7.2).
+//! `<x xmlns='http://jabber.org/protocol/muc'/>` in the presence with which a user joins a room (§7.2).
 
 use super::super::date_time::DateTime;
 use super::super::{PayloadError, child_text, expect_element};
 use super::{Versions, push_text};
 use crate::{Element, ns};
 
-/// What somebody who enters a room says beside the nick.
+/// The parameters of a join, apart from the nickname.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Join {
     /// The password of the room (§7.2.5).
     pub password: Option<String>,
-    /// How much of what was said before is wanted.
+    /// The requested discussion history.
     pub history: HistoryRequest,
-    /// The version of the list of affiliations that is known; an empty one: none is, and the list is wanted (XEP-0463).
+    /// The version of the affiliation list that the client has. An empty value requests the full list (XEP-0463).
     pub versions: Option<Versions>,
 }
 
-/// §7.2.14: which of the last messages are wanted. All limits hold together; without any the room decides.
+/// §7.2.14: limits on the discussion history. All limits apply together. Without any, the room decides.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HistoryRequest {
-    /// So many characters of XML at most.
+    /// The maximum number of characters of XML.
     pub max_characters: Option<u64>,
-    /// So many messages at most.
+    /// The maximum number of messages.
     pub max_stanzas: Option<u32>,
-    /// Only the messages of so many last seconds.
+    /// The maximum age of the messages, in seconds.
     pub seconds: Option<u64>,
-    /// Only messages since then.
+    /// Only messages sent since this time.
     pub since: Option<DateTime>,
 }
 
 impl HistoryRequest {
-    /// Nothing is wanted.
+    /// Requests no history.
     pub const NONE: Self = Self { max_characters: None, max_stanzas: Some(0), seconds: None, since: None };
 }
 
 impl Join {
-    /// Reads an `<x/>`. A limit that is no number counts as none: nobody should be kept out by it.
+    /// Reads an `<x/>`. A malformed history limit is ignored, so that it does not prevent the join.
     ///
     /// # Errors
-    /// Another element.
+    /// The element is not a MUC `<x/>`.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::MUC, "x")?;
         let history = element.child(ns::MUC, "history").map(|history| HistoryRequest {

@@ -1,13 +1,13 @@
-//! XEP-0045: Multi-User Chat (version 1.35.6): what rooms, their occupants and their owners say to each other.
+//! XEP-0045: Multi-User Chat (version 1.35.6): the payloads that rooms, occupants and owners exchange.
 //!
 //! | module | payload | namespace |
 //! |---|---|---|
-//! | this | affiliations, roles and the `<item/>` that tells them | |
-//! | [`join`] | `<x/>` of who enters a room | `muc` |
-//! | [`user`] | `<x/>` of what a room tells: presence, invitations | `muc#user` |
-//! | [`status`] | the codes in it, by name | |
+//! | this | affiliations, roles and the `<item/>` that carries them | |
+//! | [`join`] | the `<x/>` of a join request | `muc` |
+//! | [`user`] | the `<x/>` that a room sends in presence and invitations | `muc#user` |
+//! | [`status`] | named constants for its status codes | |
 //! | [`admin`] | lists of roles and affiliations | `muc#admin` |
-//! | [`owner`] | configuration and end of a room | `muc#owner` |
+//! | [`owner`] | room configuration and destruction | `muc#owner` |
 
 pub mod admin;
 pub mod join;
@@ -20,42 +20,42 @@ pub mod user;
 use super::{PayloadError, child_text};
 use crate::{Element, Jid, ns};
 
-/// What somebody is to a room for good (§5.2). In the order of their rights, the least first.
+/// A user's long-lived relationship to a room (§5.2). The variants are ordered from least to most privileged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Affiliation {
     /// Banned.
     Outcast,
-    /// Nothing in particular.
+    /// No affiliation.
     #[default]
     None,
-    /// May enter where only members may.
+    /// May join a members-only room.
     Member,
-    /// Looks after people.
+    /// Manages members, bans and moderators.
     Admin,
-    /// Looks after the room.
+    /// Also manages admins and owners, and configures or destroys the room.
     Owner,
 }
 
-/// What an occupant may do for as long as the visit lasts (§5.1). In the order of their rights, the least first.
+/// An occupant's privileges for the duration of a visit (§5.1). The variants are ordered from least to most privileged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Role {
     /// Not in the room.
     #[default]
     None,
-    /// Listens; in a moderated room not more.
+    /// Receives messages, but has no voice in a moderated room.
     Visitor,
     /// Talks.
     Participant,
-    /// Gives and takes voice, removes others.
+    /// Grants and revokes voice, and kicks occupants.
     Moderator,
 }
 
 impl Affiliation {
-    /// All of them.
+    /// All affiliations.
     pub const ALL: [Affiliation; 5] =
         [Affiliation::Outcast, Affiliation::None, Affiliation::Member, Affiliation::Admin, Affiliation::Owner];
 
-    /// As on the wire.
+    /// The value of the `affiliation` attribute.
     pub fn name(self) -> &'static str {
         match self {
             Affiliation::Outcast => "outcast",
@@ -73,10 +73,10 @@ impl Affiliation {
 }
 
 impl Role {
-    /// All of them.
+    /// All roles.
     pub const ALL: [Role; 4] = [Role::None, Role::Visitor, Role::Participant, Role::Moderator];
 
-    /// As on the wire.
+    /// The value of the `role` attribute.
     pub fn name(self) -> &'static str {
         match self {
             Role::None => "none",
@@ -92,43 +92,43 @@ impl Role {
     }
 }
 
-/// `<item/>`: what somebody is to a room, or is to become.
+/// `<item/>`: a user's current or requested affiliation and role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Item {
-    /// The affiliation, where it is told or changed.
+    /// The affiliation, if the item reports or changes it.
     pub affiliation: Option<Affiliation>,
-    /// The role, likewise.
+    /// The role, if the item reports or changes it.
     pub role: Option<Role>,
-    /// The real address, where the reader may know it.
+    /// The user's real JID, if the recipient may see it.
     pub jid: Option<Jid>,
-    /// The nick: the new one where it changes, the reserved one in lists.
+    /// The new nickname in a nickname change, or the reserved nickname in a list.
     pub nick: Option<String>,
-    /// Who has changed it.
+    /// The user who made the change.
     pub actor: Option<Actor>,
-    /// Why, for people.
+    /// A human-readable reason for the change.
     pub reason: Option<String>,
 }
 
-/// `<actor/>`: who has changed a role or an affiliation. One of the two at least.
+/// `<actor/>`: the user who changed a role or an affiliation. At least one field is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Actor {
-    /// The real address, where the reader may know it.
+    /// The actor's real JID, if the recipient may see it.
     pub jid: Option<Jid>,
-    /// The nick.
+    /// The actor's nickname.
     pub nick: Option<String>,
 }
 
-/// `<mav/>` (XEP-0463): from which version of the list of affiliations to which something leads.
+/// `<mav/>` (XEP-0463): the versions of the affiliation list before and after an update.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Versions {
-    /// The older one.
+    /// The version before the update.
     pub since: Option<String>,
-    /// The newer one.
+    /// The version after the update.
     pub until: Option<String>,
 }
 
 impl Versions {
-    /// Those that stand in another element.
+    /// Reads the `<mav/>` child of `parent`.
     fn of(parent: &Element) -> Option<Self> {
         let versions = parent.child(ns::AFFILIATION_VERSIONS, "mav")?;
         let attribute = |name| versions.attribute(name).map(str::to_owned);
@@ -143,10 +143,10 @@ impl Versions {
 }
 
 impl Item {
-    /// Reads an `<item/>` of whatever namespace.
+    /// Reads an `<item/>` in any namespace.
     ///
     /// # Errors
-    /// An affiliation or a role that there is not, a `jid` that is no address.
+    /// The affiliation or role is unknown, or `jid` is not a valid JID.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         let affiliation = element.attribute("affiliation");
         let affiliation =
@@ -165,7 +165,7 @@ impl Item {
         })
     }
 
-    /// Writes the `<item/>` into a namespace.
+    /// Writes the `<item/>` in the given namespace.
     pub fn to_element(&self, namespace: &str) -> Element {
         let mut item = Element::new(namespace, "item")
             .with_optional("affiliation", self.affiliation.map(Affiliation::name))
@@ -187,7 +187,7 @@ fn optional_jid(element: &Element) -> Result<Option<Jid>, PayloadError> {
     Ok(element.attribute("jid").map(Jid::parse).transpose()?)
 }
 
-/// Adds a child with text in the element's own namespace, where there is a text.
+/// Adds a child with `text` in the element's own namespace, unless `text` is `None`.
 fn push_text(element: &mut Element, name: &str, text: Option<&str>) {
     if let Some(text) = text {
         let child = Element::new(element.namespace(), name).with_text(text);

@@ -1,27 +1,27 @@
-//! `<query xmlns='http://jabber.org/protocol/muc#owner'/>`: a room's configuration and its end (§10).
+//! `<query xmlns='http://jabber.org/protocol/muc#owner'/>`: configures or destroys a room (§10).
 
 use super::super::data_form::Form;
 use super::super::{PayloadError, child_text, expect_element};
 use super::{optional_jid, push_text};
 use crate::{Element, Jid, ns};
 
-/// What an owner asks.
+/// An owner's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Query {
-    /// The form, empty in a question (§10.2).
+    /// The configuration form, or `None` to request it (§10.2).
     Configure(Option<Form>),
-    /// The end of the room (§10.9).
+    /// Destroys the room (§10.9).
     Destroy(Destroy),
 }
 
-/// `<destroy/>`: the room ends.
+/// `<destroy/>`: the destruction of a room.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Destroy {
-    /// Where people may meet from now on.
+    /// The JID of an alternate room.
     pub alternate: Option<Jid>,
-    /// Why, for people.
+    /// A human-readable reason.
     pub reason: Option<String>,
-    /// The password of the other room.
+    /// The password of the alternate room.
     pub password: Option<String>,
 }
 
@@ -29,7 +29,7 @@ impl Query {
     /// Reads a `<query/>`.
     ///
     /// # Errors
-    /// Another element, a form that is none, an address that is none.
+    /// The element is not an owner query, the form is malformed, or a JID is invalid.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::MUC_OWNER, "query")?;
         if let Some(destroy) = element.child(ns::MUC_OWNER, "destroy") {
@@ -49,10 +49,10 @@ impl Query {
 }
 
 impl Destroy {
-    /// Reads a `<destroy/>` of whatever namespace.
+    /// Reads a `<destroy/>` in any namespace.
     ///
     /// # Errors
-    /// A `jid` that is no address.
+    /// `jid` is not a valid JID.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         Ok(Self {
             alternate: optional_jid(element)?,
@@ -61,7 +61,7 @@ impl Destroy {
         })
     }
 
-    /// Writes the `<destroy/>` into a namespace.
+    /// Writes the `<destroy/>` in the given namespace.
     pub fn to_element(&self, namespace: &str) -> Element {
         let alternate = self.alternate.as_ref().map(Jid::as_str);
         let mut element = Element::new(namespace, "destroy").with_optional("jid", alternate);

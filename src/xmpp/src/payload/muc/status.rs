@@ -1,52 +1,53 @@
-//! The status codes of XEP-0045 §16.6, by name; but for 102 and 103, which tell whether a room shows members who are absent.
+//! Named constants for the status codes of XEP-0045 §16.6. Codes 102 and 103, which say whether a room shows unavailable members, are
+//! omitted.
 
 macro_rules! statuses {
     ($($(#[$doc:meta])* $variant:ident = $code:literal,)*) => {
-        /// What a room says beside a presence or a message.
+        /// A status code that a room attaches to a presence or a message.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
         pub enum Status { $($(#[$doc])* $variant = $code,)* }
 
         impl Status {
-            /// All of them.
+            /// All status codes.
             pub const ALL: &[Status] = &[$(Status::$variant,)*];
         }
     };
 }
 
 statuses! {
-    /// Everybody in the room sees the real address of who enters (§7.2.3).
+    /// Every occupant can see the joining user's real JID (§7.2.3).
     RealAddressesSeen = 100,
-    /// An affiliation has changed of somebody who is not in the room (§9.3).
+    /// The affiliation of a user who is not in the room has changed (§9.3).
     AffiliationChanged = 101,
-    /// The configuration has changed, but nothing that concerns privacy (§10.2.1).
+    /// The configuration has changed in a way that does not affect privacy (§10.2.1).
     ConfigurationChanged = 104,
-    /// The presence is the reader's own (§7.1).
+    /// The presence is the recipient's own (§7.1).
     OwnPresence = 110,
-    /// What is said is kept from now on, or is kept (§7.2.12, §10.2.1).
+    /// Room logging is enabled, or has just been enabled (§7.2.12, §10.2.1).
     LoggingOn = 170,
-    /// What is said is kept no longer (§10.2.1).
+    /// Room logging has been disabled (§10.2.1).
     LoggingOff = 171,
-    /// From now on everybody sees real addresses (§10.2.1).
+    /// The room is now non-anonymous: every occupant sees real JIDs (§10.2.1).
     NonAnonymous = 172,
-    /// From now on only moderators see real addresses (§10.2.1).
+    /// The room is now semi-anonymous: only moderators see real JIDs (§10.2.1).
     SemiAnonymous = 173,
-    /// The room has been made just now (§10.1).
+    /// The room has just been created (§10.1).
     Created = 201,
-    /// The room has given or changed the nick (§7.2.2).
+    /// The room has assigned or modified the nickname (§7.2.2).
     NickAssigned = 210,
-    /// Banned (§9.1).
+    /// The user has been banned (§9.1).
     Banned = 301,
-    /// Has another nick from now on (§7.6).
+    /// The occupant has changed nickname (§7.6).
     NickChanged = 303,
-    /// Removed by a moderator (§8.2).
+    /// A moderator has kicked the occupant (§8.2).
     Kicked = 307,
-    /// Removed because of another affiliation (§9.4).
+    /// The occupant was removed because of an affiliation change (§9.4).
     AffiliationLost = 321,
-    /// Removed because only members may be here from now on (§10.2.1).
+    /// The occupant was removed because the room became members-only (§10.2.1).
     MembersOnly = 322,
-    /// Removed because the service ends (§11.2).
+    /// The occupant was removed because the service is shutting down (§11.2).
     ServiceEnds = 332,
-    /// Removed because of an error: who is meant can't be reached (§11.1).
+    /// The occupant was removed because of a delivery error (§11.1).
     Unreachable = 333,
 }
 
@@ -56,7 +57,7 @@ impl Status {
         self as u16
     }
 
-    /// The status of this number; `None` for one that nobody has to know.
+    /// Reads a status code. Returns `None` for an unknown code, which a recipient may ignore.
     pub fn from_code(code: &str) -> Option<Self> {
         let code = code.parse().ok()?;
         Self::ALL.iter().copied().find(|status| status.code() == code)

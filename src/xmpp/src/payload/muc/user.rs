@@ -1,4 +1,4 @@
-//! `<x xmlns='http://jabber.org/protocol/muc#user'/>`: what a room tells beside presence, and invitations (§7.8).
+//! `<x xmlns='http://jabber.org/protocol/muc#user'/>`: a room's extended presence information, and invitations (§7.8).
 
 use super::super::{PayloadError, child_text, expect_element};
 use super::owner::Destroy;
@@ -6,35 +6,35 @@ use super::status::Status;
 use super::{Item, Versions, push_text};
 use crate::{Element, Jid, ns};
 
-/// What a room tells a user.
+/// The `muc#user` payload of a presence or a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct User {
-    /// What the occupant is to the room.
+    /// The occupant's affiliation and role.
     pub items: Vec<Item>,
-    /// What else there is to say, by code. Unknown ones are passed over.
+    /// The status codes. Unknown codes are ignored.
     pub statuses: Vec<Status>,
-    /// The room has ended (§10.9).
+    /// Set if the room has been destroyed (§10.9).
     pub destroy: Option<Destroy>,
-    /// Who is invited, or who invites.
+    /// The invitations, each naming its invitee or its inviter.
     pub invitations: Vec<Invitation>,
-    /// An invitation is declined.
+    /// A declined invitation.
     pub decline: Option<Invitation>,
-    /// The room's password, with an invitation.
+    /// The room's password, sent with an invitation.
     pub password: Option<String>,
-    /// The versions of the list of affiliations, where it has changed or somebody wants to know (XEP-0463).
+    /// The versions of the affiliation list, if the list has changed or the client asked for them (XEP-0463).
     pub versions: Option<Versions>,
 }
 
-/// `<invite/>` or `<decline/>` (§7.8.2): on the way to the room it says to whom, on the way from it from whom.
+/// `<invite/>` or `<decline/>` (§7.8.2). It names the recipient when sent to the room, and the sender when the room forwards it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Invitation {
     /// To whom.
     pub to: Option<Jid>,
-    /// From whom.
+    /// The sender, set when the room forwards the element.
     pub from: Option<Jid>,
-    /// Why, for people.
+    /// A human-readable reason.
     pub reason: Option<String>,
-    /// A conversation that goes on in the room (§7.9): its thread, which may be empty.
+    /// The thread of a one-to-one chat that continues in the room (§7.9). It may be empty.
     pub goes_on: Option<String>,
 }
 
@@ -42,7 +42,7 @@ impl User {
     /// Reads an `<x/>`.
     ///
     /// # Errors
-    /// Another element, an item that is none, an address that is none.
+    /// The element is not a `muc#user` `<x/>`, an item is malformed, or a JID is invalid.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::MUC_USER, "x")?;
         let named = |name| element.children().filter(move |child| child.is(ns::MUC_USER, name));
@@ -71,7 +71,7 @@ impl User {
         user
     }
 
-    /// The `<x/>` of a stanza, if it has one that can be read.
+    /// Reads a stanza's `<x/>` child. Returns `None` if it is missing or malformed.
     pub fn of(stanza: &Element) -> Option<Self> {
         Self::parse(stanza.child(ns::MUC_USER, "x")?).ok()
     }
