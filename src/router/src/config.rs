@@ -1,4 +1,4 @@
-//! What a router is told when it starts.
+//! A router's start-up configuration.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,24 +6,24 @@ use std::time::Duration;
 /// A router's configuration.
 #[derive(Clone, Debug)]
 pub struct RouterConfig {
-    /// Its name, unique among the routers.
+    /// The router's name, unique among the routers.
     pub name: String,
-    /// Where other nodes reach it: `host:port`. Empty in a cluster of one process.
+    /// The `host:port` at which other nodes reach this router. Empty in a cluster of one process.
     pub address: String,
-    /// Where the other routers are found: `host:port` of any of them, or a name that stands for all. Empty: this process is the whole
+    /// Addresses of the other routers: the `host:port` of any of them, or a name that resolves to all. If empty, this process is the whole
     /// cluster.
     pub join: Vec<String>,
-    /// Where it stands: a shard's voters are spread over zones. Empty: anywhere.
+    /// The router's zone, or empty for none. A shard's voters are distributed across zones.
     pub zone: String,
-    /// How many shards the cluster gets when it is founded; afterwards what it was founded with counts.
+    /// The number of shards of a new cluster. Ignored after bootstrap.
     pub shards: u32,
     /// Where Raft keeps its log.
     pub log: LogPlace,
-    /// How long a connection manager may be away before its sessions end.
+    /// How long a connection manager may be disconnected before its sessions end.
     pub manager_grace: Duration,
     /// How long a session with [`Slot::HIBERNATES`](vesta_engine::Slot::HIBERNATES) may stay detached.
     pub hibernation_timeout: Duration,
-    /// How long a shard may be without a leader before it begins anew.
+    /// How long a shard may be without a leader before quorum recovery starts.
     pub reopen_after: Duration,
 }
 

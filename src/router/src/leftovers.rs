@@ -20,11 +20,11 @@ const STEP: u32 = 100;
 /// The pause between steps.
 const REST: Duration = Duration::from_millis(200);
 
-/// Runs until the router ends.
+/// Runs the check once for each new shard leadership, until shutdown.
 pub async fn run(router: Arc<Router>) {
     router.founded().await;
     let mut tick = tokio::time::interval(EVERY);
-    // The leaderships for which it is done.
+    // The leaderships that have already been checked.
     let mut done: BTreeMap<ShardId, Term> = BTreeMap::new();
     loop {
         tick.tick().await;

@@ -15,7 +15,7 @@ use crate::routing::managers::ManagerHandle;
 use crate::shard::leader::{ShardLeader, ShardPorts, Work, contain, run_inline};
 
 impl Router {
-    /// Answers a step of SASL. Runs beside the account's other events: deriving keys takes milliseconds.
+    /// Answers a SASL step. Runs concurrently with the account's other events, because key derivation takes milliseconds.
     pub fn authenticate(
         self: &Arc<Self>,
         leading: Arc<ShardLeader>,

@@ -1,10 +1,11 @@
-//! How a router with an empty disk gets into a cluster, and how one with a full disk gets back.
+//! Joins a router with an empty disk to a cluster, and rejoins a router that has Raft data.
 //!
-//! Routers find each other by names: that of any of them, or one that stands for all. Which of those that start together founds the
-//! cluster, their common database decides: the first to leave its mark there. So a cluster is founded once, whoever starts when, and whoever
-//! has lost its disk. Only a router that the names lead to may do it: the others would not find another one. They ask to be admitted. They
-//! show the token that stands beside the mark, which proves that they use the same database, and get a Raft id that nobody had before: it
-//! is kept with the log, and a disk that is lost takes its id with it.
+//! Routers find each other through the configured names: the name of any router, or one name that resolves to all of them. When several
+//! start together, their shared database decides which one bootstraps the cluster: the first to write its bootstrap record there. A
+//! cluster is therefore bootstrapped only once, regardless of start order and lost disks. Only a router that the names resolve to may
+//! bootstrap, because the others could not find any other. The other routers request admission. They present the token from the bootstrap
+//! record, which proves that they use the same database, and receive a Raft id that has never been used. The id is stored with the Raft
+//! log, so a lost disk also loses its id.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,27 +29,27 @@ use crate::meta::{MetaMachine, propose};
 use crate::raft::{OpenError, ProposeError, RaftHost};
 use crate::router::Router;
 
-/// How long to wait before others are asked again.
+/// Delay between admission attempts.
 const ASK_AGAIN: Duration = Duration::from_millis(500);
-/// After how long it is time to think of what could be wrong.
+/// How long joining may take before the router reports likely causes.
 const LATE: Duration = Duration::from_secs(60);
 /// How often a router announces its address until `meta` has committed it.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(500);
 /// How often a router checks that it still hears from `meta`.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// A router that has heard nothing from `meta` for so long asks whether it still belongs to the cluster.
+/// A router that has had no contact with `meta` for this long asks whether it still belongs to the cluster.
 const UNHEARD: Duration = Duration::from_secs(15);
 
-/// Why a router could not get into a cluster.
+/// Why a router could not join a cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
-    /// The log can't be opened.
+    /// The Raft log can't be opened.
     #[error(transparent)]
     Log(#[from] OpenError),
-    /// The log can't be written.
+    /// The router's identity can't be written to the Raft log.
     #[error("the router's identity can't be written: {0}")]
     Identity(#[from] std::io::Error),
-    /// The log is not this router's.
+    /// The Raft log belongs to another router.
     #[error(
         "the log on disk belongs to the router {found:?}, the configuration says {configured:?}: use the right directory"
     )]
@@ -58,21 +59,21 @@ pub enum JoinError {
         /// The name in the configuration.
         configured: String,
     },
-    /// What the disk says of the node can't be read.
+    /// The node identity on disk can't be parsed.
     #[error("the identity on disk can't be read: {0}")]
     Unreadable(String),
-    /// The cluster does not take this router.
+    /// The cluster refused to admit this router.
     #[error("the cluster does not admit this router: {0}")]
     Refused(String),
-    /// The disk is that of a router that has left.
+    /// The disk belongs to a router that was removed from the cluster.
     #[error("this router (id {0}) has been removed from the cluster, so its Raft data is obsolete")]
     LetGo(NodeId),
 }
 
-/// Where a node belongs: the cluster, and its Raft id there.
+/// A node's cluster and its Raft id in that cluster.
 type Member = (ClusterId, NodeId);
 
-/// Brings the router into its cluster, and keeps it there until it ends.
+/// Joins the router to its cluster and maintains its membership until shutdown.
 ///
 /// # Errors
 /// See [`JoinError`]; all of them need an operator.
@@ -97,7 +98,7 @@ pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> 
     let meta = host.open_group(GroupId::META, node, MetaMachine::default(), Located::new(&router)).await?;
     if node == FOUNDER {
         let (name, address) = (router.config.name.as_str().into(), router.config.address.as_str().into());
-        // Refused where it has been done before.
+        // Raft refuses this if the group is already initialized.
         if let Err(error) = meta.initialize(&[RouterInfo { node, name, address }]).await {
             tracing::error!(%error, "cannot bootstrap the meta group; check the data directory");
         }
@@ -114,7 +115,7 @@ pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> 
     Ok(())
 }
 
-/// What the disk says: `cluster id, Raft id, name`.
+/// Reads the identity stored on disk: `cluster id, Raft id, name`.
 fn recall(router: &Router, host: &RaftHost) -> Result<Option<Member>, JoinError> {
     let Some(bytes) = host.recall("member")? else { return Ok(None) };
     let number = |at: usize| bytes.get(at..at + 8).and_then(|bytes| bytes.try_into().ok()).map(u64::from_be_bytes);
@@ -144,7 +145,7 @@ async fn remember(router: &Router, host: &RaftHost, (cluster, node): Member) -> 
     Ok(host.remember("member", bytes.into()).await?)
 }
 
-/// The number of this disk, drawn when it is empty: an admission that is repeated is recognised by it.
+/// Returns this disk's id, chosen at random when the disk is empty. The id makes a repeated admission request idempotent.
 async fn disk_number(host: &RaftHost) -> Result<u64, JoinError> {
     if let Some(bytes) = host.recall("disk")?
         && let Ok(bytes) = bytes[..].try_into()
@@ -156,21 +157,21 @@ async fn disk_number(host: &RaftHost) -> Result<u64, JoinError> {
     Ok(u64::from_be_bytes(number))
 }
 
-/// The name of the mark among the deployment's secrets. Without it, the next router that finds no cluster founds one.
+/// Name of the bootstrap record among the deployment's secrets. Without the record, the next router that finds no cluster bootstraps one.
 pub const MARK: &str = "cluster";
 
-/// The mark that a cluster's founder has left in the database.
+/// The bootstrap record, which the router that bootstrapped the cluster wrote to the database.
 pub(crate) struct Mark {
-    /// The cluster.
+    /// The cluster's id.
     cluster: ClusterId,
-    /// The disk of its founder.
+    /// Disk id of the router that bootstrapped the cluster.
     disk: u64,
-    /// What routers show to be admitted.
+    /// The token that routers present for admission.
     pub(crate) token: Secret,
 }
 
 impl Mark {
-    /// Reads it. Where there is none, this router's is left there: then it founds the cluster.
+    /// Reads the bootstrap record. If there is none, writes this router's, which makes this router bootstrap the cluster.
     pub(crate) async fn leave_or_read(store: &dyn Store, disk: u64) -> Result<Self, StoreError> {
         let mut own: [u8; 32] = clock::random();
         own[8..16].copy_from_slice(&disk.to_be_bytes());
@@ -186,7 +187,7 @@ impl Mark {
     }
 }
 
-/// Founds a cluster, or is admitted to one.
+/// Bootstraps a cluster or obtains admission to one, retrying until either succeeds.
 async fn enter(router: &Router, disk: u64) -> Result<Member, JoinError> {
     if router.config.is_alone() {
         return Ok((ClusterId(u64::from_be_bytes(clock::random())), FOUNDER));
@@ -221,7 +222,7 @@ async fn try_to_enter(router: &Router, disk: u64, is_late: bool) -> Result<Asked
         Ok(mark) => mark,
         Err(error) => return Ok(Asked::Later(format!("the database does not answer: {error}"))),
     };
-    // Who is left of a cluster that was founded anew is of the old one.
+    // After the cluster was bootstrapped again, surviving routers still report the old cluster id and do not count.
     let is_founded = there.iter().any(|identity| identity.member.is_some_and(|(cluster, _)| cluster == mark.cluster));
     if mark.disk == disk && !is_founded {
         return Ok(Asked::Admitted((mark.cluster, FOUNDER)));
@@ -243,7 +244,7 @@ pub async fn finds_member(router: &Router) -> bool {
     identities.into_iter().flatten().any(|identity| identity.member.is_some())
 }
 
-/// Everybody that the configured names lead to.
+/// Resolves the configured names to router addresses.
 async fn find(router: &Router) -> Vec<String> {
     let found = join_all(router.config.join.iter().map(|name| router.dialers.cluster.resolve(name))).await;
     let mut addresses: Vec<String> = found.into_iter().flatten().flatten().collect();
@@ -252,8 +253,8 @@ async fn find(router: &Router) -> Vec<String> {
     addresses
 }
 
-/// A router whose disk is not empty says where it is now, and hears whether it was let go meanwhile. Whether somebody has taken note. If
-/// nobody answers, it goes on: all may be starting at the same time.
+/// Announces the current address of a router that has Raft data, and learns whether it was removed in the meantime. Returns whether the
+/// cluster recorded the announcement. If no router answers, start-up continues, because all routers may be starting at the same time.
 async fn come_back(router: &Arc<Router>, disk: u64, member: Member) -> Result<bool, JoinError> {
     if router.config.is_alone() {
         return Ok(true);
@@ -261,7 +262,8 @@ async fn come_back(router: &Arc<Router>, disk: u64, member: Member) -> Result<bo
     match ask_all(router, &find(router).await, disk, &Secret::new([]), Some(member)).await {
         Ok(Asked::Admitted(_)) => Ok(true),
         Ok(Asked::Later(_)) => Ok(false),
-        // Somebody is in another cluster. If that has this router's database, it has taken the place of the one that its disk knows.
+        // A peer belongs to another cluster. If that cluster uses this router's database, it has replaced the cluster recorded on this
+        // disk.
         Err(JoinError::Refused(reason)) => match Mark::leave_or_read(&*router.store, disk).await {
             Ok(mark) if mark.cluster != member.0 => Err(JoinError::LetGo(member.1)),
             _ => Err(JoinError::Refused(reason)),
@@ -270,8 +272,8 @@ async fn come_back(router: &Arc<Router>, disk: u64, member: Member) -> Result<bo
     }
 }
 
-/// Says where this router is until somebody has taken note, and again whenever it has heard nothing from `meta` for a while: one that was
-/// let go while it could not be reached would never hear of it.
+/// Announces this router's address until the cluster has recorded it, and again whenever `meta` has been silent for a while. Otherwise a
+/// router that was removed while unreachable would never learn of its removal.
 async fn stay(router: Arc<Router>, host: RaftHost, disk: u64, mut is_noted: bool) {
     loop {
         tokio::time::sleep(if is_noted { CHECK_INTERVAL } else { ANNOUNCE_INTERVAL }).await;
@@ -304,7 +306,7 @@ enum Asked {
     Later(String),
 }
 
-/// Asks everybody at these addresses, all at the same time, and whom they name.
+/// Requests admission from all these addresses concurrently, following redirects.
 async fn ask_all(
     router: &Router,
     addresses: &[String],
@@ -334,9 +336,9 @@ async fn ask_all(
     Ok(answer)
 }
 
-/// Asks a router, and whom it names instead. `None`: nobody who could say anything.
+/// Requests admission from one router, following redirects. Returns `None` if no router gave a usable answer.
 async fn ask(router: &Router, request: &AdmitRequest, first: &str) -> Result<Option<Asked>, JoinError> {
-    /// How often one attempt is sent on.
+    /// Maximum number of routers that one attempt contacts.
     const HOPS: usize = 4;
     let mut address = first.to_owned();
     for _ in 0..HOPS {
@@ -357,7 +359,7 @@ async fn ask(router: &Router, request: &AdmitRequest, first: &str) -> Result<Opt
 }
 
 impl Router {
-    /// Admits a router to the cluster, if this node leads `meta`; takes note of where one is that was admitted before.
+    /// Admits a router to the cluster if this node leads `meta`. Records the current address of a router that is already a member.
     pub(crate) async fn admit(&self, request: AdmitRequest) -> Admission {
         let Some((cluster, _)) = self.member() else { return Admission::Elsewhere(None) };
         if let Some((_, node)) = request.member.filter(|(theirs, _)| *theirs == cluster)
@@ -374,12 +376,12 @@ impl Router {
             if meta.read(|machine| machine.0.has_let_go(node)) {
                 return Admission::LetGo;
             }
-            // Who has been admitted shows no token: its disk speaks for it.
+            // An existing member presents no token. Its disk id identifies it.
             let is_its_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk == request.disk;
             if !meta.read(|machine| machine.0.entries().any(is_its_disk)) {
                 return match meta.leads_now() {
                     true => Admission::Refused(format!("node {node} of this cluster has another disk")),
-                    // That one may know more.
+                    // The leader may have newer state.
                     false => Admission::Elsewhere(self.leader_of_meta()),
                 };
             }
@@ -429,7 +431,7 @@ impl Router {
         }
     }
 
-    /// Its address, where another router leads it.
+    /// The address of the leader of `meta`, if that is another router.
     pub(super) fn leader_of_meta(&self) -> Option<String> {
         let leader = self.meta()?.leadership().borrow().leader.filter(|leader| *leader != self.node())?;
         self.router(leader).map(|leader| self.announcements.apply(leader).address.to_string())

@@ -1,5 +1,5 @@
-//! How routers tell each other who leads. A router that holds a replica of a shard knows it from there; the others are told by the new
-//! leader, so that stanzas find it, and the plan knows how leaderships are spread.
+//! Exchanges shard leaders between routers. A router that holds a replica of a shard learns the leader from Raft. The new leader notifies
+//! the other routers, so that stanzas reach it and the planner knows how leaderships are distributed.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -11,12 +11,12 @@ use vesta_wire::attach::{Leader, RouterInfo};
 
 use crate::router::Router;
 
-/// How long news are gathered: an election settles many shards at once.
+/// How long leader changes are batched, because elections change many shards at once.
 const GATHER: Duration = Duration::from_millis(50);
-/// How long to wait before somebody who could not be told is told again, and before a leader who is missed is asked for.
+/// Delay before retrying a failed notification, and before asking for an unknown leader.
 const TELL_AGAIN: Duration = Duration::from_secs(1);
 
-/// Runs until the router ends.
+/// Exchanges shard leaders with the other routers until shutdown.
 pub async fn keep(router: Arc<Router>) {
     if router.config.is_alone() {
         return;
@@ -37,12 +37,13 @@ pub async fn keep(router: Arc<Router>) {
     }
 }
 
-/// Whether a leader is unknown of whom no replica here will tell. One who was only out of reach has no reason to speak again.
+/// Whether the leader of a shard without a local replica is unknown. This router must then ask, because a leader that was only unreachable
+/// does not announce itself again.
 fn misses_a_leader(router: &Router) -> bool {
     router.leaders().iter().any(|leader| leader.node.is_none() && router.group(leader.shard).is_none())
 }
 
-/// Tells others which shards this router leads, and learns which ones they lead. Whether all have answered.
+/// Sends this router's leaderships to the other routers and learns theirs. Returns whether all of them answered.
 async fn tell(router: &Router, own: &[Leader], others: &[RouterInfo]) -> bool {
     let told = join_all(others.iter().map(|other| router.dialers.cluster.tell(&other.address, own.to_vec()))).await;
     let mut all = true;
@@ -60,7 +61,7 @@ pub fn own_leaders(router: &Router) -> Vec<Leader> {
     router.led_shards().iter().map(|leading| router.leader(leading.shard)).filter(|it| it.node.is_some()).collect()
 }
 
-/// The shards that somebody leads at this moment, by the leaders' own account.
+/// The shards that have a leader now, as reported by the leaders themselves.
 pub async fn led_by_all(router: &Arc<Router>, routers: &[RouterInfo]) -> HashSet<ShardId> {
     let own = own_leaders(router);
     let told = join_all(routers.iter().map(|other| router.dialers.cluster.tell(&other.address, own.clone()))).await;

@@ -1,5 +1,5 @@
-//! Members of a Raft group are reached where they are now: a group keeps the address with which a router came into it, `meta` the one with
-//! which it was started last.
+//! Dials the members of a Raft group at their current addresses. A group stores the address that a router had when it joined the group,
+//! while `meta` stores the address from the router's latest start.
 
 use std::sync::{Arc, Weak};
 
@@ -12,14 +12,14 @@ use vesta_wire::raft::{
 
 use crate::router::Router;
 
-/// See the module's documentation.
+/// A Raft dialer that replaces each member's stored address with its current one.
 pub struct Located {
     dialer: Arc<dyn RaftDialer>,
     router: Weak<Router>,
 }
 
 impl Located {
-    /// Reaches them as `router` does.
+    /// Wraps the Raft dialer of `router`.
     pub fn new(router: &Arc<Router>) -> Arc<Self> {
         Arc::new(Self { dialer: router.dialers.raft.clone(), router: Arc::downgrade(router) })
     }

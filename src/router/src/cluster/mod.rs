@@ -1,16 +1,16 @@
-//! What each router does with the state of [`meta`](crate::meta).
+//! Cluster membership and shard placement, driven by the state of [`meta`](crate::meta).
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`join`] | how a router founds a cluster, is admitted to one, or comes back |
-//! | [`placer`] | what the leader of `meta` does: carries the plan out, removes routers |
-//! | [`shards`] | what each router does with the placement: replicas, leaderships |
-//! | [`leaders`] | how routers tell each other who leads |
-//! | `located` | where the members of Raft groups are reached |
+//! | [`join`] | bootstrapping, joining and rejoining a cluster |
+//! | [`placer`] | the leader of `meta`: executes the plan, removes routers |
+//! | [`shards`] | applying the placement on each router: replicas, leaderships |
+//! | [`leaders`] | exchanging shard leaders between routers |
+//! | `located` | current addresses of the members of Raft groups |
 //! | [`readiness`] | whether this router is reachable and has caught up |
 //!
-//! Whoever carries a step out remembers nothing. A step in progress is in the replicated state, and the current leader of `meta` completes
-//! it. A shard's own log says who its voters are.
+//! The router that executes a step keeps no state of its own. A step in progress is in the replicated state, and the current leader of
+//! `meta` completes it. A shard's own Raft log defines its voters.
 
 pub mod join;
 pub mod leaders;

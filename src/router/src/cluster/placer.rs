@@ -1,7 +1,7 @@
-//! What the leader of `meta` does: founds the state, gives votes in `meta`, carries the plan out, opens shards anew that nobody leads any
-//! more, and lets routers go that hold nothing.
+//! The work of the leader of `meta`. It bootstraps the state, assigns the voters of `meta`, executes the plan, starts quorum recovery for
+//! leaderless shards, and removes routers that no longer hold replicas.
 //!
-//! A step stands in the replicated state before it is begun, and can be repeated: whoever leads `meta` next goes on with it.
+//! Each step is recorded in the replicated state before it starts and is idempotent, so the next leader of `meta` can resume it.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -21,18 +21,18 @@ use crate::raft::Group;
 use crate::router::Router;
 use vesta_wire::administration::AdministrationError;
 
-/// A router that has not answered for so long gets nothing, and another one of its name may take its place.
+/// A router that has not answered for this long gets no new shards, and another router with the same name may replace it.
 const LOST_AFTER: Duration = Duration::from_secs(10);
-/// A shard that has just got another leader is left alone for so long: connection managers announce its sessions there.
+/// How long a shard is left unchanged after a leader change, while connection managers announce its sessions to the new leader.
 const REST: Duration = Duration::from_secs(2);
-/// How long a router that was let go is still told things, so that it hears of it.
+/// How long a removed router still receives replication, so that it learns of its removal.
 const FAREWELL: Duration = Duration::from_secs(5);
-/// How often it is looked who answers.
+/// Interval between checks of which routers answer.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// How long to wait before a step that failed is tried again.
+/// Delay before retrying a failed step.
 const TRY_AGAIN: Duration = Duration::from_millis(500);
 
-/// Runs until the router ends. `disk` is the number of this router's own.
+/// Runs the placer whenever this router leads `meta`, until shutdown. `disk` is this router's disk id.
 pub async fn keep(router: Arc<Router>, cluster: ClusterId, disk: u64) {
     let Some(meta) = router.meta().cloned() else { return };
     let mut leadership = meta.leadership();
@@ -51,7 +51,7 @@ pub async fn keep(router: Arc<Router>, cluster: ClusterId, disk: u64) {
             tokio::time::sleep(TRY_AGAIN).await;
             continue;
         }
-        // Where there is nobody else, there is nothing to place.
+        // A single router needs no placement.
         if router.config.is_alone() {
             return;
         }
@@ -78,7 +78,7 @@ async fn found(router: &Router, meta: &Group<MetaMachine>, cluster: ClusterId, d
     propose(meta, &found).await.map(drop).map_err(|error| error.to_string())
 }
 
-/// Others tell the version of their release when they come back. Where there is nobody to tell, this takes note of it.
+/// Records this release's version in a cluster of one process. In larger clusters, routers report their version when they rejoin.
 async fn tell_version(router: &Router, meta: &Group<MetaMachine>) -> Result<(), String> {
     let Some(entry) = meta.read(|machine| machine.0.entries().next().cloned()) else { return Ok(()) };
     if entry.version == VERSION {
@@ -96,22 +96,22 @@ async fn tell_version(router: &Router, meta: &Group<MetaMachine>) -> Result<(), 
     Ok(())
 }
 
-/// What is done at the moment. Dropping it stops all of it.
+/// The placement work in progress. Dropping it cancels all of its tasks.
 struct Placer {
     router: Arc<Router>,
     meta: Group<MetaMachine>,
     since: Instant,
     tasks: JoinSet<Duty>,
     busy: HashSet<Duty>,
-    /// Who leads each shard, and since when that is known.
+    /// Each shard's leader, and when the placer first saw it.
     leaders: HashMap<ShardId, (Option<NodeId>, Instant)>,
-    /// Since when nobody is known to lead a shard.
+    /// Since when each leaderless shard has had no known leader.
     unled: HashMap<ShardId, Instant>,
-    /// Since when a member of `meta` is known to have been let go.
+    /// When the placer first saw that each of these members of `meta` was removed.
     let_go: HashMap<NodeId, Instant>,
 }
 
-/// What a task is about. There is one for each at a time.
+/// The subject of a task. At most one task runs per subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Duty {
     Members,
@@ -147,7 +147,7 @@ impl Placer {
                 changed = applied.changed() => if changed.is_err() { return },
                 Some(done) = self.tasks.join_next() => match done {
                     Ok(duty) => drop(self.busy.remove(&duty)),
-                    // A task that has panicked can't say which it was.
+                    // A task that panicked does not return its duty.
                     Err(_) => self.busy.clear(),
                 },
                 () = tokio::time::sleep(LOOK_EVERY) => {}
@@ -160,7 +160,7 @@ impl Placer {
         node == self.meta.node() || self.meta.silence(node).is_some_and(|silence| silence <= LOST_AFTER)
     }
 
-    /// Takes note of the routers that have not answered for long, for those who ask to be admitted in their place.
+    /// Records the routers that have not answered for `LOST_AFTER`, so that replacements with the same name can be admitted.
     fn note_silence(&self, state: &MetaState) {
         let is_lost = |node: &NodeId| !self.answers(*node) && self.has_waited(self.since, LOST_AFTER);
         let lost: BTreeSet<_> = state.entries().map(|entry| entry.info.node).filter(is_lost).collect();
@@ -182,7 +182,7 @@ impl Placer {
         });
     }
 
-    /// Every router is a member of `meta`, some of them vote.
+    /// Makes every router a member of `meta`, and some of them voters.
     fn keep_members(&mut self, state: &MetaState) {
         let membership = self.meta.membership();
         let present: Vec<_> = membership.members.iter().map(|member| member.node).collect();
@@ -253,7 +253,7 @@ impl Placer {
         propose(&self.meta, command).await.map(drop).map_err(|error| error.to_string())
     }
 
-    /// Has a shard get the voters that it is about to get, and takes note when it has.
+    /// Changes a shard's voters to `next`, then records the completed move.
     fn carry_on(&mut self, state: &MetaState, shard: ShardId, next: &[NodeId]) {
         if self.busy.contains(&Duty::Shard(shard)) {
             return;
@@ -279,7 +279,7 @@ impl Placer {
         let router = self.router.clone();
         self.begin(Duty::Shard(shard), async move {
             ask_leader(&router, &voters, change).await?;
-            // The new leader tells everybody; until then it would be handed over again.
+            // Waits for the new leader's announcement. Otherwise the plan would repeat the transfer.
             let mut changes = router.leaders_changed();
             let knows = changes.wait_for(|_| router.leader(shard).node == Some(to));
             let _ = tokio::time::timeout(TRY_AGAIN, knows).await;
@@ -287,7 +287,8 @@ impl Placer {
         });
     }
 
-    /// Shards that nobody has led for long begin anew on a router that answers. The others follow by the plan.
+    /// Starts quorum recovery, on a reachable router, for shards that have been leaderless for too long. The plan then adds the other
+    /// replicas.
     async fn reopen(&mut self, state: &MetaState, situation: &Situation) -> Result<(), String> {
         let now = clock::instant();
         let mut overdue = Vec::new();
@@ -307,7 +308,7 @@ impl Placer {
         for _ in &overdue {
             generations.push(self.router.store.next_generation().await.map_err(|error| error.to_string())?);
         }
-        // Somebody may lead who could not say so. Asked last: a majority may have come back meanwhile.
+        // A leader may exist that could not announce itself. Checked last, because a quorum may have returned in the meantime.
         let led = leaders::led_by_all(
             &self.router,
             &infos(state, &situation.members.iter().map(|it| it.node).collect::<Vec<_>>()),
@@ -315,7 +316,7 @@ impl Placer {
         .await;
         for (shard, generation) in overdue.into_iter().zip(generations).filter(|(shard, _)| !led.contains(shard)) {
             let loads = |node: NodeId| state.placements().filter(|(_, it)| it.voters.contains(&node)).count();
-            // One of its voters knows what is left of it.
+            // Prefer one of the shard's voters, which has its surviving state.
             let knows = |node: NodeId| state.placement(shard).is_some_and(|it| it.voters.contains(&node));
             let able = situation.members.iter().filter(|it| !it.lost && (!it.leaving || knows(it.node)));
             let Some(on) = able.map(|member| member.node).min_by_key(|node| (!knows(*node), loads(*node))) else {
@@ -334,7 +335,7 @@ fn infos(state: &MetaState, nodes: &[NodeId]) -> Vec<RouterInfo> {
     nodes.iter().filter_map(|node| state.router(*node).cloned()).collect()
 }
 
-/// What the plan is made from. `is_lost`: the routers that don't answer.
+/// Builds the planner's input. `is_lost` identifies the routers that don't answer.
 pub fn situation(router: &Router, state: &MetaState, is_lost: impl Fn(NodeId) -> bool) -> Situation {
     let member = |entry: &RouterEntry| Member {
         node: entry.info.node,
@@ -351,7 +352,7 @@ pub fn situation(router: &Router, state: &MetaState, is_lost: impl Fn(NodeId) ->
     Situation { members: state.entries().map(member).collect(), shards: state.placements().map(placed).collect() }
 }
 
-/// Has the leader of a shard change it: whoever is taken for it, then the others.
+/// Asks a shard's leader to apply `change`. Tries the presumed leader first, then the other holders.
 async fn ask_leader(router: &Arc<Router>, holders: &[RouterInfo], change: ShardChange) -> Result<(), String> {
     let known = router.leader(change.shard).node;
     let mut holders: Vec<_> = holders.iter().collect();

@@ -1,5 +1,5 @@
-//! What each router does with the placement: opens the replicas that are its own, closes those that are not any more, follows who leads
-//! them, and changes their voters where it leads.
+//! Applies the placement on this router: opens the replicas assigned to it, closes those no longer assigned, tracks their leaders, and
+//! changes the voters of the shards that it leads.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -26,15 +26,15 @@ use crate::shard::failover::quorum_recovery;
 use crate::shard::leader::ShardLeader;
 use crate::shard::state::{ShardMachine, ShardState, term_of};
 
-/// What the disk of a router that was let go remembers.
+/// Key under which a removed router records its removal on disk.
 pub(super) const LET_GO: &str = "let-go";
 
-/// How long connection managers may take for what they were sent before another router leads.
+/// How long a leadership transfer waits for connection managers to ack outstanding deliveries.
 const TAKEN_PATIENCE: Duration = Duration::from_millis(250);
-/// How long to wait before a group is told again what it is to begin with.
+/// Delay before proposing a group's initial state again.
 const TRY_AGAIN: Duration = Duration::from_millis(500);
 
-/// Runs until the router ends.
+/// Keeps the local replicas in line with the placement until shutdown.
 pub async fn keep(router: Arc<Router>, host: RaftHost) {
     let Some(meta) = router.meta().cloned() else { return };
     let mut applied = meta.applied();
@@ -58,7 +58,7 @@ pub async fn keep(router: Arc<Router>, host: RaftHost) {
             tracing::info!(%shard, node = %own, "closed a shard replica");
             let replica = router.group(shard);
             router.release(shard);
-            // What it knows stays on the disk: if the replica is opened again, it has forgotten no vote (D1).
+            // The replica's data stays on disk, so it still has its votes if it is opened again (D1).
             host.close_group(placement.group).await;
             if let Some(replica) = replica.filter(|_| wanted.get(&shard).is_some_and(|it| it.voters == [own])) {
                 left.extend(quorum_recovery::left_in(&replica).map(|left| (shard, left)));
@@ -82,10 +82,10 @@ pub async fn keep(router: Arc<Router>, host: RaftHost) {
     }
 }
 
-/// The cluster has let this router go.
+/// Records on disk that the cluster has removed this router, and shuts it down.
 pub(super) async fn leave(router: &Router, host: &RaftHost) {
     tracing::info!("this router has been removed from the cluster; exiting");
-    // The next start finds it here, also where nobody can be asked.
+    // The next start reads this record, even if no other router is reachable.
     if let Err(error) = host.remember(LET_GO, Bytes::from_static(&[1])).await {
         tracing::error!(%error, "cannot record this router's removal on disk; delete its Raft directory before restarting it");
     }
@@ -97,15 +97,15 @@ fn held_by(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, Placement> {
     held.map(|(shard, placement)| (shard, placement.clone())).collect()
 }
 
-/// What this router's disk has of a shard that it is to begin anew: an earlier process may have ended amid that, or the shard may have been
-/// opened anew once more.
+/// Reads from disk the surviving state of a shard that this router must recover. An earlier process may have exited during quorum
+/// recovery, or recovery may have been started again.
 fn left_before(host: &RaftHost, own: NodeId, placement: &Placement) -> Option<ShardState> {
     let mut newest_first = placement.before.iter().rev().filter(|_| placement.voters == [own]);
     newest_first.find_map(|before| quorum_recovery::left_on_disk(host, *before))
 }
 
-/// Opens one replica. `false`: it can't be opened, the router ends. `left`: what this node knows of the shard's last generation, if it is to
-/// begin a new one.
+/// Opens one replica. Returns `false` if that fails, in which case the router exits. `left` is this node's state from the shard's previous
+/// generation, if the node is to start a new one.
 async fn open_shard(
     router: &Arc<Router>,
     host: &RaftHost,
@@ -124,7 +124,7 @@ async fn open_shard(
     };
     router.hold(shard, group.clone());
     router.spawn(follow(router.clone(), shard, placement.generation, group.clone(), left));
-    // A group begins with one voter. Does nothing where it has begun.
+    // A group starts with one voter. This has no effect on an initialized group.
     if let ([only], Some(own)) = (&placement.voters[..], router.router(router.node()))
         && *only == own.node
         && let Err(error) = group.initialize(&[own]).await
@@ -134,7 +134,7 @@ async fn open_shard(
     true
 }
 
-/// Follows who leads a shard, and leads it while this node does.
+/// Tracks a shard's leader, and runs the shard while this node is the leader.
 async fn follow(
     router: Arc<Router>,
     shard: ShardId,
@@ -143,7 +143,7 @@ async fn follow(
     mut left: Option<ShardState>,
 ) {
     let mut leadership = group.leadership();
-    // For the traces: from its election until it leads, while it applies what earlier leaders have left.
+    // Trace span from the election until this node acts as leader, while it applies the entries of earlier leaders.
     let mut taking_over = Span::none();
     loop {
         let now = *leadership.borrow_and_update();
@@ -157,7 +157,7 @@ async fn follow(
             if quorum_recovery::inherit(shard, &group, all).await {
                 left = None;
             } else {
-                // Or until the replica is closed.
+                // Also returns when the replica is closed.
                 let _ = tokio::time::timeout(TRY_AGAIN, leadership.changed()).await;
             }
             continue;
@@ -167,7 +167,7 @@ async fn follow(
                 tracing::info!(%shard, term = led.state.fence.term, "shard leadership ended");
                 tell(&router, shard, generation, Leadership { leading: false, ..now });
                 end(&router, &led).await;
-                // Looks again: this node may lead in the new term.
+                // Check again, because this node may lead in the new term.
                 continue;
             }
             Some(led) => set_acting(&router, &led, now.leading),
@@ -199,8 +199,8 @@ async fn end(router: &Router, led: &Arc<ShardLeader>) {
     router.lead(led.shard, None);
 }
 
-/// A leader whom no majority has answered for a while waits: nobody else leads in its term, so that it goes on where it was as soon
-/// as one answers.
+/// Suspends or resumes a leader. A leader is suspended when it has had no quorum for a while. No other node leads in its term, so it
+/// resumes with its state intact as soon as a quorum answers.
 pub(crate) fn set_acting(router: &RouterCore, led: &Arc<ShardLeader>, acts: bool) {
     if !router.set_acts(led.shard, acts) {
         return;
@@ -221,15 +221,15 @@ pub(crate) fn set_acting(router: &RouterCore, led: &Arc<ShardLeader>, acts: bool
     }
 }
 
-/// Gives a shard other voters, or another leader, if this node leads it. To be repeated until it succeeds. What has begun goes to its end
-/// where whoever asked for it is gone: a leader that has stopped taking commands leads nobody until another one does.
+/// Changes a shard's voters or leader, if this node leads it. Callers retry until it succeeds. A change runs to completion even if the
+/// caller is gone, because a leader that has stopped accepting commands leaves the shard unserved until another one takes over.
 ///
 /// # Errors
-/// [`AdministrationError::NoLeader`]: another one leads it, or nobody.
+/// [`AdministrationError::NoLeader`]: this node does not lead the shard.
 pub async fn change(router: &Arc<Router>, change: ShardChange) -> Result<Outcome, AdministrationError> {
     let (answer, answered) = oneshot::channel();
     let node = router.clone();
-    // Nobody may be there to hear it.
+    // The caller may be gone.
     router.spawn(async move { drop(answer.send(try_change(&node, change).await)) });
     answered.await.unwrap_or(Err(AdministrationError::NoLeader))
 }
@@ -258,14 +258,14 @@ async fn try_change(router: &Router, change: ShardChange) -> Result<Outcome, Adm
     Ok(Outcome::Done)
 }
 
-/// Whether a router could lead: one that does not answer would leave the shard to an election, one that stops would hand it on.
+/// Whether a router can take over leadership. An unreachable one would force an election, and a stopping one would transfer it again.
 async fn is_ready(router: &Router, heir: &RouterInfo) -> bool {
     let identity = router.dialers.cluster.identify(&heir.address).await;
     identity.is_ok_and(|it| !it.stops && it.member.is_some_and(|(_, node)| node == heir.node))
 }
 
-/// Hands every shard that this node leads to another voter, and `meta`, so that nobody has to wait for an election when it stops. What can't
-/// be handed over in time is elected anew by the others.
+/// Transfers the leadership of `meta` and of every shard that this node leads to other voters, so that stopping it causes no wait for an
+/// election. Groups that are not transferred in time elect a new leader.
 #[tracing::instrument(name = "hand over the shards", skip_all, fields(vesta.shards = router.led_shards().len()))]
 pub async fn hand_over(router: &Router) {
     router.set_stops();
@@ -278,7 +278,7 @@ pub async fn hand_over(router: &Router) {
     });
 }
 
-/// Hands one of them over, and waits until what waited there is on its way to the next leader.
+/// Transfers one shard's leadership, and waits until its queued work has been forwarded to the next leader.
 pub(crate) async fn hand_over_one(own: NodeId, leading: &Arc<ShardLeader>) {
     leading.failover.save_all_checkpoints().await;
     let mut heirs: Vec<_> = leading.state.group.status().voters.into_iter().filter(|voter| *voter != own).collect();
@@ -294,8 +294,8 @@ pub(crate) async fn hand_over_one(own: NodeId, leading: &Arc<ShardLeader>) {
     }
 }
 
-/// Begins nothing more, and waits until connection managers have what this leadership has sent: once they have heard of the next one they
-/// refuse it, and what nobody waits for would be lost.
+/// Stops starting new work, and waits until connection managers have acked all deliveries of this leadership. They refuse those once they
+/// know the next leader, and a delivery that no sender waits for would be lost.
 async fn all_taken(leading: &Arc<ShardLeader>) {
     leading.set_hands_over();
     set_acting(&leading.router, leading, false);
@@ -318,7 +318,7 @@ async fn hand_over_meta(meta: &Group<MetaMachine>) {
 fn tell(router: &Router, shard: ShardId, generation: u64, leadership: Leadership) {
     let own = router.node();
     let node = leadership.leader.filter(|node| *node != own || leadership.leading);
-    // Term 0 is nobody's.
+    // Term 0 has no leader.
     if leadership.term > Term(0) {
         router.set_leader(Leader { shard, term: term_of(generation, leadership.term.0), node });
     }

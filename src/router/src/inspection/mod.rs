@@ -24,7 +24,7 @@ pub trait Handler: Send + Sync {
     fn manager_report(&self, manager: &str, report: &[u8]) -> Bytes;
 }
 
-/// See the module's documentation.
+/// A router's usage counts and the stanzas of its traced accounts.
 #[derive(Default)]
 pub struct Inspection {
     /// Counts for the statistics.

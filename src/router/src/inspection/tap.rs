@@ -35,7 +35,7 @@ struct Trace {
     stanzas: VecDeque<Tapped>,
 }
 
-/// See the module's documentation.
+/// Records the structure of the stanzas of traced accounts, for a limited time.
 #[derive(Debug, Default)]
 pub struct Tap {
     is_active: AtomicBool,

@@ -21,7 +21,7 @@ pub struct Counts {
     pub logins: HashMap<Box<str>, u64>,
 }
 
-/// See the module's documentation.
+/// In-memory counts of messages and logins that are not yet in the database.
 #[derive(Debug, Default)]
 pub struct Usage([Mutex<Counts>; STRIPES]);
 

@@ -132,7 +132,7 @@ impl Task {
         Sent::OnItsWay
     }
 
-    /// The shard's leader, or (where no replica here tells) one of its voters, who will know.
+    /// The shard's leader. If it is unknown and there is no local replica, one of the shard's voters, which knows the leader.
     fn leader(&self, shard: ShardId) -> Option<NodeId> {
         let own = self.router.node();
         if let Some(known) = self.router.leader(shard).node {
@@ -189,7 +189,7 @@ impl Task {
                     pending.parcel.fail(&self.router, &error);
                 }
             }
-            // Sent again with the next tick, or at once if that is news of another leader.
+            // Retransmitted on the next tick, or immediately if the reply names a new leader.
             FromOwner::NotLeader { number, leader } => {
                 if let Some(shard) = self.in_flight(node, number) {
                     self.lanes.refused(shard, number);

@@ -1,4 +1,4 @@
-//! How the commands, outcomes and snapshots of `meta` are written: as protobuf messages, to which fields are only added.
+//! Encodes the commands, outcomes and snapshots of `meta` as protobuf messages. Fields may only be added.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use vesta_wire::{NodeId, ShardId};
 
 use super::state::{MetaCommand, MetaOutcome, MetaState, Placement, RouterEntry, Standing};
 
-/// Bytes that are no command, outcome or snapshot.
+/// The bytes are not a valid command, outcome or snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the log of meta holds what this version can't read: {0}")]
 pub struct MetaCodecError(String);
@@ -52,12 +52,12 @@ struct PlacementMessage {
     generation: u64,
     #[prost(uint64, repeated, tag = "5")]
     former: Vec<u64>,
-    // Routers that know of one alone read the last.
+    // Routers that expect a single value read the last one.
     #[prost(uint32, repeated, packed = "false", tag = "6")]
     before: Vec<u32>,
 }
 
-/// Serves as command and as snapshot: a snapshot is the whole state at once.
+/// Encodes both commands and snapshots. A snapshot carries the whole state.
 #[derive(Clone, PartialEq, Message)]
 struct MetaMessage {
     #[prost(uint32, tag = "1")]
@@ -88,7 +88,7 @@ struct MetaMessage {
 
 const FOUND: u32 = 1;
 const ADMIT: u32 = 2;
-// 3 placed all shards at once.
+// Kind 3 is retired. It placed all shards at once.
 const SNAPSHOT: u32 = 4;
 const LEAVE: u32 = 5;
 const RESIZE: u32 = 6;
@@ -98,7 +98,7 @@ const REOPEN: u32 = 9;
 const RELEASE: u32 = 10;
 
 impl MetaCommand {
-    /// As a log entry.
+    /// Encodes the command as a Raft log entry.
     pub fn encode(&self) -> Bytes {
         let of = |kind| MetaMessage { kind, ..MetaMessage::default() };
         let of_shard = |kind, shard: &ShardId, nodes: &[NodeId]| MetaMessage {
@@ -129,7 +129,7 @@ impl MetaCommand {
         message.encode_to_vec().into()
     }
 
-    /// From a log entry.
+    /// Decodes a command from a Raft log entry.
     ///
     /// # Errors
     /// See [`MetaCodecError`].
@@ -162,7 +162,7 @@ impl MetaCommand {
 }
 
 impl MetaOutcome {
-    /// As the reply of the state: its kind and a number.
+    /// Encodes the outcome as the state machine's reply: a kind and a number.
     pub fn encode(self) -> Bytes {
         let (kind, node) = match self {
             MetaOutcome::Done => (0, 0),
@@ -177,7 +177,7 @@ impl MetaOutcome {
         out.into()
     }
 
-    /// From the reply of the state.
+    /// Decodes an outcome from the state machine's reply.
     ///
     /// # Errors
     /// See [`MetaCodecError`].
@@ -197,7 +197,7 @@ impl MetaOutcome {
 }
 
 impl MetaState {
-    /// The whole state.
+    /// Encodes the whole state as a snapshot.
     pub fn encode(&self) -> Bytes {
         MetaMessage {
             kind: SNAPSHOT,
@@ -215,7 +215,7 @@ impl MetaState {
         .into()
     }
 
-    /// From [`MetaState::encode`].
+    /// Decodes a snapshot written by [`MetaState::encode`].
     ///
     /// # Errors
     /// See [`MetaCodecError`].

@@ -1,9 +1,9 @@
-//! Group 0, `meta`: who belongs to the cluster, and which routers hold which shard. [`crate::cluster`] acts on it.
+//! Raft group 0, `meta`, which records the cluster's members and the routers that hold each shard. [`crate::cluster`] acts on it.
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`state`], [`codec`] | the replicated state, and how it is written |
-//! | [`plan`] | where each shard should be, and the next steps there |
+//! | [`state`], [`codec`] | the replicated state and its encoding |
+//! | [`plan`] | the target placement of each shard, and the next steps toward it |
 //! | [`addresses`] | routers' new addresses that are not committed yet |
 
 pub mod addresses;
@@ -16,7 +16,7 @@ use state::{MetaCommand, MetaOutcome, MetaState};
 
 use crate::raft::{Machine, RestoreError};
 
-/// The state of `meta` as a Raft group applies it.
+/// The Raft state machine of `meta`.
 #[derive(Debug, Default)]
 pub struct MetaMachine(pub MetaState);
 
@@ -44,7 +44,7 @@ impl Machine for MetaMachine {
 /// Proposes a command to `meta`, if this node leads it.
 ///
 /// # Errors
-/// It does not, or the group can't agree.
+/// This node is not the leader, or the group can't commit the command.
 pub async fn propose(
     meta: &crate::raft::Group<MetaMachine>,
     command: &MetaCommand,

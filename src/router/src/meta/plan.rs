@@ -1,12 +1,13 @@
-//! Which routers should hold and lead each shard, and the next few steps from how things are to there. Pure: whoever carries the steps
-//! out asks again when one is done, or when something has changed.
+//! Plans which routers should hold and lead each shard, and the next few steps toward that placement. The planner is pure: the caller
+//! plans again when a step completes or the cluster changes.
 //!
-//! A shard's voters are three routers, or as many as there are. They are chosen in this order: routers that stay, in as many zones as
-//! possible, each with its fair share. What is well placed is left alone, so that a router more or less moves only what it gains or loses.
+//! A shard's voters are three routers, or all routers if there are fewer. The criteria, in order, are: routers that are not leaving, as
+//! many zones as possible, and an even load. Well-placed shards are not moved, so adding or removing a router moves only the replicas that
+//! it gains or loses.
 //!
-//! No step takes a vote from a router before its successor has one, and none is taken that a majority of living voters could not agree
-//! on, before and after it. Each step makes the placement better by one measure (missing voters, voters on routers that leave, voters that
-//! share a zone, the sum of squares of the loads), so that steps come to an end.
+//! No step removes a voter before its successor has a vote, and every step needs a quorum of live voters both before and after it. Each
+//! step improves one measure (missing voters, voters on leaving routers, voters that share a zone, the sum of squares of the loads), so
+//! planning terminates.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -14,11 +15,11 @@ use std::sync::Arc;
 
 use vesta_wire::{NodeId, ShardId};
 
-/// How many routers hold a shard, where there are as many.
+/// Replicas per shard, if the cluster has that many routers.
 pub const REPLICAS: usize = 3;
-/// How many shards get other voters at the same time.
+/// Maximum number of shards whose voters change concurrently.
 const MOVES_AT_ONCE: usize = 4;
-/// How many leaderships are handed over at the same time.
+/// Maximum number of concurrent leadership transfers.
 const HANDOVERS_AT_ONCE: usize = 4;
 
 /// A router, as the plan sees it.
@@ -26,13 +27,13 @@ const HANDOVERS_AT_ONCE: usize = 4;
 pub struct Member {
     /// Its Raft id.
     pub node: NodeId,
-    /// Its name: spreads shards that could go to several routers.
+    /// Its name, hashed to break ties between routers that could take a shard.
     pub name: Arc<str>,
-    /// Where it stands; empty where it does not say.
+    /// Its zone, or empty if it has none.
     pub zone: Arc<str>,
-    /// Whether it is to be relieved of everything.
+    /// Whether the router is being drained of all replicas and leaderships.
     pub leaving: bool,
-    /// Whether it has not answered for a while. It keeps what it has, and gets nothing.
+    /// Whether the router has not answered for a while. It keeps its replicas and gets no new ones.
     pub lost: bool,
 }
 
@@ -41,13 +42,13 @@ pub struct Member {
 pub struct Placed {
     /// Its voters.
     pub voters: Vec<NodeId>,
-    /// Those that it is about to get; empty while nothing changes.
+    /// Its target voters. Empty unless a move is in progress.
     pub next: Vec<NodeId>,
-    /// Who leads it, where that is known.
+    /// Its leader, if known.
     pub leader: Option<NodeId>,
 }
 
-/// All that the plan depends on.
+/// The planner's complete input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Situation {
     /// The routers, in the order of their ids.
@@ -59,14 +60,14 @@ pub struct Situation {
 /// A step. All steps of one plan can be taken at the same time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// The shard is to get these voters.
+    /// Change a shard's voters.
     Move {
         /// Which.
         shard: ShardId,
-        /// Its voters from then on.
+        /// The new voters.
         to: Vec<NodeId>,
     },
-    /// The shard is to be led by another of its voters.
+    /// Transfer a shard's leadership to another of its voters.
     HandOver {
         /// Which.
         shard: ShardId,
@@ -75,19 +76,19 @@ pub enum Step {
     },
 }
 
-/// The next steps. None: everything is where it should be, or waits for a router that does not answer.
+/// Returns the next steps. The result is empty if the placement is complete or is blocked by an unreachable router.
 pub fn plan(situation: &Situation) -> Vec<Step> {
     let mut planner = Planner::new(situation);
     planner.mend();
     planner.spread();
-    // Leaderships follow when every shard has come to rest.
+    // Leaderships are balanced only when no shard is moving.
     if planner.steps.is_empty() && planner.under_way == 0 {
         planner.balance_leaders();
     }
     planner.steps
 }
 
-/// How many shards are being changed, have no leader, or are to be changed next; 0: everything is in its place.
+/// Counts the shards that are moving, have no leader, or are about to change. 0 means that the placement is complete.
 pub fn unsettled(situation: &Situation) -> u32 {
     let planner = Planner::new(situation);
     let is_led = |shard: &Placed| shard.leader.is_some_and(|leader| planner.lives(leader));
@@ -95,7 +96,7 @@ pub fn unsettled(situation: &Situation) -> u32 {
     (restless + plan(situation).len()) as u32
 }
 
-/// The routers that should vote in `meta`: five, or three of four, or as many as there are. Those that do already and answer come first.
+/// Chooses the voters of `meta`: five routers, three if there are four, or all if there are fewer. Reachable current voters are preferred.
 pub fn meta_voters(members: &[Member], voters: &[NodeId]) -> Vec<NodeId> {
     const VOTERS_MAX: usize = 5;
     let staying = || members.iter().filter(|member| !member.leaving);
@@ -123,9 +124,9 @@ fn share_zone(one: &Member, other: &Member) -> bool {
 struct Planner<'a> {
     situation: &'a Situation,
     members: BTreeMap<NodeId, &'a Member>,
-    /// How many shards each router will hold when everything under way and planned is done.
+    /// How many shards each router will hold once all running and planned moves complete.
     loads: BTreeMap<NodeId, usize>,
-    /// How many shards are getting other voters.
+    /// The number of moves in progress.
     under_way: usize,
     steps: Vec<Step>,
 }
@@ -174,11 +175,11 @@ impl<'a> Planner<'a> {
         self.steps.push(Step::Move { shard, to });
     }
 
-    /// Shards that lack a voter, or have one on a router that leaves.
+    /// Plans moves for shards that lack a voter or have one on a leaving router.
     fn mend(&mut self) {
         for (shard, placed) in self.shards() {
             let is_under_way = !placed.next.is_empty();
-            // Another aim only where one of those who were to come does not answer.
+            // A move in progress gets a new target only if one of its incoming voters is unreachable.
             let is_stuck = placed.next.iter().any(|node| !placed.voters.contains(node) && !self.lives(*node));
             if if is_under_way { !is_stuck } else { !self.has_room() } {
                 continue;
@@ -190,7 +191,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The voters that a shard should have instead of these.
+    /// Returns `voters` with missing voters added and leaving ones replaced.
     fn mended(&self, shard: ShardId, voters: &[NodeId]) -> Vec<NodeId> {
         let staying = self.members.values().filter(|member| !member.leaving).count();
         let size = staying.clamp(1, REPLICAS);
@@ -200,24 +201,24 @@ impl<'a> Planner<'a> {
         {
             to.push(node);
         }
-        // Who leaves stays until somebody can take its place.
+        // A leaving router remains a voter until a replacement is available.
         let mut leaving: Vec<_> = voters.iter().copied().filter(|node| !self.stays(*node)).collect();
         leaving.sort_by_key(|node| !self.lives(*node));
         to.extend(leaving.into_iter().take(size.saturating_sub(to.len())));
         to
     }
 
-    /// The routers that could get a replica beside these.
+    /// The routers, other than `beside`, that could get a replica.
     fn candidates(&self, beside: &[NodeId]) -> impl Iterator<Item = NodeId> {
         self.members.keys().copied().filter(|node| self.stays(*node) && self.lives(*node) && !beside.contains(node))
     }
 
-    /// What is to be as small as possible where a router is chosen.
+    /// The cost of placing a replica of `shard` on `node`. The router with the lowest cost is chosen.
     fn cost(&self, shard: ShardId, node: NodeId, beside: &[NodeId]) -> (usize, usize, Reverse<u64>) {
         (self.neighbours(node, beside), self.loads[&node], Reverse(score(shard, &self.members[&node].name)))
     }
 
-    /// How many of these share the router's zone.
+    /// How many routers in `beside` share the zone of `node`.
     fn neighbours(&self, node: NodeId, beside: &[NodeId]) -> usize {
         let own = self.members.get(&node);
         let share = |other: &&NodeId| {
@@ -227,7 +228,7 @@ impl<'a> Planner<'a> {
         beside.iter().filter(share).count()
     }
 
-    /// One voter for another, where that spreads a shard over more zones, or the shards better over the routers.
+    /// Swaps one voter for another where that puts a shard in more zones or balances the routers' loads.
     fn spread(&mut self) {
         while self.has_room() && self.is_uneven() {
             let planned: Vec<_> = self.steps.iter().map(Step::shard).collect();
@@ -240,14 +241,14 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Spares the search in a cluster that is at rest.
+    /// A cheap check that skips the search in a balanced cluster.
     fn is_uneven(&self) -> bool {
         let loads = || self.candidates(&[]).map(|node| self.loads[&node]);
         let has_zones = self.members.values().any(|member| !member.zone.is_empty());
         has_zones || loads().max() > loads().min().map(|least| least + 1)
     }
 
-    /// The exchanges that make something better, each with how much.
+    /// The voter swaps that improve the placement, each with its gain.
     fn exchanges(&self, shard: ShardId, placed: &Placed) -> impl Iterator<Item = (Gain, ShardId, Vec<NodeId>)> {
         let living = placed.voters.iter().copied().filter(|node| self.lives(*node) && self.stays(*node));
         let pairs = living.flat_map(|out| self.candidates(&placed.voters).map(move |new| (out, new)));
@@ -255,19 +256,20 @@ impl<'a> Planner<'a> {
             let rest: Vec<_> = placed.voters.iter().copied().filter(|node| *node != out).collect();
             let zones = self.neighbours(out, &rest) as isize - self.neighbours(new, &rest) as isize;
             let load = self.loads[&out] as isize - self.loads[&new] as isize;
-            // A difference of one would only be turned round.
+            // Swapping at a load difference of one would only reverse the imbalance.
             let is_better = zones > 0 || (zones == 0 && load > 1);
             let gain = (zones, load, placed.leader != Some(out), score(shard, &self.members[&new].name));
             is_better.then(|| (gain, shard, rest.into_iter().chain([new]).collect()))
         })
     }
 
-    /// Hands leaderships from routers that lead the most to those that lead the least, over others where they share no shard.
+    /// Transfers leaderships from the routers that lead the most shards to those that lead the fewest, through intermediate routers if
+    /// they share no shard.
     fn balance_leaders(&mut self) {
         let may_lead = |node: &NodeId| self.lives(*node) && self.stays(*node);
         let mut leaders: Vec<NodeId> =
             self.situation.shards.iter().filter_map(|shard| shard.leader.filter(may_lead)).collect();
-        // An election is under way: it may settle more than this could.
+        // An election is in progress, and its result may balance more than a transfer would.
         if leaders.len() < self.situation.shards.len() {
             return;
         }
@@ -289,7 +291,7 @@ impl<'a> Planner<'a> {
         let mut led: BTreeMap<_, _> = self.candidates(&[]).map(|node| (node, 0)).collect();
         leaders.iter().for_each(|node| *led.entry(*node).or_default() += 1);
         let most = led.values().copied().max()?;
-        // How each router was reached: over which shard, from whom.
+        // For each router that the search has reached: the shard and the previous router on its path.
         let mut reached: BTreeMap<NodeId, Option<(ShardId, NodeId)>> =
             led.iter().filter(|(_, count)| **count == most).map(|(node, _)| (*node, None)).collect();
         let mut queue: VecDeque<_> = reached.keys().copied().collect();
@@ -316,18 +318,18 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// How much an exchange makes better: zones, loads; then whether the leader may stay, and chance.
+/// The gain of a voter swap, in order of priority: zones, load, whether the leader stays, and a hash as tie-breaker.
 type Gain = (isize, isize, bool, u64);
 
 impl Placed {
-    /// The voters that it has when nothing is under way any more.
+    /// The shard's voters once any move in progress completes.
     fn destination(&self) -> &[NodeId] {
         if self.next.is_empty() { &self.voters } else { &self.next }
     }
 }
 
 impl Step {
-    /// The shard that it is about.
+    /// The shard that the step changes.
     pub fn shard(&self) -> ShardId {
         match self {
             Step::Move { shard, .. } | Step::HandOver { shard, .. } => *shard,

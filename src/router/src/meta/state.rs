@@ -1,4 +1,4 @@
-//! The replicated state of `meta`, group 0: who belongs to the cluster, and which routers hold which shard.
+//! The replicated state of `meta`, group 0: the cluster's members and the routers that hold each shard.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use vesta_wire::{NodeId, ShardId};
 pub struct RouterEntry {
     /// Id, name and address.
     pub info: RouterInfo,
-    /// The number that its disk drew when it was empty.
+    /// The random id that its disk got when it was empty.
     pub disk: u64,
-    /// Where it stands; empty where it does not say.
+    /// Its zone, or empty if it has none.
     pub zone: Arc<str>,
-    /// Whether it is to stay.
+    /// Whether it stays, is leaving or was replaced.
     pub standing: Standing,
     /// The version of its release ([`vesta_wire::attach::VERSION`]).
     pub version: u32,
@@ -29,119 +29,119 @@ pub enum Standing {
     /// It is.
     #[default]
     Stays,
-    /// It is decommissioned: relieved of its shards, then let go.
+    /// The router is being decommissioned: drained of its shards, then removed.
     Leaves,
-    /// Its disk is lost, and it has come back with another one under another id: this one never will.
+    /// The router lost its disk and rejoined under a new id. This id will never return.
     Replaced,
 }
 
-/// Where a shard is.
+/// A shard's Raft group and the routers that hold it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placement {
-    /// Its Raft group: another one each time that it is opened anew.
+    /// Its Raft group. Each quorum recovery creates a new one.
     pub group: GroupId,
-    /// Terms start anew with each group: what the shard writes is fenced by (generation, term).
+    /// Terms restart with each group, so the shard's writes are fenced by (generation, term).
     pub generation: u64,
-    /// Its voters, as far as `meta` has been told.
+    /// Its voters, as last reported to `meta`.
     pub voters: Vec<NodeId>,
-    /// Those that it is about to get; empty while nothing changes.
+    /// Its target voters. Empty unless a move is in progress.
     pub next: Vec<NodeId>,
-    /// Those that it was about to get before it was to get others: they may have a vote already, and be needed.
+    /// The targets of superseded moves. They may already be voters and be needed for a quorum.
     pub former: Vec<NodeId>,
-    /// The groups that it was before it was opened anew, oldest first, where the router that has begun this one had replicas of them: what is
-    /// left in the last one that had begun is for this one to begin with. None as soon as it has got other voters.
+    /// The shard's groups before quorum recovery of which the recovering router held replicas, oldest first. The current group starts from
+    /// the surviving state of the last of them that was initialized. Cleared as soon as the voters change.
     pub before: Vec<GroupId>,
 }
 
-/// A change of the state.
+/// A command that changes the state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MetaCommand {
-    /// Founds the cluster, once. All its shards are with the founder.
+    /// Bootstraps the cluster, once. All shards start on the bootstrapping router.
     Found {
-        /// Its number.
+        /// The cluster's id.
         cluster: ClusterId,
-        /// Greater than that of any cluster founded on the same database before.
+        /// Greater than the generation of any earlier cluster on the same database.
         generation: u64,
-        /// How many shards, for ever.
+        /// The number of shards, which never changes.
         shards: u32,
-        /// The founder.
+        /// The router that bootstraps the cluster.
         founder: RouterEntry,
     },
-    /// Admits a router, or takes note of the address of one that was.
+    /// Admits a router, or records the new address of an existing member.
     Admit {
-        /// The router. Its id is ignored: the state gives one.
+        /// The router. Its id is ignored, because the state assigns one.
         entry: RouterEntry,
-        /// The router of the same name that does not answer any more and whose place it takes.
+        /// The unreachable router of the same name that it replaces.
         instead_of: Option<NodeId>,
     },
-    /// A router is to leave.
+    /// Starts decommissioning a router.
     Leave(NodeId),
-    /// The cluster is to have so many routers at most; `None`: as many as come.
+    /// Sets the maximum number of routers. `None` removes the limit.
     Resize(Option<u32>),
-    /// A shard is to get these voters.
+    /// Starts changing a shard's voters.
     Move {
         /// Which.
         shard: ShardId,
-        /// All of them.
+        /// The complete set of target voters.
         to: Vec<NodeId>,
     },
-    /// A shard has got these voters.
+    /// Records that a shard's voters have changed.
     Moved {
         /// Which.
         shard: ShardId,
-        /// All of them.
+        /// The complete set of current voters.
         voters: Vec<NodeId>,
     },
-    /// A shard that nobody leads any more begins anew, with no more than the router knows that begins.
+    /// Starts quorum recovery of a leaderless shard. Only the state on the recovering router survives.
     Reopen {
         /// Which.
         shard: ShardId,
-        /// Greater than any before.
+        /// Greater than any earlier generation.
         generation: u64,
-        /// The router that begins.
+        /// The router that recovers the shard.
         on: NodeId,
     },
-    /// A router that holds nothing any more is let go. Its id is never used again.
+    /// Removes a router that holds no more replicas. Its id is never reused.
     Release(NodeId),
 }
 
-/// What a [`MetaCommand`] came to.
+/// The result of a [`MetaCommand`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetaOutcome {
-    /// Done, or done before.
+    /// The command took effect, now or earlier.
     Done,
     /// Admitted under this id, now or before.
     Admitted(NodeId),
     /// A router of that name is admitted under this id, with another disk.
     NameTaken(NodeId),
-    /// The cluster has as many routers as it is to have.
+    /// The cluster has reached its size limit.
     Full,
-    /// Its release is older than this feature level, and could not read what is written.
+    /// The router's release is older than this feature level, and could not read the replicated data.
     TooOld(u32),
     /// Not possible in this state.
     Refused,
 }
 
-/// See the module's documentation.
+/// The cluster's members and the placement of its shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetaState {
     pub(super) cluster: Option<ClusterId>,
-    /// The generation that it was founded in; 0 where a release has written the state that did not know it yet.
+    /// The generation in which the cluster was bootstrapped. 0 if the state was written by a release without this field.
     pub(super) founded_in: u64,
     pub(super) routers: BTreeMap<NodeId, RouterEntry>,
     pub(super) placement: Vec<Placement>,
-    /// The last id given. Ids only grow: one up to here that no router has was let go.
+    /// The last id assigned. Ids only grow, so an id up to this one without a router belongs to a removed router.
     pub(super) last_node: u64,
-    /// The last group given.
+    /// The last group id assigned.
     pub(super) last_group: u32,
     pub(super) size: Option<u32>,
     pub(super) level: u32,
 }
 
-/// How many groups are looked through for what is left of a shard (P7).
+/// Maximum number of earlier groups that are searched for a shard's surviving state (P7).
 const BEFORE_MAX: usize = 8;
 
-/// The id of the router that founds a cluster: its admission is the first entry there is.
+/// The id of the router that bootstraps a cluster. Its admission is the first log entry.
 pub const FOUNDER: NodeId = NodeId(1);
 
 impl MetaState {
@@ -186,7 +186,7 @@ impl MetaState {
                 let group = GroupId(self.last_group + 1);
                 let outcome = self.change(shard, |placement| {
                     let mut before = match placement.voters == [on] {
-                        // It may not have begun the last one yet.
+                        // The router may not have initialized the previous group yet.
                         true => std::mem::take(&mut placement.before),
                         false => Vec::new(),
                     };
@@ -275,12 +275,12 @@ impl MetaState {
         }
     }
 
-    /// The cluster, once it is founded.
+    /// The cluster's id, once it is bootstrapped.
     pub fn cluster(&self) -> Option<ClusterId> {
         self.cluster
     }
 
-    /// The generation that the cluster was founded in, and most of its shards are in still.
+    /// The generation in which the cluster was bootstrapped. Most shards are still in it.
     pub fn founded_in(&self) -> u64 {
         match self.founded_in {
             0 => self.placement.iter().map(|placement| placement.generation).min().unwrap_or(0),
@@ -293,58 +293,58 @@ impl MetaState {
         self.placement.len() as u32
     }
 
-    /// Where a shard is.
+    /// The placement of a shard.
     pub fn placement(&self, shard: ShardId) -> Option<&Placement> {
         self.placement.get(shard.0 as usize)
     }
 
-    /// Where all shards are, by number.
+    /// The placements of all shards, in shard order.
     pub fn placements(&self) -> impl Iterator<Item = (ShardId, &Placement)> {
         (0..).map(ShardId).zip(&self.placement)
     }
 
-    /// The feature level: the version that every router knows, so that logs and snapshots may hold what came with it. It rises when the
-    /// last router is upgraded, and never falls: who is older is not let in again.
+    /// The feature level: the highest version that every router supports, so logs and snapshots may use its features. It rises when the
+    /// last router is upgraded and never falls. Older routers are then refused.
     pub fn level(&self) -> u32 {
         self.level
     }
 
-    /// How many routers there are to be at most, where that is said.
+    /// The maximum number of routers, if one is set.
     pub fn size(&self) -> Option<u32> {
         self.size
     }
 
-    /// All routers that were admitted and not let go, in the order of their ids.
+    /// All routers that were admitted and not removed, in the order of their ids.
     pub fn entries(&self) -> impl Iterator<Item = &RouterEntry> {
         self.routers.values()
     }
 
-    /// The routers that can be there: all but those that were replaced.
+    /// The routers that may be running: all except those that were replaced.
     pub fn routers(&self) -> impl Iterator<Item = &RouterInfo> {
         self.entries().filter(|entry| entry.standing != Standing::Replaced).map(|entry| &entry.info)
     }
 
-    /// One router.
+    /// Looks up a router by id.
     pub fn router(&self, node: NodeId) -> Option<&RouterInfo> {
         self.routers.get(&node).map(|entry| &entry.info)
     }
 
-    /// Whether a router was let go. Any replica that says so is right, however old its state.
+    /// Whether a router was removed. `true` is reliable even on a stale replica.
     pub fn has_let_go(&self, node: NodeId) -> bool {
         node.0 <= self.last_node && !self.routers.contains_key(&node)
     }
 
-    /// Whether a router has a part in a shard, or is about to.
+    /// Whether a router holds a replica of any shard, or is about to.
     pub fn holds(&self, node: NodeId) -> bool {
         self.placement.iter().any(|placement| placement.holders().any(|holder| holder == node))
     }
 
-    /// Whether a router is to stay: it was not told to leave, was not replaced, and is not one too many.
+    /// Whether a router is to stay: it was not told to leave, was not replaced, and is within the size limit.
     pub fn stays(&self, node: NodeId) -> bool {
         self.staying().take(self.size.map_or(usize::MAX, |size| size as usize)).any(|entry| entry.info.node == node)
     }
 
-    /// The routers that were not told to leave. Where there are too many, those at the end are: the last pods of a StatefulSet.
+    /// The routers that were not told to leave. Those beyond the size limit come last, like the last pods of a StatefulSet.
     fn staying(&self) -> impl Iterator<Item = &RouterEntry> {
         let mut staying: Vec<_> = self.entries().filter(|entry| entry.standing == Standing::Stays).collect();
         staying.sort_by_key(|entry| (ordinal(&entry.info.name), entry.info.node));
@@ -353,12 +353,12 @@ impl MetaState {
 }
 
 impl Placement {
-    /// That of a group that begins on one router.
+    /// The placement of a new group with a single voter.
     fn begun(group: GroupId, generation: u64, on: NodeId) -> Self {
         Self { group, generation, voters: vec![on], next: Vec::new(), former: Vec::new(), before: Vec::new() }
     }
 
-    /// The routers that have a replica: those that vote, those that are about to, and those that may.
+    /// The routers that have a replica: current voters, target voters, and the targets of superseded moves.
     pub fn holders(&self) -> impl Iterator<Item = NodeId> {
         let coming = self.next.iter().filter(|node| !self.voters.contains(node));
         let former = self.former.iter().filter(|node| !self.voters.contains(node) && !self.next.contains(node));
@@ -366,7 +366,7 @@ impl Placement {
     }
 }
 
-/// The number at the end of a name, as a StatefulSet gives it; 0 where there is none.
+/// The StatefulSet ordinal at the end of a name, or 0 if there is none.
 fn ordinal(name: &str) -> u64 {
     let digits = name.len() - name.trim_end_matches(|letter: char| letter.is_ascii_digit()).len();
     name[name.len() - digits..].parse().unwrap_or(0)
@@ -433,10 +433,10 @@ pub(super) mod tests {
         let (shard, both) = (ShardId(2), vec![FOUNDER, NodeId(7)]);
         state.apply(8, MetaCommand::Move { shard, to: vec![NodeId(7)] });
         assert_eq!(state.placement(shard).expect("a shard").holders().collect::<Vec<_>>(), both);
-        // Another aim is set: who was to come may have a vote, and keeps its replica.
+        // The move gets a new target. The earlier target may already be a voter, and keeps its replica.
         state.apply(9, MetaCommand::Move { shard, to: vec![FOUNDER] });
         assert_eq!(state.placement(shard).expect("a shard").holders().collect::<Vec<_>>(), both);
-        // Yet another one has been set meanwhile: what was reached is not the end.
+        // The target changed again in the meantime, so the completed change does not end the move.
         state.apply(9, MetaCommand::Move { shard, to: both.clone() });
         state.apply(10, MetaCommand::Moved { shard, voters: vec![NodeId(7)] });
         assert_eq!(state.placement(shard).expect("a shard").next, both);
@@ -474,7 +474,7 @@ pub(super) mod tests {
         assert_eq!(before(&state), []);
     }
 
-    /// P4: it may not have begun the first one when it is to begin the next.
+    /// P4: the router may not have initialized one group when it is told to start the next.
     #[test]
     fn a_shard_that_is_opened_anew_again_and_again_forgets_no_group_that_may_know_something() {
         let (mut state, shard) = (founded(), ShardId(0));
@@ -512,7 +512,7 @@ pub(super) mod tests {
         state.apply(7, of_version("sr-1", 2, 1));
         assert_eq!(state.apply(8, of_version("sr-1", 2, 2)), MetaOutcome::Admitted(NodeId(7)));
         assert_eq!(state.level(), 1);
-        // One that has not been upgraded comes back as it was.
+        // A router that has not been upgraded can rejoin with its old version.
         assert_eq!(state.apply(9, of_version("sr-0", 1, 1)), MetaOutcome::Admitted(FOUNDER));
         state.apply(10, of_version("sr-0", 1, 2));
         assert_eq!(state.level(), 2);

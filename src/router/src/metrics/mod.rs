@@ -31,7 +31,7 @@ struct Reason {
     reason: &'static str,
 }
 
-/// What may happen to the database.
+/// A kind of database failure.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Loss {
     loss: &'static str,
@@ -46,7 +46,7 @@ pub struct Copies {
 }
 
 impl Copies {
-    /// A frame with this stanza goes over the link.
+    /// Counts a stanza that is sent over the link, if it is a new broadcast message.
     pub fn sent(&self, stanza: &Arc<Envelope>) {
         let name = Arc::as_ptr(stanza) as u64 ^ stanza.logged;
         if stanza.to.is_none() && self.last.swap(name, Ordering::Relaxed) != name && is_broadcast_message(stanza) {
@@ -55,7 +55,7 @@ impl Copies {
     }
 }
 
-/// Not so who comes and goes, nor what is told to who enters.
+/// Whether this is a live groupchat message. Presence and the history sent to joining occupants do not count.
 fn is_broadcast_message(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.logged > 0 && !stanza.flags.has(Flags::COPY)
 }
@@ -102,19 +102,19 @@ pub struct RouterMetrics {
     moved: Counter,
     handed_over: Counter,
     reopened: Counter,
-    /// Shards that are getting other voters, as the leader of `meta` knows; 0 elsewhere.
+    /// Shards whose voters are changing. Set on the leader of `meta`, and 0 on other routers.
     pub moving_shards: Gauge<i64, AtomicI64>,
     /// Shards that this node leads.
     pub led_shards: Gauge<i64, AtomicI64>,
     /// Sessions in the shards that this node leads.
     pub sessions: Gauge<i64, AtomicI64>,
-    /// Those of them that wait for their client to resume them.
+    /// The subset of `sessions` that wait for their client to resume them.
     pub detached: Gauge<i64, AtomicI64>,
     /// Those of them that hibernate.
     pub hibernating: Gauge<i64, AtomicI64>,
     /// Connection managers attached.
     pub managers: Gauge<i64, AtomicI64>,
-    /// Stanzas that wait for the leader of another shard, or are on their way to it.
+    /// Stanzas that are queued for, or in flight to, the leader of another shard.
     pub forward_queue: Gauge<i64, AtomicI64>,
 }
 
@@ -218,12 +218,12 @@ impl RouterMetrics {
         }
     }
 
-    /// A session was bound.
+    /// Counts a bound session.
     pub fn bound(&self) {
         self.bound.inc();
     }
 
-    /// A session went on over another stream.
+    /// Counts a session that was resumed on another stream.
     pub fn resumed(&self) {
         self.resumed.inc();
     }
@@ -233,34 +233,34 @@ impl RouterMetrics {
         self.resumptions_refused.get_or_create(&Reason { reason }).inc();
     }
 
-    /// So many entries of archives were taken away.
+    /// Counts pruned archive entries.
     pub fn pruned(&self, entries: u64) {
         self.pruned.inc_by(entries);
     }
 
-    /// A stanza was given to the owner of its address.
+    /// Counts a stanza that was delivered to the owner of its address.
     pub fn routed(&self) {
         self.routed.inc();
     }
 
-    /// A stanza was sent to another router.
+    /// Counts a stanza that was forwarded to another router.
     pub fn forwarded(&self) {
         self.forwarded.inc();
     }
 
-    /// A stanza goes to many.
+    /// Counts a stanza that fans out, if it is a broadcast message.
     pub fn broadcast(&self, stanza: &Envelope) {
         if is_broadcast_message(stanza) {
             self.broadcast.inc();
         }
     }
 
-    /// For a new link.
+    /// Creates the counter of broadcast copies for a new link.
     pub fn copies(&self) -> Copies {
         Copies { count: self.copies.clone(), last: AtomicU64::default() }
     }
 
-    /// A stanza came back as an error.
+    /// Counts a stanza that bounced with an error.
     pub fn bounced(&self) {
         self.bounced.inc();
     }
@@ -275,44 +275,44 @@ impl RouterMetrics {
         self.dropped.inc();
     }
 
-    /// A session was ended because its outbox was full.
+    /// Counts a session that was ended because its outbox was full.
     pub fn overflowed(&self) {
         self.overflowed.inc();
         queues::OUTBOX.overflowed();
     }
 
-    /// A stanza came for the second time.
+    /// Counts a duplicate stanza.
     pub fn recognised(&self) {
         self.recognised.inc();
     }
 
-    /// A shard has got other voters.
+    /// Counts a completed change of a shard's voters.
     pub fn moved(&self) {
         self.moved.inc();
     }
 
-    /// A shard was handed to another leader, though this node goes on.
+    /// Counts a transfer of a shard's leadership while this node keeps running.
     pub fn handed_over(&self) {
         self.handed_over.inc();
     }
 
-    /// A shard begins anew.
+    /// Counts a shard's quorum recovery.
     pub fn reopened(&self) {
         self.reopened.inc();
     }
 
-    /// An event found its account's queue full.
+    /// Counts an event that was refused because its account's queue was full.
     pub fn refused(&self, reason: &'static str) {
         self.refused.get_or_create(&Reason { reason }).inc();
         queues::ACCOUNT.overflowed();
     }
 
-    /// Whether all that is acknowledged survives a loss: the database's `crash`, or that of its machine with a `failover`.
+    /// Records whether all acknowledged data survives a failure: a database `crash`, or a `failover` after the loss of its machine.
     pub fn durable(&self, loss: &'static str, survives: bool) {
         self.durable.get_or_create(&Loss { loss }).set(survives.into());
     }
 
-    /// A SASL question was answered.
+    /// Counts an answered SASL step.
     pub fn authentication(&self, reason: &'static str) {
         self.authentications.get_or_create(&Reason { reason }).inc();
     }

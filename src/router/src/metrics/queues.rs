@@ -30,7 +30,7 @@ pub(crate) static PEER: Queue = Queue::new(
     "Messages waiting for another server or a component. When full, senders get `resource-constraint`.",
 );
 
-/// All of them.
+/// All bounded queues.
 pub static ALL: [&Queue; 10] = [
     &PEER,
     &ACCOUNT,

@@ -1,8 +1,8 @@
-//! How votes, entries and snapshots lie on the disk. The format is ours, so that neither another release of openraft nor of the
-//! storage engine changes what old files mean.
+//! The on-disk format of votes, entries and snapshots. The format is Vesta's own, so that a new release of openraft or of the storage
+//! engine cannot change the meaning of existing files.
 //!
-//! Numbers are little-endian; `bytes` is a length of 32 bit and that many bytes; an `option` is a byte 0 or 1, and the value
-//! after a 1.
+//! Numbers are little-endian. `bytes` is a 32-bit length followed by that many bytes. An `option` is a byte 0 or 1, followed by the value
+//! if it is 1.
 //!
 //! ```text
 //! record      version (1 byte, 1) · body · checksum (u64: FNV-1a over version and body)
@@ -15,7 +15,7 @@
 //! batch       version (1 byte, 1) · commands, each as bytes, to the end
 //! ```
 //!
-//! Every record carries a version so that a later one can be told apart; a version that is not known is refused.
+//! Every record carries a version so that later formats can be distinguished. An unknown version is refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,19 +26,19 @@ use vesta_wire::raft::STATE_BYTES_MAX;
 
 use super::types::{Batch, Entry, LogId, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Vote, log_id};
 
-/// Bytes that are not what this module writes.
+/// Why a record can't be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Damaged {
-    /// The record ends before its content does, or goes on after it.
+    /// The record is truncated or has trailing bytes.
     #[error("the record has the wrong length")]
     Length,
-    /// The bytes are not those that were written.
+    /// The bytes changed after they were written.
     #[error("the checksum does not match")]
     Checksum,
     /// Written by a newer release.
     #[error("the record has version {0}, and this release knows only version {VERSION}")]
     Version(u8),
-    /// A value that is never written.
+    /// A field has an invalid value.
     #[error("the record holds no valid {0}")]
     Value(&'static str),
 }
@@ -66,7 +66,7 @@ pub(crate) fn decode_vote(record: &[u8]) -> Result<Vote, Damaged> {
     })
 }
 
-/// Encodes the place of an entry as a record.
+/// Encodes a log id as a record.
 pub(crate) fn encode_log_id(id: &LogId) -> Vec<u8> {
     seal(|out| put_log_id(out, id))
 }
@@ -111,7 +111,7 @@ pub(crate) fn decode_entry(record: &[u8]) -> Result<Entry, Damaged> {
 /// Encodes a snapshot as a record.
 ///
 /// # Errors
-/// [`TooLarge`]: states grow with what a cluster is used for.
+/// [`TooLarge`]: the state, which grows with the cluster's use, exceeds the snapshot size limit.
 pub(crate) fn encode_snapshot(snapshot: &Snapshot) -> Result<Vec<u8>, TooLarge> {
     check_size(snapshot.snapshot.len())?;
     Ok(seal(|out| {
@@ -137,7 +137,7 @@ pub(crate) fn decode_snapshot(record: &[u8]) -> Result<Snapshot, Damaged> {
     })
 }
 
-/// Puts a value of the node's identity into a record.
+/// Encodes a value of the node's identity as a record.
 pub(crate) fn encode_value(value: &[u8]) -> Vec<u8> {
     seal(|out| put_bytes(out, value))
 }
@@ -172,8 +172,7 @@ pub(crate) fn decode_batch(batch: &Batch) -> Result<Vec<Bytes>, Damaged> {
     Ok(commands)
 }
 
-/// FNV-1a of 64 bit. A single changed byte always changes it, which is what a check on stored bytes is for; it is no
-/// protection against intent.
+/// 64-bit FNV-1a. Any single changed byte changes it, which suffices to detect corruption. It does not protect against tampering.
 pub(crate) fn checksum(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3))
 }

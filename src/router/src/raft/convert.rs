@@ -1,4 +1,4 @@
-//! Between openraft's types and those of `vesta_wire::raft`.
+//! Converts between openraft's types and those of `vesta_wire::raft`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use super::types::{
     Batch, Entry, LogId, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Types, Vote, log_id,
 };
 
-/// A message that no member of a group sends: its membership has a voter without an address, or none at all.
+/// An invalid membership in a message: it has a voter without an address, or no voters. No member of a group sends one.
 pub(crate) type BadMembership = MembershipError<u64>;
 
 pub(crate) fn vote_to_wire(vote: &Vote) -> wire::Vote {

@@ -1,4 +1,4 @@
-//! The database of a node: what lies where, and how it is opened, read and checked.
+//! A node's Raft database: its key layout, and how it is opened, read and verified.
 //!
 //! ```text
 //! area       key                                        record (see `codec`)
@@ -34,7 +34,7 @@ pub(crate) struct Database {
     snapshots: Keyspace,
 }
 
-/// What is stored once per node, or once per group, or for each entry.
+/// Identifies a record, which exists once per node, per group or per entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Record {
     /// A value of the node's identity.
@@ -51,7 +51,7 @@ pub(crate) enum Record {
     Snapshot,
 }
 
-/// A part of the database.
+/// A keyspace of the database.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Area {
     Node,
@@ -59,13 +59,13 @@ pub(crate) enum Area {
     Snapshots,
 }
 
-/// Where a record lies.
+/// A record's keyspace and key.
 pub(crate) type Place = (Area, Vec<u8>);
 
-/// What a batch does to each place: a new value, or none any more.
+/// A batch's changes by key: a new value, or `None` to delete.
 pub(crate) type Changes<'a> = BTreeMap<Place, Option<&'a [u8]>>;
 
-/// What the database holds of a group.
+/// A group's stored data.
 #[derive(Default)]
 pub(crate) struct Recovered {
     pub(crate) vote: Option<Vote>,
@@ -76,7 +76,7 @@ pub(crate) struct Recovered {
 }
 
 impl Record {
-    /// Where this record of `group` lies; big-endian, so that the database's order is the log's.
+    /// The key of this record of `group`. Numbers are big-endian, so that key order equals log order.
     pub(crate) fn place(&self, group: GroupId) -> Place {
         let of_group = |rest: &[u8]| [&group.0.to_be_bytes(), rest].concat();
         match self {
@@ -91,24 +91,23 @@ impl Record {
 }
 
 impl Database {
-    /// Opens or makes the database in `directory`; returns it and its newest mark. Whatever it then holds is durable, and is what
-    /// was written.
+    /// Opens or creates the database in `directory`, and returns it with its newest mark. Its content is then durable and verified.
     pub(crate) fn open(directory: &Path) -> Result<(Self, Mark), ReadError> {
         let durable = marks::durable_before(directory)?;
         let whole = fjall::Database::builder(directory.join(marks::DATABASE))
-            // Marks must be found in the journal as they were written.
+            // No compression, because marks are searched for in the raw journal.
             .journal_compression(CompressionType::None)
             .max_journaling_size(JOURNAL_BYTES)
             .cache_size(CACHE_BYTES)
             .worker_threads(1);
-        // The recovery of a damaged journal may trip over an assertion of the database's.
+        // Recovering a damaged journal may fail an assertion in fjall.
         let opened = std::panic::catch_unwind(AssertUnwindSafe(|| whole.open()));
         let whole = opened.map_err(|_| ReadError::Tripped)??;
         let keyspace = |name| whole.keyspace(name, || KeyspaceCreateOptions::default().max_memtable_size(MEMORY_BYTES));
         let (node, log, snapshots) = (keyspace("node")?, keyspace("log")?, keyspace("snapshots")?);
         let database = Database { whole, node, log, snapshots };
         let mark = database.checked(durable)?;
-        // What a killed process had written but not synced was read just now, and others will be told of it.
+        // Sync the writes that a killed process left unsynced. They are now readable, and will be reported to other nodes.
         database.whole.persist(PersistMode::SyncAll)?;
         Ok((database, mark))
     }
@@ -135,7 +134,7 @@ impl Database {
         Ok(digest)
     }
 
-    /// What changes will do to the digest: the old records go, the new ones come.
+    /// The value to XOR into the digest for these changes. It removes the old records and adds the new ones.
     pub(crate) fn effect(&self, changes: &Changes<'_>) -> Result<u64, fjall::Error> {
         let mut effect = 0;
         for ((area, key), value) in changes {
@@ -149,7 +148,7 @@ impl Database {
         Ok(effect)
     }
 
-    /// Writes changes and their mark, all or nothing. With `sync` they are durable on return.
+    /// Writes changes and their mark atomically. With `sync` they are durable on return.
     pub(crate) fn write(&self, changes: Changes<'_>, mark: Mark, sync: bool) -> Result<(), fjall::Error> {
         let mode = if sync { PersistMode::SyncData } else { PersistMode::Buffer };
         let mut batch = self.whole.batch().durability(Some(mode));
@@ -163,7 +162,7 @@ impl Database {
         batch.commit()
     }
 
-    /// All that is stored of a group; fails if its log has holes.
+    /// Loads all stored data of a group. Fails if its log has gaps.
     pub(crate) fn load(&self, group: GroupId) -> Result<Recovered, ReadError> {
         let mut found = Recovered {
             vote: self.read(&Record::Vote, group, codec::decode_vote)?,
@@ -216,7 +215,7 @@ impl Database {
     }
 }
 
-/// What is stored can't be read, or not be trusted.
+/// The stored data can't be read or can't be trusted.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReadError {
     #[error(transparent)]
@@ -236,8 +235,8 @@ pub(crate) enum ReadError {
 }
 
 impl ReadError {
-    /// Says it to the operator. A loss condemns the directory: the database has cut its journal where it stopped reading, so that
-    /// the next start would see nothing.
+    /// Converts this into an error for the operator. Data loss also marks the directory as unusable, because the database has truncated
+    /// its journal where it stopped reading and the next start would not detect the loss.
     pub(crate) fn into_open_error(self, directory: &Path) -> OpenError {
         let reason = self.to_string();
         if matches!(self, ReadError::Lost { .. }) {
@@ -257,12 +256,12 @@ impl ReadError {
     }
 }
 
-/// The journal may grow to so many bytes before its content is moved to tables.
+/// Maximum size of the journal in bytes before its content is flushed to tables.
 const JOURNAL_BYTES: u64 = 128 * 1024 * 1024;
 
-/// What an area may hold in memory before it goes to a table: old snapshots and purged entries, that nobody reads. A database that
-/// has one keeps its own limit (64 MiB by default).
+/// Memtable size per keyspace. Memtables hold old snapshots and purged entries that are never read. An existing database keeps its own
+/// limit (64 MiB by default).
 const MEMORY_BYTES: u64 = 8 * 1024 * 1024;
 
-/// The log is held in memory ([`super::log`]); the database is read at the start only.
+/// Size of the block cache. The log is held in memory ([`super::log`]), so the database is read only at start-up.
 const CACHE_BYTES: u64 = 4 * 1024 * 1024;

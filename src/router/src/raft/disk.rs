@@ -1,12 +1,11 @@
-//! The disk under all groups of a node: one database with one journal, and one thread that writes to it.
+//! The disk storage shared by all groups of a node: one database with one journal, and one writer thread.
 //!
-//! The thread takes what all groups want written, up to a bound, puts it into one atomic batch, and syncs once for all of them:
-//! that one fsync is what a vote or an appended entry waits for. If it fails, the process ends ([`super::failure::abort`]).
+//! The thread collects the pending writes of all groups, up to a limit, into one atomic batch and syncs once. Votes and appended entries
+//! wait for that fsync. If it fails, the process exits ([`super::failure::abort`]).
 //!
-//! fjall checks each batch of its journal, but where it can't make sense of a batch it drops that one and everything behind it, as
-//! it must do with a torn tail; and it doesn't check the numbers by which it orders batches. A flipped bit could so take durable
-//! entries with it, unseen. Therefore each batch opens with a mark ([`super::marks`]) that proves the loss; the directory is
-//! refused from then on.
+//! fjall verifies each batch in its journal, but it treats an unreadable batch as a torn tail and drops it with all later ones. It also
+//! does not verify the sequence numbers that order batches. A flipped bit could therefore silently lose durable entries. To detect this,
+//! each batch starts with an integrity mark ([`super::marks`]). After a loss the directory is refused permanently.
 
 #[cfg(test)]
 pub(crate) mod testing;
@@ -40,7 +39,7 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Opens or makes the directory. Blocks.
+    /// Opens or creates the directory. Blocks.
     pub(crate) fn open(directory: &Path, on_failure: FailureHandler) -> Result<Self, OpenError> {
         let io = |error: io::Error| OpenError::Io { directory: name(directory), reason: error.to_string() };
         std::fs::create_dir_all(directory).map_err(io)?;
@@ -60,12 +59,12 @@ impl Disk {
         })
     }
 
-    /// Where a group writes.
+    /// Returns a group's write handle.
     pub(crate) fn group(&self, group: GroupId) -> GroupDisk {
         GroupDisk { group, orders: self.orders.clone() }
     }
 
-    /// Reads all that is stored of a group.
+    /// Reads all stored data of a group.
     pub(crate) fn load(&self, group: GroupId) -> Result<Recovered, OpenError> {
         self.database()?.load(group).map_err(|error| error.into_open_error(&self.directory))
     }
@@ -81,9 +80,9 @@ impl Disk {
         self.group(GroupId::META).write_durably(vec![change]).await
     }
 
-    /// Writes what is queued, syncs, and closes the database.
+    /// Writes the queued changes, syncs, and closes the database.
     pub(crate) async fn stop(&self) {
-        // If the thread has gone, it has said why.
+        // If the thread has exited, it has already reported the reason.
         let _ = self.orders.send(Order::Stop).await;
         let thread = self.thread.lock().take();
         let database = self.database.lock().take();
@@ -96,7 +95,7 @@ impl Disk {
         }
     }
 
-    /// Moves what has been written to tables, as the database does by itself when there is much of it.
+    /// Flushes written data to tables, as the database does by itself when enough has accumulated.
     #[cfg(test)]
     pub(crate) fn settle(&self) -> Result<(), fjall::Error> {
         self.database().expect("it is open").settle()
@@ -112,7 +111,7 @@ fn name(directory: &Path) -> String {
     directory.display().to_string()
 }
 
-/// What a group wants written: a record's new value, or none any more.
+/// A write to one record: its new value, or its deletion.
 pub(crate) struct Change {
     record: Record,
     value: Option<Vec<u8>>,
@@ -148,9 +147,9 @@ impl Change {
     }
 }
 
-/// Who is told when changes are durable.
+/// The waiter to notify when changes are durable.
 pub(crate) enum Done {
-    /// Nobody waits: they become durable with the next ones that somebody waits for.
+    /// No waiter. The changes become durable with the next write that has one.
     Nobody,
     /// openraft, which has appended entries.
     Flushed(IOFlushed<Types>),
@@ -158,7 +157,7 @@ pub(crate) enum Done {
     Told(oneshot::Sender<()>),
 }
 
-/// Writes for one group. The queue is the node's; when it is full, groups wait.
+/// A group's write handle. All groups of the node share one queue, and wait when it is full.
 #[derive(Clone)]
 pub(crate) struct GroupDisk {
     group: GroupId,
@@ -213,10 +212,10 @@ struct Write {
     done: Done,
 }
 
-/// The thread: owns the order of all writes of the node.
+/// The writer thread, which orders all writes of the node.
 struct Writer {
     database: Database,
-    /// The mark of the last batch, but for `durable`, which is that of the next one.
+    /// The mark of the last batch, except that `durable` already has the value for the next batch.
     mark: Mark,
 }
 
@@ -238,7 +237,7 @@ impl Writer {
         }
     }
 
-    /// Writes one batch; syncs if somebody waits for it.
+    /// Writes one batch, and syncs if any of its writes has a waiter.
     fn write(&mut self, writes: &[Write], stop: bool) -> Result<(), fjall::Error> {
         let changes = merged(writes);
         let sync = stop || writes.iter().any(|write| !matches!(write.done, Done::Nobody));
@@ -254,7 +253,7 @@ impl Writer {
     }
 }
 
-/// Waits for a write, and takes those that wait behind it. The second value says that the writer is to stop.
+/// Waits for a write, then takes the writes queued behind it. The second value is `true` if the writer must stop.
 fn gather(queue: &mut mpsc::Receiver<Order>) -> (Vec<Write>, bool) {
     let mut writes = Vec::new();
     let mut bytes = 0;
@@ -278,7 +277,7 @@ fn gather(queue: &mut mpsc::Receiver<Order>) -> (Vec<Write>, bool) {
     }
 }
 
-/// All changes of a batch bear the same number in the database, so of several to one place only the last may be in it.
+/// Keeps only the last change to each key, because all changes of a batch share one sequence number in the database.
 fn merged(writes: &[Write]) -> Changes<'_> {
     let mut changes = Changes::new();
     for write in writes {
@@ -306,8 +305,8 @@ impl Done {
     }
 }
 
-/// The writes that may wait, and the most that go into one batch.
+/// Capacity of the write queue, and the maximum number of writes per batch.
 const QUEUE: usize = 1024;
 
-/// A batch takes no further write once it holds so many bytes.
+/// A batch accepts no more writes once it holds this many bytes.
 const BATCH_BYTES: usize = 4 * 1024 * 1024;

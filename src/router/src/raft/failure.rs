@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use vesta_wire::raft::GroupId;
 
-/// What happens when the disk fails or a replica finds its own data unsound: called with the reason. It should end the process
-/// ([`abort`]); if it returns, the replica is dead, its proposals are undecided, and other replicas may call it too.
+/// Called with the reason when the disk fails or a replica finds its own data corrupt. The handler should end the process ([`abort`]). If
+/// it returns, the replica is dead, its proposals are undecided, and other replicas may call it too.
 pub type FailureHandler = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// Ends the process after a log line. After a failed fsync the kernel may have dropped what it could not write, so nothing that
-/// this process believes to be on the disk can be trusted (D7); a restart reads what really is there.
+/// Logs the reason and aborts the process. After a failed fsync the kernel may have dropped the unwritten pages, so this process can't
+/// trust its view of the disk (D7). A restart reads the actual content.
 pub fn abort() -> FailureHandler {
     Arc::new(|reason| {
         tracing::error!(reason, "the Raft data is damaged or unwritable; exiting. Check the disk");
@@ -26,16 +26,16 @@ pub enum OpenError {
         /// The directory.
         directory: String,
     },
-    /// The file system refuses.
+    /// A file system operation failed.
     #[error("{directory} can't be used: {reason}")]
     Io {
         /// The directory.
         directory: String,
-        /// The system's words.
+        /// The operating system's error message.
         reason: String,
     },
-    /// What is stored is not what was written. Such a node must neither vote nor lead: its directory is to be moved away, and
-    /// the node admitted again as a new member.
+    /// The stored data is corrupt. The node must neither vote nor lead. The operator must move its directory away and admit the node again
+    /// as a new member.
     #[error(
         "the Raft log in {directory} is damaged ({reason}); it must not be used any more: move the directory away and \
          start with an empty one, so that the node joins as a new member"
@@ -43,7 +43,7 @@ pub enum OpenError {
     Damaged {
         /// The directory.
         directory: String,
-        /// What was found.
+        /// A description of the damage.
         reason: String,
     },
     /// Written by a release that this one does not know.
@@ -51,7 +51,7 @@ pub enum OpenError {
     OtherRelease {
         /// The directory.
         directory: String,
-        /// What was found.
+        /// A description of the unknown format.
         reason: String,
     },
     /// The node has a replica of this group already.

@@ -1,4 +1,4 @@
-//! One replica of one group: the handle through which the rest of the router uses it.
+//! The handle through which the router uses its replica of one Raft group.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -78,7 +78,7 @@ pub struct GroupStatus {
     pub learners: Vec<NodeId>,
 }
 
-/// What a new replica starts from.
+/// The parameters for starting a replica.
 pub(crate) struct Start<M> {
     pub(crate) id: GroupId,
     pub(crate) node: NodeId,
@@ -114,7 +114,7 @@ impl<M: Machine> Group<M> {
         let raft = Raft::new(node.0, settings.to_openraft()?, network, log.clone(), state_machine)
             .await
             .map_err(|error| StartError::Fatal(error.to_string()))?;
-        // An answer from its task means that its metrics tell of what the disk held.
+        // Once openraft's task has answered, its metrics reflect the state loaded from disk.
         raft.is_initialized().await.map_err(|error| StartError::Fatal(error.to_string()))?;
         elect_if_alone(&raft, node).await;
 
@@ -131,7 +131,7 @@ impl<M: Machine> Group<M> {
         tasks.spawn(stop.clone().run_until_cancelled_owned(proposer));
         let heard = Heard::default();
         if followed(&raft.metrics().borrow_watched().vote).is_some_and(|leader| leader != node.0) {
-            // By an earlier process: openraft forgets at a restart whom it has answered, but that leader counts on it for its lease.
+            // An earlier process followed this leader. openraft forgets its acks at a restart, but the leader's lease relies on them.
             heard.now();
         }
         let pulse = pulse::run(id, raft.clone(), heard.clone(), settings.clone());
@@ -169,10 +169,10 @@ impl<M: Machine> Group<M> {
         self.inner.node
     }
 
-    /// Proposes a command; returns the machine's reply when a majority has it and it has been applied here.
+    /// Proposes a command, and returns the machine's reply once the command is committed and applied here.
     ///
-    /// Proposals are put together: those that arrive while an entry is under way make up the next one. 4,096 may wait; whoever
-    /// comes later waits for a place. If the caller stops waiting, the command may be applied all the same.
+    /// Proposals are batched: those that arrive while an entry is in flight form the next entry. The queue holds 4,096 proposals, and
+    /// further callers wait for space. The command may be applied even if the caller stops waiting.
     pub async fn propose(&self, command: Bytes) -> Result<Bytes, ProposeError> {
         if self.inner.settings.alone && self.leads_now() {
             return Ok(self.inner.replica.apply_alone(&command));
@@ -205,8 +205,8 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// Looks at the state under a read lock; applying waits meanwhile, so `look` should be short. On a follower, or on a leader
-    /// that doesn't lead ([`Leadership::leading`]), the state may be an old one.
+    /// Reads the state under a read lock. This blocks applying, so `look` should be short. The state may be stale on a follower, or on a
+    /// leader that may not act ([`Leadership::leading`]).
     pub fn read<R>(&self, look: impl FnOnce(&M) -> R) -> R {
         self.inner.replica.read(look)
     }
@@ -216,29 +216,29 @@ impl<M: Machine> Group<M> {
         self.inner.replica.previous_term()
     }
 
-    /// The commands in this replica's log that it has not applied, oldest first: nobody has told it that a majority has them.
+    /// The commands in this replica's log that it has not applied because it does not know them to be committed, oldest first.
     pub fn undecided(&self) -> Vec<Bytes> {
         let applied = *self.applied().borrow();
         commands_of(self.inner.log.after(applied))
     }
 
-    /// The index of the last entry applied here, as it grows: on leader and followers.
+    /// Watches the index of the last entry applied here, on leaders and followers.
     pub fn applied(&self) -> watch::Receiver<Option<u64>> {
         self.inner.replica.applied()
     }
 
-    /// Who leads, as it changes.
+    /// Watches the group's leadership.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.inner.leadership.clone()
     }
 
-    /// Whether this node leads at this very moment, by its clock: also right after the process was paused, when
-    /// [`Group::leadership`] doesn't know yet.
+    /// Whether this node leads right now, by its clock. Also correct just after the process was paused, when [`Group::leadership`] is
+    /// still stale.
     pub fn leads_now(&self) -> bool {
         self.inner.observer.assess().0.leading
     }
 
-    /// Whether a leader has been heard since so long ago.
+    /// Whether a leader has contacted this replica within `time`.
     pub fn has_heard_leader_within(&self, time: Duration) -> bool {
         self.inner.heard.is_within(time)
     }
@@ -254,7 +254,7 @@ impl<M: Machine> Group<M> {
         vesta_wire::link::level(&self.inner.proposals)
     }
 
-    /// How the replica is.
+    /// The replica's current status.
     pub fn status(&self) -> GroupStatus {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
@@ -271,7 +271,7 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// Stops the replica: proposals under way end as undecided, other members get no answer any more.
+    /// Stops the replica. Proposals in flight end as undecided, and other members get no more answers.
     pub async fn stop(&self) {
         self.inner.stop.cancel();
         if let Err(error) = self.inner.raft.shutdown().await {
@@ -285,7 +285,7 @@ impl<M: Machine> Group<M> {
     }
 }
 
-/// A group of one voter needs no election timeout: nobody else could lead.
+/// Starts an election at once if this node is the only voter, because no other node could lead.
 async fn elect_if_alone<M: Machine>(raft: &Raft<Types, StateMachine<M>>, node: NodeId) {
     if raft.voter_ids().eq([node.0])
         && let Err(error) = raft.trigger().elect(false).await
@@ -294,7 +294,7 @@ async fn elect_if_alone<M: Machine>(raft: &Raft<Types, StateMachine<M>>, node: N
     }
 }
 
-/// What other members ask of a replica, whatever its machine.
+/// A replica's interface to other members, independent of its state machine's type.
 #[async_trait]
 pub(crate) trait AnyReplica: RaftAcceptor {
     /// [`Group::node`].
@@ -303,7 +303,7 @@ pub(crate) trait AnyReplica: RaftAcceptor {
     async fn stop(&self);
     /// Whether it follows this leader.
     fn follows(&self, leader: NodeId) -> bool;
-    /// Whether a member's process has ended, as far as can be told. Asks for a moment: a process that dies closes one thing after the other.
+    /// Whether a member's process appears to have exited. Probes several times, because a dying process closes its sockets one by one.
     async fn has_ended(&self, member: NodeId) -> bool;
 }
 
@@ -349,7 +349,7 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         Ok(reply)
     }
 
-    /// Nobody but the leader itself gets a vote while its lease may hold, unless it hands over.
+    /// While the leader's lease may hold, only that leader gets a vote, except in a leadership transfer.
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal> {
         let known = self.metrics().vote;
         let is_another = followed(&known).is_some_and(|leader| leader != request.vote.node.0);
@@ -379,7 +379,7 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         Ok(())
     }
 
-    /// The leader's process has ended, and its lease with it. What tells openraft so is a handing over to nobody who is there.
+    /// Ends the lease of a leader whose process has exited. openraft learns this through a leadership transfer to the dead leader itself.
     async fn link_lost(&self, leader: NodeId) {
         if !self.follows(leader) {
             return;
@@ -392,14 +392,14 @@ impl<M: Machine> RaftAcceptor for Group<M> {
     }
 }
 
-/// The leader that a replica has last followed, if it has followed whom it has voted for.
+/// The leader that a replica last followed, which is known if its vote is committed.
 fn followed(vote: &types::Vote) -> Option<u64> {
     vote.committed.then_some(vote.leader_id.voted_for)
 }
 
-/// How often it is asked whether a process has ended whose link is lost.
+/// Number of probes that check whether a process has exited after its link was lost.
 const QUESTIONS: usize = 5;
-/// And how long it waits in between.
+/// Delay between those probes.
 const BETWEEN_QUESTIONS: Duration = Duration::from_millis(50);
 
 fn stopped(error: impl std::fmt::Display) -> RaftRefusal {

@@ -1,4 +1,4 @@
-//! The replicas of a node: where they keep their logs, and who gets which call.
+//! Hosts a node's Raft replicas: provides their storage and dispatches incoming requests to them.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -40,13 +40,13 @@ struct Inner {
     pacer: Pacer,
 }
 
-/// Where a node keeps what its groups must not forget.
+/// Storage for the persistent state of a node's groups.
 #[async_trait]
 pub(crate) trait Storage: Send + Sync {
-    /// Where a group writes, and what was found there. `None`: it is forgotten when the process ends.
+    /// Returns a group's write handle and its recovered data, or `None` if the storage is in memory.
     fn open(&self, group: GroupId) -> Result<Option<(GroupDisk, Recovered)>, OpenError>;
 
-    /// Waits until all that was written so far is durable.
+    /// Waits until all earlier writes are durable.
     async fn sync(&self) -> std::io::Result<()>;
 
     /// See [`RaftHost::recall`].
@@ -55,11 +55,11 @@ pub(crate) trait Storage: Send + Sync {
     /// See [`RaftHost::remember`].
     async fn remember(&self, name: &str, value: Bytes) -> std::io::Result<()>;
 
-    /// Makes durable what was written, and lets go.
+    /// Makes all writes durable and releases the storage.
     async fn stop(&self);
 }
 
-/// Forgets everything when the process ends.
+/// Storage that is lost when the process exits.
 #[derive(Default)]
 struct Memory(RwLock<HashMap<String, Bytes>>);
 
@@ -108,22 +108,22 @@ impl Storage for Disk {
     }
 }
 
-/// What the disk holds of a group.
+/// A group's data on disk.
 #[derive(Debug)]
 pub struct Remains {
     /// The state as of the newest snapshot; `None`: there was none yet.
     pub snapshot: Option<Bytes>,
-    /// The commands behind it, oldest first. Of the last ones nobody may have told this node that a majority has them.
+    /// The commands after the snapshot, oldest first. The last ones may not be known to be committed.
     pub commands: Vec<Bytes>,
 }
 
 impl RaftHost {
-    /// A host whose groups are forgotten when the process ends: for one process that is the whole cluster.
+    /// A host whose groups are lost when the process exits, for a cluster of one process.
     pub fn in_memory(settings: RaftSettings, on_failure: FailureHandler) -> Self {
         RaftHost::new(settings, Box::new(Memory::default()), on_failure)
     }
 
-    /// A host that keeps its groups in `directory`, which is made if it doesn't exist. Blocks while it reads.
+    /// A host that keeps its groups in `directory`, which is created if it doesn't exist. Blocks while it reads.
     pub fn on_disk(directory: &Path, settings: RaftSettings, on_failure: FailureHandler) -> Result<Self, OpenError> {
         let disk = Disk::open(directory, on_failure.clone())?;
         Ok(RaftHost::new(settings, Box::new(disk), on_failure))
@@ -135,8 +135,8 @@ impl RaftHost {
         }
     }
 
-    /// Starts this node's replica of a group, with what the disk holds of it. `node` must be the id under which the group knows
-    /// this node, and never one that belonged to another disk (D1).
+    /// Starts this node's replica of a group from its data on disk. `node` must be the id under which the group knows this node, and never
+    /// one that belonged to another disk (D1).
     pub async fn open_group<M: Machine>(
         &self,
         group: GroupId,
@@ -212,7 +212,7 @@ impl RaftHost {
         self.inner.replicas.write().remove(&group);
     }
 
-    /// What the disk holds of a group whose replica is not open. `None`: there is no disk. Blocks while it reads.
+    /// Reads the data of a group whose replica is not open. Returns `None` if the storage is in memory. Blocks while it reads.
     pub fn remains(&self, group: GroupId) -> Result<Option<Remains>, OpenError> {
         let Some((_, found)) = self.inner.storage.open(group)? else { return Ok(None) };
         let last = found.snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id);
@@ -232,7 +232,7 @@ impl RaftHost {
         self.inner.storage.remember(name, value).await
     }
 
-    /// Stops all replicas, makes durable what they wrote, and lets go of the directory.
+    /// Stops all replicas, makes their writes durable, and releases the directory.
     pub async fn stop(&self) {
         let replicas: Vec<_> = self.inner.replicas.write().drain().filter_map(|(_, replica)| replica).collect();
         for replica in replicas {
@@ -246,8 +246,8 @@ impl RaftHost {
         self.inner.replicas.read().values().flatten().filter(|it| it.follows(leader)).cloned().collect()
     }
 
-    /// The replica that a request is for. One that was meant for another node, as after an address went to a new one, must do
-    /// nothing here: its sender counts votes and entries by node.
+    /// Finds the replica that a request addresses. Refuses a request for another node, as when an address was reassigned, because the
+    /// sender counts votes and entries by node.
     fn replica(&self, receiver: Receiver) -> Result<Arc<dyn AnyReplica>, RaftRefusal> {
         let Receiver { group, node } = receiver;
         let replica = self.inner.replicas.read().get(&group).cloned().flatten();
@@ -278,7 +278,7 @@ impl RaftAcceptor for RaftHost {
         self.replica(request.receiver)?.transfer(request).await
     }
 
-    /// One replica finds out for all.
+    /// One replica probes the leader on behalf of all its followers.
     async fn link_lost(&self, leader: NodeId) {
         let followers = self.followers(leader);
         if let Some(first) = followers.first()

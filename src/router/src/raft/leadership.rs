@@ -1,4 +1,4 @@
-//! Who leads a group, and from when to when a leader may act as one.
+//! Tracks a group's leader, and the period in which this node may act as leader.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,16 +14,16 @@ use vesta_wire::{NodeId, Term};
 
 use super::types::{Metrics, Types};
 
-/// What a node knows of a group's leader.
+/// A node's view of a group's leader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Leadership {
     /// The newest term that this node has seen.
     pub term: Term,
     /// The leader of that term, where it is known.
     pub leader: Option<NodeId>,
-    /// Whether this node leads and may act: it has applied all that earlier leaders committed (up to and including the first
-    /// entry of its own term), a majority has answered within the lease, and it is not handing over. It is told as soon as this
-    /// ends; a process that was paused learns late, so what it writes elsewhere is fenced by the term (D3).
+    /// Whether this node leads and may act: it has applied all entries that earlier leaders committed (up to and including the first entry
+    /// of its own term), a quorum has answered within the lease, and no leadership transfer is in progress. The end of this state is
+    /// published immediately. A paused process learns of it late, so its external writes are fenced by the term (D3).
     pub leading: bool,
 }
 
@@ -35,12 +35,12 @@ pub(crate) struct Observer {
     pub(crate) handing_over: HandingOver,
 }
 
-/// The term in which leadership is being handed over; openraft takes no proposals from then on, until the next term.
+/// The term in which a leadership transfer has started. openraft then accepts no proposals until the next term.
 #[derive(Clone, Default)]
 pub(crate) struct HandingOver(Arc<AtomicU64>);
 
 impl HandingOver {
-    /// Marks a term. Terms start at 1.
+    /// Records that a transfer has started in `term`. Terms start at 1.
     pub(crate) fn begin(&self, term: u64) {
         self.0.store(term, Ordering::SeqCst);
     }
@@ -51,7 +51,7 @@ impl HandingOver {
 }
 
 impl Observer {
-    /// The present state, and for how much longer a leader leads without another sign of a majority.
+    /// The current leadership, and how much longer a leader's lease lasts without another answer from a quorum.
     pub(crate) fn assess(&self) -> (Leadership, Option<Duration>) {
         let metrics = self.metrics.borrow_watched();
         let term = metrics.current_term;
