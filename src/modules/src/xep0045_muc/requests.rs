@@ -1,4 +1,4 @@
-//! What a room itself is asked, and how it answers.
+//! Handles the IQ requests that are addressed to a room itself.
 
 use std::sync::Arc;
 
@@ -18,17 +18,17 @@ use super::service::{Outcome, bury};
 use super::{Rooms, discovery};
 use crate::xep0313_archive::pages;
 
-/// The most bytes of a room's vCard, its pictures included.
+/// The maximum size of a room's vCard in bytes, including its avatars.
 const CARD_BYTES_MAX: usize = 128 * 1024;
 
-/// What follows from a request, and what answers it.
+/// The effects of a request, and the payload of its result.
 type Answer = Result<(Effects, Option<Element>), StanzaError>;
 
 impl Rooms {
-    /// Answers a request.
+    /// Handles an IQ request to the room.
     ///
     /// # Errors
-    /// What its sender is to be told; nothing has changed.
+    /// The stanza error for the sender. The room is unchanged.
     pub(super) async fn asked(
         &self,
         context: &mut Context<'_>,
@@ -73,7 +73,7 @@ impl Rooms {
         }
     }
 
-    /// XEP-0313 in rooms: who may enter may read what was said.
+    /// XEP-0313 for rooms: a user who may join may read the archive.
     async fn of_archive(
         &self,
         context: &Context<'_>,
@@ -101,7 +101,7 @@ impl Rooms {
     }
 }
 
-/// Whether a request configures a room and says who is to own it.
+/// Whether a request submits a room configuration that names the owners.
 pub(super) fn names_owners(request: &Envelope) -> bool {
     let payload = request.payload_element().ok().flatten();
     let query = payload.and_then(|payload| owner::Query::parse(&payload).ok());
@@ -116,7 +116,7 @@ async fn card(context: &Context<'_>, room: &Room) -> Result<Element, StanzaError
     Element::parse(&card).map_err(|_| Condition::InternalServerError.into())
 }
 
-/// XEP-0486 §4.2: its owners write it. An empty one removes it.
+/// XEP-0486 §4.2: only owners may set the room's vCard. An empty vCard removes it.
 fn set_card(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, StanzaError> {
     room.check_owner(from)?;
     let value = card.to_bytes(ns::CLIENT);
@@ -135,7 +135,7 @@ fn set_card(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, Stan
     Ok(effects)
 }
 
-/// XEP-0425: a moderator takes a message back. The archive forgets it first.
+/// XEP-0425: a moderator retracts a message. The message is removed from the archive before the retraction is announced.
 async fn moderate(
     context: &mut Context<'_>,
     room: &mut Room,

@@ -1,4 +1,4 @@
-//! Has rooms loaded and asked, and does what follows from their decisions.
+//! Loads rooms, passes stanzas to them, and applies the resulting effects.
 
 use std::sync::Arc;
 
@@ -36,8 +36,8 @@ impl Service for Rooms {
         }
     }
 
-    /// What the service itself may ask: everything of everybody. A room that is not there is made by its configuration, which names an
-    /// owner.
+    /// Handles a request from the service itself, which has all privileges in all rooms. Configuring a room that does not exist creates
+    /// it, if the form names an owner.
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
         if is_service_itself(&context.account.jid) {
             return discovery::all_rooms(context, request).await.map(Some);
@@ -87,11 +87,11 @@ impl Service for Rooms {
     }
 }
 
-/// What was asked for is done, or its sender gets the error.
+/// The result of handling a stanza. An error is returned to the sender.
 pub(super) type Outcome = Result<(), StanzaError>;
 
 impl Rooms {
-    /// A stanza to a room or to somebody in it.
+    /// Handles a stanza addressed to a room or to one of its occupants.
     async fn of_room(&self, context: &mut Context<'_>, from: &Jid, stanza: &Arc<Envelope>) -> Outcome {
         let nick = stanza.to.as_ref().and_then(|to| to.resource()).map(str::to_owned);
         super::guests::check(context, from, stanza)?;
@@ -106,7 +106,7 @@ impl Rooms {
             Err(error) if error.condition == Condition::ItemNotFound => return Err(no_room(stanza)),
             reached => reached?,
         };
-        // §10.1.3, §17.2: a room that is not configured yet is there for its owner alone. Who wants to enter is told so by the room.
+        // §10.1.3, §17.2: a locked room exists only for its owner. The room itself refuses a join.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         if room.is_locked && !is_presence && room.affiliation(from) < Affiliation::Owner {
             context.account.cache(room);
@@ -130,7 +130,7 @@ impl Rooms {
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
                 self.asked(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
                     let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
-                    // What is long is a list: nothing has changed for it.
+                    // Only lists are this long, and reading a list has changed no state.
                     if answer.weight() > ANSWER_BYTES_MAX {
                         return Err(StanzaError::new(Condition::PolicyViolation).with_text("The answer is too long."));
                     }
@@ -144,7 +144,7 @@ impl Rooms {
         match decided {
             Ok(effects) => follow(context, room, stanza, effects).await,
             Err(error) => {
-                // Nothing has changed, but for a room that was made in vain.
+                // The state is unchanged, but a room that was created for the failed stanza must be removed.
                 let effects = Effects { ends: made_now, ..Effects::default() };
                 follow(context, room, stanza, effects).await?;
                 Err(error)
@@ -156,7 +156,8 @@ impl Rooms {
         owns_every_room(who, &self.administrators, context.account.jid.domain())
     }
 
-    /// The context's room, and whether it was made just now: by who enters it, or by an administrator who configures it and names an owner.
+    /// Loads or creates the context's room, and returns whether it was created. A join creates a room, and so does an administrator's
+    /// configuration that names an owner.
     async fn reach(
         &self,
         context: &mut Context<'_>,
@@ -176,13 +177,13 @@ impl Rooms {
         Ok((made, true))
     }
 
-    /// A room that is not there is made by who enters it (§10.1).
+    /// Creates a room for a user who joins one that does not exist (§10.1).
     async fn create(&self, context: &mut Context<'_>, from: &Jid, presence: &Envelope) -> Result<Room, StanzaError> {
         let is_entering = presence.to_element().is_ok_and(|it| it.child(ns::MUC, "x").is_some());
         if !is_entering {
             return Err(Condition::ItemNotFound.into());
         }
-        // §7.2.1: without a nick nobody enters.
+        // §7.2.1: joining requires a nick.
         if presence.to.as_ref().is_none_or(|to| to.resource().is_none()) {
             return Err(Condition::JidMalformed.into());
         }
@@ -199,7 +200,7 @@ impl Rooms {
         self.make(context, Some(&maker)).await
     }
 
-    /// Whether somebody may make one more.
+    /// Checks that `maker` may create another room.
     async fn check_rooms_of(&self, context: &Context<'_>, maker: &BareJid) -> Outcome {
         let most = self.config.limits.rooms_per_account as usize;
         let (key, domain, generation) = (made_by(maker), context.account.jid.domain(), context.generation());
@@ -222,7 +223,7 @@ impl Rooms {
         }
     }
 
-    /// Makes the context's room.
+    /// Creates and stores the context's room.
     async fn make(&self, context: &mut Context<'_>, owner: Option<&BareJid>) -> Result<Room, StanzaError> {
         context.create_entity().await?;
         let secret = context.random_id();
@@ -249,7 +250,7 @@ impl Rooms {
         })
     }
 
-    /// The context's room as it is; `None`: there is none.
+    /// Loads the context's room from the cache or the store. Returns `None` if it does not exist.
     async fn load(&self, context: &mut Context<'_>, asked: &Arc<Envelope>) -> Result<Option<Room>, StanzaError> {
         if let Some(room) = context.account.take_cached::<Room>() {
             return Ok(Some(room));
@@ -257,7 +258,7 @@ impl Rooms {
         if !context.account_exists().await? {
             return Ok(None);
         }
-        // Behind everything that an earlier leader has said.
+        // Read only after all messages that an earlier leader has stored.
         context.load_log().await?;
         let (store, jid) = (context.store(), &context.account.jid);
         let data = store.all_data(jid).await?;
@@ -266,7 +267,7 @@ impl Rooms {
         let surroundings = self.surroundings(context).await?;
         let room = Room::load(jid, &data, &context.records(), &newest, surroundings);
         if room.as_ref().is_none_or(Room::is_over) {
-            // Its last occupants went with the cluster, or whoever made it did not get any further.
+            // The room's last occupants were lost with the previous cluster generation, or its creation was never completed.
             context.remove_entity().await?;
             return Ok(None);
         }
@@ -277,14 +278,15 @@ impl Rooms {
     }
 }
 
-/// The most bytes of an answer (P7). A room may have 50,000 people in its lists: that is more than a session takes, or a link between routers.
+/// The maximum size of an IQ result in bytes (P7). A room's lists may have 50,000 entries, which is more than a session or a link between
+/// routers accepts.
 const ANSWER_BYTES_MAX: usize = 3 * 1024 * 1024;
 /// A retraction also removes the corrections among this many following messages.
 const CORRECTIONS_WITHIN: u32 = 250;
-/// How many of an account's rooms are counted with one question.
+/// The page size of the store query that counts an account's rooms.
 const ROOMS_AT_ONCE: u32 = 256;
 
-/// All that a room's archive shows.
+/// The base query for a room's archived messages.
 const ARCHIVED: LogQuery =
     LogQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 1, backwards: false };
 
@@ -297,18 +299,18 @@ fn no_room(stanza: &Envelope) -> StanzaError {
     }
 }
 
-/// The answer to somebody who leaves a room that is not there, or asks for presence in it.
+/// The answer to an exit or a presence probe that is addressed to a room that does not exist.
 fn of_room_that_went(kind: PresenceType, stanza: &Envelope) -> Option<Envelope> {
-    // Without a nick, a router has it looked whether the room is over (`UNTIL_EMPTY`): it was.
+    // A stanza without a nick is a router's check whether a temporary room has ended (`UNTIL_EMPTY`), and needs no answer.
     let occupant = stanza.to.clone().filter(|to| to.resource().is_some())?;
     match kind {
         PresenceType::Probe => Some(not_there(occupant, Affiliation::None)),
-        // It may have gone with this very one: see `Room::leave_again`.
+        // The first copy of this very stanza may have ended the room. See `Room::leave_again`.
         _ => stanza.flags.has(Flags::REPEATED).then(|| has_left(occupant, Affiliation::None)),
     }
 }
 
-/// Presence to somebody's own or wanted occupant JID (§7).
+/// Handles presence addressed to the sender's current or requested occupant JID (§7).
 fn present(
     context: &Context<'_>,
     room: &mut Room,
@@ -326,7 +328,7 @@ fn present(
             }
             None => room.change_presence(from, nick, &presence?, now),
         },
-        // §7.2.1: without a nick nobody enters.
+        // §7.2.1: joining requires a nick.
         (PresenceType::Available, None) => Err(Condition::JidMalformed.into()),
         (PresenceType::Unavailable, Some(nick))
             if stanza.flags.has(Flags::REPEATED) && room.occupant(from).is_none() =>
@@ -337,12 +339,12 @@ fn present(
         (PresenceType::Unavailable, _) => Ok(room.leave(from, presence.unwrap_or_default(), &[])),
         (PresenceType::Probe, Some(nick)) => room.answer_probe(from, nick),
         (PresenceType::Error, _) => Ok(unreachable(room, from, stanza)),
-        // Nobody is subscribed to a room; who asks for presence gets it by entering.
+        // Rooms have no presence subscriptions: a user gets presence by joining.
         _ => Ok(Effects::default()),
     }
 }
 
-/// The last presence that goes back to the sender is its own: it bears the id of what it answers.
+/// Copies the id of `presence` to the last presence that goes back to its sender, which is the self-presence.
 fn answering(mut effects: Effects, presence: &Envelope) -> Effects {
     let is_answer = |it: &&mut Outgoing| {
         matches!(it.stanza.kind, StanzaType::Presence(_))
@@ -354,7 +356,7 @@ fn answering(mut effects: Effects, presence: &Envelope) -> Effects {
     effects
 }
 
-/// An occupant can't be reached any more (§11.1, §18.1.2): not every error says so.
+/// Removes an occupant if the error means that it is unreachable (§11.1, §18.1.2). Not every error does.
 fn unreachable(room: &mut Room, from: &Jid, stanza: &Envelope) -> Effects {
     let error = stanza.to_element().ok().and_then(|it| Some(StanzaError::from_element(it.child(ns::CLIENT, "error")?)));
     let is_gone = |error: StanzaError| {
@@ -376,7 +378,7 @@ fn unreachable(room: &mut Room, from: &Jid, stanza: &Envelope) -> Effects {
     }
 }
 
-/// A message to all: kept before anybody hears it, where it is kept.
+/// Handles a groupchat message. If the message is archived, it is stored before it is broadcast.
 async fn say(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) -> Outcome {
     let (now, taken_back) = (context.now(), room.taken_back(stanza));
     let (said, effects) = match room.say(stanza, now) {
@@ -414,7 +416,7 @@ async fn say(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) 
     Ok(())
 }
 
-/// Has the archive forget what a message said. `false`: there is no such message, or it can't be taken back by this one.
+/// Replaces an archived message with its tombstone. Returns `false` if there is no such message, or this retraction may not retract it.
 pub(super) async fn bury(context: &Context<'_>, room: &mut Room, retraction: &Retraction) -> Result<bool, StanzaError> {
     let query = LogQuery { ids: Some(vec![retraction.message]), ..ARCHIVED };
     let found = context.store().log_page(&room.jid, &query).await?;
@@ -427,7 +429,7 @@ pub(super) async fn bury(context: &Context<'_>, room: &mut Room, retraction: &Re
     Ok(true)
 }
 
-/// Does what follows from a decision up to what is said. `false`: the shard has another leader, and the rest is for that one.
+/// Applies `effects` up to and including the sending of stanzas. Returns `false` if the shard has a new leader, which takes over the rest.
 async fn prepare(context: &mut Context<'_>, asked: &Arc<Envelope>, effects: Effects) -> Result<bool, StanzaError> {
     if !effects.write.is_empty() {
         context.write(effects.write).await?;
@@ -439,7 +441,7 @@ async fn prepare(context: &mut Context<'_>, asked: &Arc<Envelope>, effects: Effe
     Ok(true)
 }
 
-/// Does what follows from a decision, and keeps the room at hand. Where something can't be done the room is loaded again next time.
+/// Applies `effects` and caches the room. After a failure the room is not cached, so the next stanza reloads it.
 async fn follow(context: &mut Context<'_>, room: Room, asked: &Arc<Envelope>, mut effects: Effects) -> Outcome {
     let (forget, ends) = (std::mem::take(&mut effects.forget), effects.ends);
     if !prepare(context, asked, effects).await? {
@@ -455,7 +457,7 @@ async fn follow(context: &mut Context<'_>, room: Room, asked: &Arc<Envelope>, mu
     Ok(())
 }
 
-/// Sends an answer to whom it is for.
+/// Sends `answer`, if any, to its `to` address.
 pub(super) fn answer(context: &mut Context<'_>, asked: &Arc<Envelope>, answer: Option<Envelope>) {
     if let Some(mut answer) = answer
         && let Some(to) = answer.to.take()

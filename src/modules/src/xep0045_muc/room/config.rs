@@ -1,7 +1,7 @@
-//! What an owner may configure, and the form for it (XEP-0045 §10.2, §16.5.3).
+//! A room's configuration and its data form (XEP-0045 §10.2, §16.5.3).
 //!
-//! [`FIELDS`] says what the form asks and where each answer goes. The configuration is stored as the filled-in form: a field that an
-//! older version did not know has its default.
+//! [`FIELDS`] maps each form field to its setting. The configuration is stored as a submitted form, so a field that an older version did
+//! not know gets its default.
 
 use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKind};
 use vesta_xmpp::payload::muc::Role;
@@ -10,53 +10,53 @@ use vesta_xmpp::{StanzaError, ns};
 
 use super::history::HISTORY_MAX;
 
-/// The most bytes of a text: a name, a description, a password.
+/// The maximum size in bytes of a text setting, such as the name, description or password.
 const TEXT_BYTES_MAX: usize = 1_024;
 
 /// The configuration of a room.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RoomConfig {
-    /// For people.
+    /// The human-readable name.
     pub(crate) name: String,
-    /// For people.
+    /// The human-readable description.
     pub(crate) description: String,
-    /// The language that is spoken.
+    /// The language of the discussion.
     pub(crate) language: String,
     /// The URI of a pubsub node that belongs to the room.
     pub(crate) pubsub: String,
-    /// Whether it is listed.
+    /// Whether service discovery lists the room.
     pub(crate) is_public: bool,
-    /// Whether it stays when nobody is there.
+    /// Whether the room persists after its last occupant leaves.
     pub(crate) is_persistent: bool,
     /// Whether only members may enter.
     pub(crate) is_members_only: bool,
-    /// Whether voice has to be given.
+    /// Whether occupants need to be granted voice to speak.
     pub(crate) is_moderated: bool,
-    /// Whether everybody sees real addresses, and not only moderators.
+    /// Whether all occupants see real JIDs, and not only moderators.
     pub(crate) is_non_anonymous: bool,
-    /// Whether [`RoomConfig::secret`] is asked for.
+    /// Whether joining requires [`RoomConfig::secret`].
     pub(crate) has_password: bool,
     /// The password.
     pub(crate) secret: String,
-    /// Whether occupants are told that there is a log of what is said.
+    /// Whether occupants are warned that the discussion is logged.
     pub(crate) is_logged: bool,
-    /// Whether what is said is kept in the archive (XEP-0313).
+    /// Whether messages are stored in the archive (XEP-0313).
     pub(crate) is_archived: bool,
-    /// How many messages those who enter are told at most.
+    /// The maximum number of history messages sent to a joining user.
     pub(crate) history_max: u32,
     /// Whether participants may change the subject, and not only moderators.
     pub(crate) participants_change_subject: bool,
-    /// Whether members may bring others into a room for members, and not only administrators. Into another one everybody may invite.
+    /// Whether members, and not only administrators, may invite to a members-only room. In an open room every occupant may invite.
     pub(crate) members_invite: bool,
-    /// Who may send private messages: nobody below this role.
+    /// The lowest role that may send private messages.
     pub(crate) private_messages_from: Role,
-    /// How many seconds have to lie between two messages of one account (XEP-0500); 0: none.
+    /// The minimum interval in seconds between two messages of one account (XEP-0500). 0 disables slow mode.
     pub(crate) slow_mode_s: u32,
-    /// How many occupants there may be; 0: as many as the service allows.
+    /// The maximum number of occupants. 0 means the service's limit.
     pub(crate) occupants_max: u32,
-    /// Whose presence others are told.
+    /// The roles whose presence is broadcast.
     pub(crate) told_roles: Vec<Role>,
-    /// Who may read the list of members.
+    /// The roles that may read the member list.
     pub(crate) member_list_for: Vec<Role>,
 }
 
@@ -90,17 +90,17 @@ impl Default for RoomConfig {
 
 const ROLES: [Role; 3] = [Role::Moderator, Role::Participant, Role::Visitor];
 
-/// Where a field's answer is kept.
+/// The type of a form field, and an accessor for its setting.
 enum Place {
     Text(fn(&mut RoomConfig) -> &mut String),
     Private(fn(&mut RoomConfig) -> &mut String),
     Flag(fn(&mut RoomConfig) -> &mut bool),
     Roles(fn(&mut RoomConfig) -> &mut Vec<Role>),
-    /// Everybody, or only moderators.
+    /// A choice between `anyone` and `moderators`.
     AnyoneOrModerators(fn(&mut RoomConfig) -> &mut bool),
-    /// The least role; [`Role::None`] stands for nobody.
+    /// A minimum role. [`Role::None`] means nobody.
     LeastRole(fn(&mut RoomConfig) -> &mut Role),
-    /// 0: without limit.
+    /// A limit, where 0 means unlimited.
     Limit(fn(&mut RoomConfig) -> &mut u32),
     Count(fn(&mut RoomConfig) -> &mut u32),
 }
@@ -137,7 +137,7 @@ const FIELDS: &[(&str, &str, Place)] = &[
 ];
 
 impl RoomConfig {
-    /// The form, as it is to be filled in (`form`) or as it is stored (`submit`).
+    /// The configuration as a data form: of type `form` for an owner to fill in, or of type `submit` for storage.
     pub(crate) fn to_form(&self, kind: FormKind) -> Form {
         let mut config = self.clone();
         let mut form = Form::of_type(kind, ns::MUC_CONFIGURATION_FORM);
@@ -153,10 +153,10 @@ impl RoomConfig {
         form
     }
 
-    /// What is configured when this form is handed in: fields that it leaves out stay as they are, those that there are not are ignored.
+    /// The configuration that results from submitting `form`. Omitted fields keep their values, and unknown fields are ignored.
     ///
     /// # Errors
-    /// `not-acceptable` (§10.2), for a value that the field can't have, and for a password that is asked for and empty.
+    /// `not-acceptable` (§10.2) for an invalid value, or for a password-protected room with an empty password.
     pub(crate) fn changed_by(&self, form: &Form) -> Result<Self, StanzaError> {
         let refused = |text: String| StanzaError::new(Condition::NotAcceptable).with_text(text);
         let mut config = self.clone();
@@ -171,7 +171,8 @@ impl RoomConfig {
             }
         }
         let only = |present, absent| submitted.contains(&present) && !submitted.contains(&absent);
-        // Who knows only one of the two means both: nothing is kept in secret.
+        // A client that submits only the logging field means archiving too, so that no messages are stored without the occupants'
+        // knowledge.
         if only(LOGGING, ARCHIVING) {
             config.is_archived = config.is_logged;
         }
@@ -185,7 +186,7 @@ impl RoomConfig {
         Ok(config)
     }
 
-    /// The password that is asked for on entering, if one is.
+    /// The password required to join, if any.
     pub(crate) fn password(&self) -> Option<&str> {
         self.has_password.then_some(self.secret.as_str())
     }
@@ -207,7 +208,7 @@ impl Place {
         }
     }
 
-    /// What there is to choose from, beside the values that it has.
+    /// The options of a list field, extended by its `current` values.
     fn options(&self, current: &[String]) -> Vec<FieldOption> {
         let options = |values: &[&str]| {
             let others = current.iter().map(String::as_str).filter(|value| !values.contains(value));
@@ -241,7 +242,7 @@ impl Place {
         }
     }
 
-    /// `None`: the field can't have this value.
+    /// Stores `values` in the field's setting. Returns `None` if they are invalid.
     fn write(&self, config: &mut RoomConfig, values: &[String]) -> Option<()> {
         let value = values.first().map(String::as_str).unwrap_or_default();
         match self {
@@ -273,7 +274,8 @@ impl Place {
     }
 }
 
-/// The values of `allowpm`, and who is the least that may. Nobody has a role above that of moderators: "none" needs one of its own.
+/// The values of `allowpm`, each with the lowest role that may send private messages. No role is above moderator, so "none" needs a
+/// special value.
 const LEAST_ROLES: [(&str, Role); 4] = [
     ("anyone", Role::Visitor),
     ("participants", Role::Participant),
@@ -320,7 +322,7 @@ mod tests {
         assert_eq!(changed, Ok(RoomConfig { is_persistent: true, ..config }));
     }
 
-    /// Who turns logging off without a word on the archive wants nothing to be kept.
+    /// An owner who disables logging and omits the archiving field wants no messages stored.
     #[test]
     fn without_a_word_on_the_archive_it_follows_the_log() {
         let is_archived = |fields: &[_]| RoomConfig::default().changed_by(&submit(fields)).map(|it| it.is_archived);

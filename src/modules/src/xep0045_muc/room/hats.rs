@@ -1,12 +1,12 @@
-//! Hats (XEP-0317): what somebody is in a room beside its affiliations, for people to see. Owners make them and hand them out, by commands
-//! (XEP-0050) that take one form each.
+//! Hats (XEP-0317): labels that a room displays for its users, in addition to their affiliations. Owners create and assign them with
+//! ad-hoc commands (XEP-0050) that take one form each.
 //!
-//! | command | asks for | does |
+//! | command | input | effect |
 //! |---|---|---|
-//! | `create` | URI, title, hue | makes a hat, or changes it |
-//! | `destroy` | a hat | takes it from everybody |
-//! | `assign`, `unassign` | an account, a hat | gives or takes one |
-//! | `list`, `list-assigned` | nothing | tells of the hats, and of who wears them |
+//! | `create` | URI, title, hue | creates or updates a hat |
+//! | `destroy` | a hat | deletes the hat and removes it from all users |
+//! | `assign`, `unassign` | an account, a hat | assigns or removes the hat |
+//! | `list`, `list-assigned` | none | lists the hats, or their wearers |
 
 use vesta_xmpp::payload::command::{Action, Command, Status};
 use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKind};
@@ -17,9 +17,9 @@ use vesta_xmpp::{BareJid, Element, Jid, StanzaError, ns};
 use super::telling::Telling;
 use super::{Affiliate, Effects, Room};
 
-/// How many hats a room may have, and an account may wear.
+/// The maximum number of hats per room and per account.
 const HATS_MAX: usize = 100;
-/// The most bytes of a URI or a title.
+/// The maximum size of a URI or a title in bytes.
 const TEXT_BYTES_MAX: usize = 256;
 
 const URI: &str = "hats#uri";
@@ -29,15 +29,15 @@ const WHO: &str = "hats#jid";
 /// Accepted in place of [`URI`], because some of the XEP's examples have it.
 const URI_ALIAS: &str = "hat";
 
-/// A hat. Its URI tells it from others.
+/// A hat, identified by its URI.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Hat {
     pub(super) title: String,
-    /// An angle of the colour wheel (XEP-0392).
+    /// The hue angle (XEP-0392).
     pub(super) hue: Option<String>,
 }
 
-/// The commands, each with what stands behind `urn:xmpp:hats:commands:` and its name for people.
+/// Each command's node suffix after `urn:xmpp:hats:commands:`, and its human-readable name.
 const COMMANDS: [(&str, &str); 6] = [
     ("create", "Make a hat"),
     ("destroy", "Do away with a hat"),
@@ -48,7 +48,7 @@ const COMMANDS: [(&str, &str); 6] = [
 ];
 
 impl Room {
-    /// What disco lists of the commands (XEP-0050 §3.1), to those who may use them.
+    /// The commands as disco items (XEP-0050 §3.1). Empty unless `asker` is an owner.
     pub(in super::super) fn commands(&self, asker: &Jid) -> Vec<Item> {
         let item = |(node, name): &(&str, &str)| Item {
             jid: self.jid.clone().into(),
@@ -59,11 +59,10 @@ impl Room {
         COMMANDS.iter().filter(|_| is_owner).map(item).collect()
     }
 
-    /// Carries a command out, or asks for what it needs.
+    /// Executes a command, or returns the form for its input.
     ///
     /// # Errors
-    /// `forbidden` for who is no owner, `item-not-found` for a command or a hat that there is not, `bad-request` for a form that says too
-    /// little.
+    /// `forbidden` if `asker` is not an owner, `item-not-found` for an unknown command or hat, `bad-request` for an incomplete form.
     pub(in super::super) fn command(
         &mut self,
         asker: &Jid,
@@ -90,7 +89,7 @@ impl Room {
         Ok((command.answer(Status::Completed, None), effects))
     }
 
-    /// The result of the commands that ask for nothing.
+    /// The result form of the commands that take no input.
     fn table(&self, name: &str) -> Option<Form> {
         let hat = |uri: &str| {
             let Hat { title, hue } = self.hats.get(uri).cloned().unwrap_or_default();
@@ -148,7 +147,7 @@ impl Room {
         Ok(())
     }
 
-    /// `assign`, `unassign`, `destroy`.
+    /// Executes `assign`, `unassign` or `destroy`.
     fn hand_out(&mut self, name: &str, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
         let uri = form
             .value(URI)
@@ -185,14 +184,14 @@ impl Room {
         wearers.map(|(person, _)| person.clone()).collect()
     }
 
-    /// Those of them who are in the room are seen with other hats.
+    /// Rebroadcasts the presence of those of `people` who are in the room, with their updated hats.
     fn show_again(&self, people: &[BareJid], effects: &mut Effects) {
         for occupant in self.occupants().filter(|occupant| people.contains(&occupant.jid)) {
             self.tell(occupant, &Telling::present(occupant), effects);
         }
     }
 
-    /// `<hats/>` in somebody's presence (XEP-0317 §3.1); `None`: nobody has given them one.
+    /// The `<hats/>` element for a user's presence (XEP-0317 §3.1), or `None` if the user has no hats.
     pub(super) fn hats_of(&self, person: &BareJid) -> Option<Element> {
         let worn = self.people.get(person)?.hats.iter().filter_map(|uri| Some((uri, self.hats.get(uri)?)));
         let hat = |(uri, Hat { title, hue }): (&String, &Hat)| {

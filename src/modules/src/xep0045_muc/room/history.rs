@@ -1,4 +1,4 @@
-//! What was said last, for those who enter (XEP-0045 §7.2.13 to §7.2.15).
+//! The discussion history that a room sends to joining users (XEP-0045 §7.2.13 to §7.2.15).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,13 +12,13 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, ns};
 
 use super::talk::sets_subject;
 
-/// How many messages a room has at hand (P7). Who wants more asks the archive.
+/// The maximum number of messages that a room keeps in memory (P7). Older messages are available from the archive.
 pub(in super::super) const HISTORY_MAX: usize = 100;
-/// For how long a message may be on its way to those who are to hear it, in milliseconds: much longer than its speaker waits for that.
+/// How long a message may be in flight to the occupants, in milliseconds. It is much longer than the sender waits for delivery.
 const UNDER_WAY_MS: u64 = 30_000;
-/// Between two messages no more time counts than this, in milliseconds: a clock may have been set meanwhile, which looks like silence.
+/// The most time that a gap between two messages counts for, in milliseconds. A clock jump would otherwise look like a long silence.
 const SILENCE_MS: u64 = 5_000;
-/// How many somebody gets who says nothing about it.
+/// The number of messages for a user who sends no history request.
 const UNASKED_MAX: usize = 20;
 
 /// The bytes of the messages in memory, which must fit into a newcomer's outbox.
@@ -44,7 +44,7 @@ impl History {
         self.0.retain(|(_, message)| !is_erased(message));
     }
 
-    /// Another stanza takes the place of one that is in the archive.
+    /// Replaces the message that has the same archive id as `message`.
     pub(super) fn replace(&mut self, message: Envelope) {
         if let Some((_, said)) = self.0.iter_mut().find(|(_, said)| said.logged == message.logged) {
             *said = Arc::new(message);
@@ -56,7 +56,7 @@ impl History {
         self.0.iter().rev().find(|(_, it)| it.logged > 0 && is_wanted(it)).map(|(_, it)| LogId(it.logged))
     }
 
-    /// Those in the archive that may not have come to everybody when they were said, oldest first.
+    /// The archived messages that may not have reached every occupant yet, oldest first.
     pub(super) fn under_way(&self) -> impl Iterator<Item = &Envelope> {
         let times = || self.0.iter().rev().map(|(at, _)| at.0);
         let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(SILENCE_MS));
@@ -69,9 +69,9 @@ impl History {
         newest.map(|(_, message)| &**message).filter(|message| message.logged > 0)
     }
 
-    /// Those that somebody wants, at most so many, oldest first, each with the time at which it was said.
+    /// At most `most` messages that match `request`, oldest first, each stamped with its original time.
     pub(super) fn wanted(&self, request: &HistoryRequest, most: u32, room: &BareJid, now: Timestamp) -> Vec<Envelope> {
-        // §7.2.14: who names a time wants all since then.
+        // §7.2.14: a client that gives a time wants all messages since then.
         let unasked = if *request == HistoryRequest::default() { UNASKED_MAX } else { HISTORY_MAX };
         let most = request.max_stanzas.map_or(unasked, |wanted| wanted as usize).min(most as usize);
         let age = request.seconds.map(|seconds| now.0.saturating_sub(seconds.saturating_mul(1_000)));
@@ -79,11 +79,11 @@ impl History {
         let earliest = age.max(since).unwrap_or(0);
         let mut characters = request.max_characters;
         let mut wanted = Vec::new();
-        // Who enters is told the subject anyway.
+        // A joining user receives the subject separately.
         let said = self.0.iter().rev().filter(|(_, message)| !sets_subject(message));
         for (at, message) in said.take(most).take_while(|(at, _)| at.0 >= earliest) {
             let message = stamped(message, room, *at);
-            // §7.2.14: those of whole stanzas count, not of their text.
+            // §7.2.14: the limit counts the characters of whole stanzas, not only of their bodies.
             if let Some(left) = &mut characters {
                 let mut written = Vec::new();
                 message.write_alone(&mut written);
@@ -99,7 +99,7 @@ impl History {
     }
 }
 
-/// A message that was said before (XEP-0203).
+/// A copy of `message` with a delay stamp (XEP-0203).
 pub(super) fn stamped(message: &Envelope, room: &BareJid, at: Timestamp) -> Envelope {
     let mut message = Envelope { logged: 0, ..message.clone() };
     if !is_stamped(&message, room) {
@@ -109,15 +109,15 @@ pub(super) fn stamped(message: &Envelope, room: &BareJid, at: Timestamp) -> Enve
     message
 }
 
-/// Whether the room has said already when it was: see [`brought_along`].
+/// Whether the message already has a delay stamp from the room. See [`brought_along`].
 fn is_stamped(message: &Envelope, room: &BareJid) -> bool {
     let is_of_room = |delay: Delay| delay.from.is_some_and(|from| from.as_str() == room.as_str());
     let has_stamp = |message: Element| message.children().filter_map(|it| Delay::parse(it).ok()).any(is_of_room);
     message.flags.has(Flags::DELAY) && message.to_element().is_ok_and(has_stamp)
 }
 
-/// §7.9: history of a conversation that an owner has brought along was said when its delay says, and at no other time. The room says so
-/// for the owner, since clients look for its word.
+/// §7.9: a message that an owner imports from a one-to-one chat keeps the time of its delay stamp. The stamp is rewritten to come from the
+/// room, because clients look for the room's stamp.
 pub(super) fn brought_along(message: Envelope, room: &BareJid) -> Envelope {
     let in_name_of_room = || {
         let (delay, mut message) =

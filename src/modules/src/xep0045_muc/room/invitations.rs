@@ -1,4 +1,4 @@
-//! What is said to the room and not to those in it: invitations (XEP-0045 §7.8) and requests for voice (§7.13).
+//! Handles messages addressed to the room itself: invitations (XEP-0045 §7.8) and voice requests (§7.13).
 
 use vesta_engine::Timestamp;
 use vesta_engine::service::Outgoing;
@@ -16,10 +16,11 @@ use super::{Effects, Occupant, Room};
 const INVITED_MAX: usize = 20;
 
 impl Room {
-    /// A message to the room itself that is not of type `groupchat`.
+    /// Handles a message to the room itself that is not of type `groupchat`.
     ///
     /// # Errors
-    /// Those of §7.8.2 and §7.13; `bad-request` for a message that says nothing to a room; `policy-violation` for who says too much.
+    /// Those of §7.8.2 and §7.13; `bad-request` for a message without a payload that a room understands; `policy-violation` if the sender
+    /// exceeds a limit.
     pub(in super::super) fn hear(&mut self, stanza: &Envelope, now: Timestamp) -> Result<Effects, StanzaError> {
         let from = stanza.from.as_ref().ok_or(Condition::BadRequest)?;
         self.paces.request(&from.to_bare(), now)?;
@@ -43,7 +44,7 @@ impl Room {
         }
     }
 
-    /// §7.8.2. Whoever is invited into a room for members becomes one (§9.3), where the inviter may make members.
+    /// Sends mediated invitations (§7.8.2). In a members-only room the invitee becomes a member (§9.3) if the inviter may grant membership.
     fn invite(&mut self, stanza: &Envelope, invitations: &[Invitation]) -> Result<Effects, StanzaError> {
         let inviter = self.speaker(stanza)?;
         let affiliation = self.affiliation(&inviter.jid.clone().into());
@@ -58,7 +59,7 @@ impl Room {
         if invitations.len() > INVITED_MAX {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("too many are invited at once"));
         }
-        // From the real address where all know it; an occupant JID says as much as others may know.
+        // Only a non-anonymous room reveals the inviter's real JID. Other rooms use the occupant JID.
         let from: Jid = match self.config.is_non_anonymous {
             true => inviter.jid.clone().into(),
             false => inviter.address.clone().into(),
@@ -78,7 +79,7 @@ impl Room {
         Ok(effects)
     }
 
-    /// §9.3: somebody who is made a member of a room for members, and is not there, is invited.
+    /// §9.3: invites a new member of a members-only room who is not in the room.
     pub(super) fn invite_member(&self, person: &BareJid, by: &Jid, effects: &mut Effects) {
         if self.config.is_members_only && self.of_account(person.as_str()).is_none() {
             let from = self.occupant(by).map_or_else(|| self.jid.clone().into(), |it| it.address.clone().into());
@@ -86,7 +87,8 @@ impl Room {
         }
     }
 
-    /// What the invited one gets: for clients that know no mediated invitations, a direct one too (XEP-0249). Both say the same.
+    /// The message for the invitee. It also carries an equivalent direct invitation (XEP-0249), for clients that do not support mediated
+    /// invitations.
     fn invitation(&self, from: &Jid, asked: &Invitation) -> Envelope {
         let password = self.config.password().map(str::to_owned);
         let direct = Element::new(ns::DIRECT_INVITATION, "x")
@@ -103,7 +105,7 @@ impl Room {
         message
     }
 
-    /// §7.8.2: the inviter learns that nobody comes. Whoever is asked for in vain is told nothing: it would say who is here (T35).
+    /// §7.8.2: forwards a decline to the inviter. An absent inviter causes no error, because that would reveal who is in the room (T35).
     fn decline(&self, stanza: &Envelope, decline: &Invitation) -> Result<Effects, StanzaError> {
         let (Some(from), Some(to)) = (&stanza.from, &decline.to) else { return Err(Condition::BadRequest.into()) };
         let is_open = self.config.is_non_anonymous;
@@ -121,7 +123,7 @@ impl Room {
         Ok(Effects { send: vec![Outgoing { stanza, to }], ..Effects::default() })
     }
 
-    /// §7.13: the moderators are asked.
+    /// §7.13: forwards a voice request to the moderators.
     fn ask_for_voice(&self, stanza: &Envelope) -> Result<Effects, StanzaError> {
         let visitor = self.speaker(stanza)?;
         if may(visitor.role, Act::Speak) {
@@ -140,7 +142,7 @@ impl Room {
         Ok(Effects { send: vec![Outgoing { stanza: message.into(), to }], ..Effects::default() })
     }
 
-    /// §7.13, §8.6: a moderator answers.
+    /// §7.13, §8.6: handles a moderator's answer to a voice request.
     fn decide_on_voice(&mut self, stanza: &Envelope, form: &Form) -> Result<Effects, StanzaError> {
         if !may(self.speaker(stanza)?.role, Act::Moderate) {
             return Err(Condition::Forbidden.into());
@@ -154,7 +156,7 @@ impl Room {
         Ok(effects)
     }
 
-    /// §4.2: the room is moderated no longer.
+    /// §4.2: grants voice to all visitors when the room stops being moderated.
     pub(super) fn give_all_voice(&mut self, effects: &mut Effects) {
         let visitors: Vec<_> = self.occupants().filter(|it| it.role == Role::Visitor).cloned().collect();
         for visitor in visitors {
@@ -162,7 +164,7 @@ impl Room {
         }
     }
 
-    /// A message of the room's own.
+    /// Builds a message from the room's own JID.
     pub(super) fn own_message(&self, kind: MessageType, user: &User) -> Envelope {
         let mut message = Envelope::new(StanzaType::Message(kind)).with_from(self.jid.clone());
         message.payload = Some(vesta_xmpp::envelope::Name::new(ns::MUC_USER, "x"));

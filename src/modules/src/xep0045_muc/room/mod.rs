@@ -1,23 +1,23 @@
-//! A room as a machine without I/O, clock or chance: each stanza changes it and says what follows, as [`Effects`].
+//! A room as a state machine without I/O, clock or randomness: each stanza updates the state and returns [`Effects`].
 //!
 //! | file | subject |
 //! |---|---|
-//! | this | what a room knows, and what follows from its decisions |
-//! | `privileges` | who may do what: the tables of §5 |
-//! | `config` | what an owner may configure |
-//! | `presence` | entering, changing nick or presence, leaving (§7.1 to §7.7, §7.14) |
-//! | `pace` | how much may be done within a minute |
-//! | `telling` | who is told what of an occupant's presence |
-//! | `talk` | messages to all and to one, the subject (§7.4, §7.5, §8.1) |
-//! | `moderation` | messages that are taken back |
-//! | `invitations` | invitations, and requests for voice (§7.8, §7.13) |
+//! | this | the room's state, and the effects of its decisions |
+//! | `privileges` | the privilege tables of §5 |
+//! | `config` | the configuration and its form |
+//! | `presence` | joining, changing nick or presence, leaving (§7.1 to §7.7, §7.14) |
+//! | `pace` | per-minute rate limits |
+//! | `telling` | presence broadcast: the recipients, and the details that each sees |
+//! | `talk` | groupchat messages, private messages, the subject (§7.4, §7.5, §8.1) |
+//! | `moderation` | message retraction |
+//! | `invitations` | invitations and voice requests (§7.8, §7.13) |
 //! | `people` | roles and affiliations (§8, §9, §10.3 to §10.8) |
-//! | `versions` | versions of the list of affiliations |
-//! | `registration` | who registers becomes a member, and has a nick (§7.10, §9.9) |
-//! | `hats` | what else somebody is, for people to see |
-//! | `owning` | configuration and end (§10.1, §10.2, §10.9) |
-//! | `history` | what was said last, for those who enter |
-//! | `records` | how all of it is kept |
+//! | `versions` | versioning of the affiliation list |
+//! | `registration` | registration, which grants membership and reserves a nick (§7.10, §9.9) |
+//! | `hats` | labels displayed for users |
+//! | `owning` | configuring and destroying the room (§10.1, §10.2, §10.9) |
+//! | `history` | the discussion history for joining users |
+//! | `records` | how the state is stored |
 
 pub(super) mod config;
 mod hats;
@@ -61,22 +61,23 @@ pub(super) use presence::{Entering, has_left, not_there, shown};
 pub(super) use records::{DIRECTORY, Listing, PERSON, ROOM, VCARD, avatars, is_ban, made_by, person_key};
 use versions::ListVersion;
 
-/// See the module's documentation.
+/// The state of one room.
 #[derive(Debug)]
 pub(super) struct Room {
     pub(super) jid: BareJid,
     pub(super) config: RoomConfig,
-    /// Made, and not configured yet: only its owner may be here (§10.1.3).
+    /// Whether the room is created but not yet configured. Only its owner may join a locked room (§10.1.3).
     pub(super) is_locked: bool,
-    /// Who has made it by entering.
+    /// The user who created the room by joining it.
     maker: Option<BareJid>,
-    /// What makes its occupant ids its own (XEP-0421).
+    /// The secret that makes occupant ids specific to this room (XEP-0421).
     secret: String,
-    /// The life of the cluster that a room which is not to stay ends with.
+    /// The cluster generation. A temporary room does not outlive it.
     generation: u64,
     administrators: Arc<[BareJid]>,
     archive_ids: ArchiveIds,
-    /// The id of the newest message in the archive; never 0. Who enters is told, so that it is known of each what came before.
+    /// The id of the newest archived message; never 0. It is passed to joining sessions, so that each later message has a known
+    /// predecessor.
     newest: u64,
     people: BTreeMap<BareJid, Affiliate>,
     list_version: ListVersion,
@@ -84,27 +85,27 @@ pub(super) struct Room {
     hats: BTreeMap<String, Hat>,
     /// By nick.
     occupants: BTreeMap<String, Occupant>,
-    /// The nick that each session is here with.
+    /// The nick of each joined session.
     nicks: HashMap<Jid, String>,
     subject: Option<Envelope>,
     history: History,
     paces: Paces,
-    /// How many occupants somebody who enters is told of.
+    /// The maximum number of occupants whose presence a joining user receives.
     told_max: usize,
-    /// Nicks that somebody who has entered was not told of, since there were too many.
+    /// Nicks that were omitted from a joining user's occupant list because of that limit.
     left_out: BTreeSet<String>,
-    /// The hashes of the pictures in its vCard (XEP-0486).
+    /// The hashes of the avatars in the room's vCard (XEP-0486).
     pub(super) avatars: Vec<String>,
 }
 
-/// What a room is told of the world around it.
+/// The settings that a room receives from its service.
 #[derive(Clone, Debug)]
 pub(super) struct Surroundings {
-    /// The life of the cluster.
+    /// The cluster generation.
     pub(super) generation: u64,
-    /// Who owns every room.
+    /// The service administrators, who own every room.
     pub(super) administrators: Arc<[BareJid]>,
-    /// How much may be done.
+    /// The rate and size limits.
     pub(super) limits: Limits,
     /// How large a stored message may be.
     pub(super) engine_limits: vesta_engine::engine::Limits,
@@ -112,30 +113,30 @@ pub(super) struct Surroundings {
     pub(super) archive_ids: ArchiveIds,
 }
 
-/// What the room knows of somebody for good.
+/// The persistent data that a room has about a user.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Affiliate {
     affiliation: Affiliation,
-    /// The nick that nobody else may have.
+    /// The user's reserved nick.
     nick: Option<String>,
     reason: Option<String>,
-    /// Their URIs.
+    /// The URIs of the user's hats.
     hats: Vec<String>,
 }
 
-/// Somebody in the room: one nick, and the sessions of one account that share it.
+/// An occupant: one nick, and the sessions of one account that share it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Occupant {
-    /// The occupant JID: the room's, with the nick.
+    /// The occupant JID: the room's JID with the nick as its resource.
     pub(super) address: FullJid,
-    /// The account.
+    /// The account's real JID.
     pub(super) jid: BareJid,
     pub(super) role: Role,
-    /// What stays the same whatever the nick is (XEP-0421).
+    /// The occupant id, which is stable across nick changes (XEP-0421).
     id: String,
-    /// Whether the others have heard of it: not of everybody in a large room.
+    /// Whether this occupant's presence was broadcast. A large room does not broadcast every occupant's.
     is_told: bool,
-    /// Never empty. The one whose presence was told last is the last.
+    /// Never empty. The session whose presence was broadcast most recently comes last.
     sessions: Vec<OccupantSession>,
 }
 
@@ -143,27 +144,28 @@ pub(super) struct Occupant {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct OccupantSession {
     jid: Jid,
-    /// The children of its latest presence, but for those that are between client and room.
+    /// The children of the session's latest presence, except those meant only for the room.
     presence: Bytes,
 }
 
-/// What follows from a decision, in this order.
+/// The effects of a room's decision, applied in the order of the fields.
 #[derive(Debug, Default)]
 pub(super) struct Effects {
-    /// Becomes durable first.
+    /// First, these changes are written durably.
     pub(super) write: Vec<Change>,
-    /// Then the shard agrees that these are so: nobody hears of an occupant who might not be one.
+    /// Then the shard replicates these records, so that no occupant is announced before its record is committed.
     pub(super) remember: Vec<RecordChange>,
-    /// Then it is said.
+    /// Then these stanzas are sent.
     pub(super) send: Vec<Outgoing>,
-    /// Then the shard agrees on what is over. Should the leader die before, the next one is asked again, and says it again.
+    /// Then the shard replicates these removals. If the leader dies first, the request is retried at the next leader, which sends the
+    /// stanzas again.
     pub(super) forget: Vec<RecordChange>,
-    /// Nobody is left in a room that is not to stay: it ends.
+    /// Whether the room ends, because it is temporary and its last occupant has left.
     pub(super) ends: bool,
 }
 
 impl Effects {
-    /// These, and then what follows from the next decision.
+    /// Appends the effects of the next decision.
     fn and(mut self, next: Self) -> Self {
         let Self { write, remember, send, forget, ends } = next;
         self.write.extend(write);
@@ -180,12 +182,12 @@ impl Effects {
 }
 
 impl Occupant {
-    /// The nick.
+    /// The occupant's nick in the room.
     pub(super) fn nick(&self) -> &str {
         self.address.resource()
     }
 
-    /// The real addresses of its sessions; the last one is the one whose presence is told.
+    /// The real JIDs of the occupant's sessions. The last session's presence is the one that is broadcast.
     pub(super) fn sessions(&self) -> impl DoubleEndedIterator<Item = &Jid> {
         self.sessions.iter().map(|session| &session.jid)
     }
@@ -199,13 +201,13 @@ impl Occupant {
     }
 }
 
-/// The service itself owns every room of its domain, and whom its configuration names.
+/// Whether `who` owns every room of the domain: the service itself and its configured administrators do.
 pub(super) fn owns_every_room(who: &Jid, administrators: &[BareJid], domain: &str) -> bool {
     who.as_str() == domain || administrators.iter().any(|it| it.as_str() == who.bare_str())
 }
 
 impl Room {
-    /// A room that is made just now, and locked until it is configured. `secret`: random. Without an owner, its configuration has to name
+    /// Creates a room, which is locked until it is configured. `secret` must be random. Without an `owner`, the configuration must name
     /// one.
     pub(super) fn new(jid: BareJid, owner: Option<&BareJid>, secret: String, surroundings: Surroundings) -> Self {
         let affiliate = || Affiliate { affiliation: Affiliation::Owner, ..Affiliate::default() };
@@ -242,20 +244,20 @@ impl Room {
         }
     }
 
-    /// What somebody is to the room.
+    /// A user's effective affiliation.
     pub(super) fn affiliation(&self, of: &Jid) -> Affiliation {
         if self.is_administrator(of) {
             return Affiliation::Owner;
         }
         let known = |name: &str| self.people.get(name).map(|it| it.affiliation).unwrap_or_default();
         match known(of.bare_str()) {
-            // §9.1: a whole domain may be banned; whoever is something to the room themselves is not meant.
+            // §9.1: a whole domain may be banned. The ban does not apply to users with an affiliation of their own.
             Affiliation::None => Some(known(of.domain())).filter(|it| *it == Affiliation::Outcast).unwrap_or_default(),
             own => own,
         }
     }
 
-    /// Whom people may ask (§6.4): the owners, where everybody sees real addresses.
+    /// The room's contact addresses (§6.4): the owners if the room is non-anonymous, otherwise none.
     pub(super) fn contacts(&self) -> Vec<&str> {
         let owners = self.people.iter().filter(|(_, it)| it.affiliation == Affiliation::Owner);
         owners.filter(|_| self.config.is_non_anonymous).map(|(jid, _)| jid.as_str()).collect()
@@ -265,7 +267,7 @@ impl Room {
         owns_every_room(who, &self.administrators, self.jid.domain())
     }
 
-    /// The occupant that a session is.
+    /// The occupant that a session belongs to.
     pub(super) fn occupant(&self, session: &Jid) -> Option<&Occupant> {
         self.occupants.get(self.nicks.get(session)?)
     }
@@ -275,12 +277,12 @@ impl Room {
         self.occupants.get(nick)
     }
 
-    /// The occupant that an account is, under the first nick that it has.
+    /// An account's occupant. If the account has several nicks, the first one.
     pub(super) fn of_account(&self, account: &str) -> Option<&Occupant> {
         self.occupants().find(|occupant| occupant.jid.as_str() == account)
     }
 
-    /// The nick that is kept for somebody (§7.12).
+    /// A user's reserved nick (§7.12).
     pub(super) fn reserved_nick(&self, of: &Jid) -> Option<&str> {
         self.people.get(of.bare_str())?.nick.as_deref()
     }
@@ -290,7 +292,7 @@ impl Room {
         self.occupants.values()
     }
 
-    /// Whether somebody may read what was said: who could have heard it, or could enter now.
+    /// Whether `asker` may read the archive: members, occupants, and users who could join now.
     pub(super) fn may_read(&self, asker: &Jid) -> bool {
         let affiliation = self.affiliation(asker);
         let is_closed = self.is_locked || self.config.is_members_only || self.config.has_password;
@@ -298,13 +300,13 @@ impl Room {
         affiliation >= Affiliation::Member || is_here() || (affiliation == Affiliation::None && !is_closed)
     }
 
-    /// A message was said at this time.
+    /// Adds a message that was sent at `at` to the history.
     pub(super) fn remember_message(&mut self, message: Arc<Envelope>, at: Timestamp) {
         self.newest = self.newest.max(message.logged);
         self.history.push(message, at);
     }
 
-    /// The newest messages once more, for those who have not heard them: the leader that has said them is gone.
+    /// Retransmits the newest messages after a leader change, for occupants that did not receive them from the old leader.
     pub(super) fn catch_up(&self) -> Vec<Outgoing> {
         let everybody = self.everybody();
         let again = |message: &Envelope| {
@@ -324,12 +326,12 @@ impl Room {
         stored::occupant_id_of(&self.secret, account)
     }
 
-    /// Whether nobody is here, and the room is not to stay.
+    /// Whether the room is empty and temporary.
     pub(super) fn is_over(&self) -> bool {
         self.occupants.is_empty() && !self.is_to_stay()
     }
 
-    /// Whether the room is there also when nobody is in it.
+    /// Whether the room persists without occupants.
     fn is_to_stay(&self) -> bool {
         self.config.is_persistent && !self.is_locked
     }

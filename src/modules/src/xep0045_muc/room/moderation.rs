@@ -1,6 +1,6 @@
-//! Messages that are taken back: by those who said them (XEP-0424), or by moderators (XEP-0425).
+//! Message retraction, by the author (XEP-0424) or by a moderator (XEP-0425).
 //!
-//! The archive keeps a tombstone: who has said something, when, and who has taken it back, but not what it was.
+//! The archive keeps a tombstone with the author, the time and the retracting user, but without the content.
 //!
 //! Clients speak either version 0.2 or 0.3 of XEP-0425. Both requests are served, and announcements and tombstones have both forms.
 
@@ -21,26 +21,26 @@ const RETRACTION_0: &str = "urn:xmpp:message-retract:0";
 /// XEP-0424 §5.
 pub(in super::super) const TOMBSTONES: &str = "urn:xmpp:message-retract:1#tombstone";
 
-/// Somebody takes a message back.
+/// A request to retract a message.
 #[derive(Debug)]
 pub(in super::super) struct Retraction {
-    /// The message's place in the archive.
+    /// The message's archive id.
     pub(in super::super) message: LogId,
     /// The id of the message that announces it.
     id: String,
-    /// The id of the occupant whose message it has to be; `None`: anybody's.
+    /// The occupant id that the message's author must have. `None` allows any author.
     author: Option<String>,
-    /// `<moderated/>`, where a moderator does it.
+    /// The `<moderated/>` element, if a moderator retracts the message.
     moderated: Option<Element>,
-    /// Why, for people.
+    /// The human-readable reason.
     reason: Option<String>,
 }
 
 impl Room {
-    /// A moderator takes somebody's message back (XEP-0425 §3). `announcement_id` must be unique.
+    /// Validates a moderator's request to retract a message (XEP-0425 §3). `announcement_id` must be unique.
     ///
     /// # Errors
-    /// `forbidden` for others, `item-not-found` for an id that no message has, `bad-request` for a request that is none.
+    /// `forbidden` for a non-moderator, `item-not-found` for an unknown message id, `bad-request` for a malformed request.
     pub(in super::super) fn moderate(
         &self,
         moderator: &Jid,
@@ -66,7 +66,7 @@ impl Room {
         })
     }
 
-    /// What an occupant's message takes back, if it is a retraction (XEP-0424 §3).
+    /// Parses an occupant's message as a retraction, if it is one (XEP-0424 §3).
     pub(in super::super) fn taken_back(&self, stanza: &Envelope) -> Option<Retraction> {
         let element = stanza.flags.has(Flags::CONTENT).then(|| stanza.to_element().ok())??;
         let old_form = || element.child(FASTENING, "apply-to").filter(|it| it.child(RETRACTION_0, "retract").is_some());
@@ -80,7 +80,7 @@ impl Room {
         Some(Retraction { message, id, author: Some(author), moderated: None, reason: None })
     }
 
-    /// What is left of a message: the archive is to hold it from now on. `None`: it can't be taken back by this one.
+    /// Returns the tombstone that replaces a message in the archive, or `None` if this retraction may not retract the message.
     pub(in super::super) fn bury(
         &mut self,
         retraction: &Retraction,
@@ -120,7 +120,7 @@ pub(in super::super) fn corrections(original: &LoggedMessage, later: Vec<LoggedM
 }
 
 impl Retraction {
-    /// What all are told: from the room itself, since only that may say it (XEP-0425 §6).
+    /// The announcement for all occupants. It comes from the room's JID, the only sender allowed to announce it (XEP-0425 §6).
     pub(in super::super) fn announcement(&self, room: &Room) -> Envelope {
         let target = room.archive_ids.format(&room.jid, self.message);
         let mut retract = Element::new(ns::RETRACTION, "retract").with("id", &target);
@@ -134,7 +134,7 @@ impl Retraction {
         message
     }
 
-    /// XEP-0424 §5, XEP-0425 §4.
+    /// Builds the tombstone of a message (XEP-0424 §5, XEP-0425 §4).
     fn tombstone(&self, said: &[u8], now: Timestamp) -> Option<Element> {
         let said = Element::parse(said).ok()?;
         let author = said.child(ns::OCCUPANT_ID, "occupant-id");
@@ -156,7 +156,7 @@ impl Retraction {
         Some(moderated.clone().with_namespace(MODERATION_0).with_child(action).with_children(reason))
     }
 
-    /// Who does it, where that is not the author, and why.
+    /// Adds the moderator and the reason, if any, to `element`.
     fn explain(&self, element: &mut Element) {
         self.moderated.iter().for_each(|moderated| element.push(moderated.clone()));
         if let Some(reason) = &self.reason {

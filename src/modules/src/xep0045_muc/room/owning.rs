@@ -1,4 +1,4 @@
-//! What owners do with the room itself: configuration and end (XEP-0045 §10.1, §10.2, §10.9).
+//! Owner use cases: configuring and destroying a room (XEP-0045 §10.1, §10.2, §10.9).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,12 +19,12 @@ use super::{Effects, Room};
 /// The field that names the owners.
 pub(in super::super) const OWNERS: &str = "muc#roomconfig_roomowners";
 
-/// Fields that name people, and what these are to be. Owners come last: who is in both lists is one.
+/// The form fields that list users, each with the affiliation that it grants. Owners come last, so a user in both lists becomes an owner.
 const PEOPLE: [(&str, &str, Affiliation); 2] =
     [("muc#roomconfig_roomadmins", "Administrators", Affiliation::Admin), (OWNERS, "Owners", Affiliation::Owner)];
 
 impl Room {
-    /// Only owners get any further.
+    /// Checks that `asker` is an owner.
     ///
     /// # Errors
     /// `forbidden` (§10.2, §10.9).
@@ -35,7 +35,7 @@ impl Room {
         Ok(())
     }
 
-    /// What an owner may fill in (§10.2).
+    /// The configuration form for an owner (§10.2).
     pub(in super::super) fn configuration_form(&self) -> Form {
         let mut form = self.config.to_form(FormKind::Form);
         for (name, label, affiliation) in PEOPLE {
@@ -47,11 +47,11 @@ impl Room {
         form
     }
 
-    /// An owner hands the form in: empty for an instant room (§10.1.2), filled in (§10.1.3, §10.2), or cancelled, which is the end of a
-    /// room that was never configured.
+    /// Applies an owner's configuration form, which is empty for an instant room (§10.1.2), filled in (§10.1.3, §10.2), or cancelled.
+    /// Cancelling destroys a room that was never configured.
     ///
     /// # Errors
-    /// Those of [`RoomConfig::changed_by`] and [`Room::change`]; `bad-request` for a form that is not handed in.
+    /// Those of [`RoomConfig::changed_by`] and [`Room::change`]; `bad-request` for a form that is neither submitted nor cancelled.
     pub(in super::super) fn configure(&mut self, asker: &Jid, form: &Form) -> Result<Effects, StanzaError> {
         match form.kind {
             FormKind::Cancel if self.is_locked => return Ok(self.end(&Destroy::default())),
@@ -87,13 +87,13 @@ impl Room {
         Ok(effects)
     }
 
-    /// Tells all of changes that concern the room itself.
+    /// Notifies all occupants of changes to the room itself.
     pub(in super::super) fn announce(&self, statuses: Vec<Status>, effects: &mut Effects) {
         let stanza = self.own_message(MessageType::Groupchat, &User { statuses, ..User::default() }).into();
         effects.send.push(Outgoing { stanza, to: self.everybody() });
     }
 
-    /// Who is to be something else by the lists of administrators and owners in a form.
+    /// The affiliation changes that follow from a form's lists of administrators and owners.
     fn people_in(&self, form: &Form) -> Result<Vec<Item>, StanzaError> {
         let mut changes = BTreeMap::new();
         for (name, _, affiliation) in PEOPLE {
@@ -111,7 +111,7 @@ impl Room {
         Ok(changes.into_iter().map(item).collect())
     }
 
-    /// §10.2.1: what those in the room are told.
+    /// §10.2.1: the status codes that notify occupants of the configuration changes since `before`.
     fn news_since(&self, before: &RoomConfig) -> Vec<Status> {
         let mut news = Vec::new();
         if before.is_logged != self.config.is_logged {
@@ -134,7 +134,7 @@ impl Room {
         }
     }
 
-    /// The room ends (§10.9): everybody is told where to meet from now on.
+    /// Destroys the room (§10.9) and tells every occupant the alternate venue, if any.
     pub(in super::super) fn end(&mut self, destroy: &Destroy) -> Effects {
         let mut effects = Effects::default();
         let occupants = std::mem::take(&mut self.occupants);

@@ -1,7 +1,7 @@
-//! How much may be done in a room within a minute (T38), and slow mode (XEP-0500).
+//! A room's per-minute rate limits (T38), and slow mode (XEP-0500).
 //!
-//! Each limit is a vessel that takes a minute's worth and runs out as fast as it may be filled: who has been silent may do much at once.
-//! What would overflow is refused, and costs nobody else anything. A new leader begins with empty vessels.
+//! Each limit is a leaky bucket with a burst of one minute's quota. A stanza that would overflow a bucket is refused and uses up nobody
+//! else's quota. A new leader starts with empty buckets.
 
 use vesta_engine::Timestamp;
 use vesta_engine::host::is_within;
@@ -11,14 +11,14 @@ use vesta_xmpp::{BareJid, StanzaError};
 
 use crate::xep0045_muc::Limits;
 
-/// Of how many accounts a room knows what they did (P7). Beyond, all are forgotten, and may do as much again.
+/// The maximum number of accounts whose rates a room tracks (P7). Beyond it, the buckets of all accounts are reset.
 const ACCOUNTS_MAX: usize = 32 * 1024;
 const MINUTE_US: u64 = 60_000_000;
 /// All occupants' large messages together may come in a burst of 3 MiB, which fits into an outbox, and then at 256 KiB per second.
 const LARGE_BURST_US: u64 = 12_000_000;
 const LARGE_US_PER_4_KIB: u64 = 1_000_000 / 64;
 
-/// What was done in a room lately.
+/// A room's rate limit state.
 #[derive(Debug)]
 pub(super) struct Paces {
     limits: Limits,
@@ -32,21 +32,21 @@ pub(super) struct Paces {
     domains: HashMap<String, Pace>,
 }
 
-/// What an account did lately.
+/// An account's rate limit state in one room.
 #[derive(Debug, Default)]
 struct Pace {
     messages: Vessel,
     presences: Vessel,
     requests: Vessel,
-    /// When it last said something for people.
+    /// When the account last sent a message with human-readable content.
     said_at: Option<Timestamp>,
 }
 
-/// Makes time that never goes back of a clock that is set: by an hour it would silence the room for so long.
+/// Derives monotonic time from the wall clock. Otherwise, setting the clock back by an hour would silence the room for an hour.
 #[derive(Debug, Default)]
 struct Steady {
     read: Timestamp,
-    /// How far the clock was set back in all, in milliseconds.
+    /// The total by which the clock was set back, in milliseconds.
     behind: u64,
 }
 
@@ -58,7 +58,7 @@ impl Steady {
     }
 }
 
-/// When it will be empty, in microseconds by [`Steady`].
+/// A leaky bucket, stored as the time at which it will be empty, in microseconds of [`Steady`] time.
 #[derive(Clone, Copy, Debug, Default)]
 struct Vessel(u64);
 
@@ -117,10 +117,10 @@ impl Paces {
         self.accounts.entry(account.clone()).or_default()
     }
 
-    /// Somebody enters, or has another nick or presence.
+    /// Counts a join, a nick change or a presence update.
     ///
     /// # Errors
-    /// `wait / policy-violation`: too often.
+    /// `wait / policy-violation` if a rate limit is exceeded.
     pub(super) fn presence(&mut self, account: &BareJid, now: Timestamp) -> Result<(), StanzaError> {
         let now = self.clock.at(now);
         let Limits { presences_per_minute, room_presences_per_minute, .. } = self.limits;
@@ -129,7 +129,7 @@ impl Paces {
         self.presences.take(room_presences_per_minute, now)
     }
 
-    /// Somebody asks the room for something that others are told of: an invitation, voice, membership.
+    /// Counts a request that notifies other users: an invitation, a voice request or a membership request.
     ///
     /// # Errors
     /// As [`Paces::presence`].
@@ -138,7 +138,7 @@ impl Paces {
         self.of(account).requests.take(per_minute, now)
     }
 
-    /// Somebody says something to one.
+    /// Counts a private message.
     ///
     /// # Errors
     /// As [`Paces::presence`].
@@ -147,7 +147,7 @@ impl Paces {
         self.of(account).messages.take(per_minute, now)
     }
 
-    /// Somebody says something to all.
+    /// Counts a groupchat message.
     ///
     /// # Errors
     /// As [`Paces::presence`].
@@ -177,7 +177,7 @@ impl Paces {
             .ok_or_else(|| too_fast("This room gets too many large messages. Try again later.".into()))
     }
 
-    /// XEP-0500 §5: somebody says something for people, in a room where so many seconds have to lie between two messages of one account.
+    /// Enforces slow mode (XEP-0500 §5): an account's messages with human-readable content must be `seconds` apart.
     ///
     /// # Errors
     /// As [`Paces::presence`].

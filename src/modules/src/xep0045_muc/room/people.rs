@@ -1,4 +1,4 @@
-//! Roles and affiliations: lists of them, and changes (XEP-0045 §8, §9, §10.3 to §10.8).
+//! Lists and changes roles and affiliations (XEP-0045 §8, §9, §10.3 to §10.8).
 
 use std::collections::BTreeSet;
 
@@ -16,28 +16,28 @@ use super::records::made_by;
 use super::telling::Telling;
 use super::{Affiliate, Effects, Occupant, Room};
 
-/// How many people a room may have an affiliation for.
+/// The maximum number of affiliations per room.
 const PEOPLE_MAX: usize = 50_000;
 /// The bytes of their addresses, nicknames and reasons.
 const PEOPLE_BYTES_MAX: usize = 4 << 20;
 /// How many changes one request may ask for.
 const CHANGES_MAX: usize = 500;
-/// The most bytes of a reason: it is kept with an affiliation.
+/// The maximum size of a reason in bytes. The reason is stored with the affiliation.
 const REASON_BYTES_MAX: usize = 1_024;
 
-/// A change that is allowed.
+/// A change that has passed the privilege checks.
 enum Change {
-    /// Of the role of an occupant.
+    /// Changes an occupant's role.
     Role { nick: String, to: Role },
-    /// Of the affiliation of an account.
+    /// Changes an account's affiliation.
     Affiliation { person: BareJid, to: Affiliation, nick: Option<String> },
 }
 
 impl Room {
-    /// A list of those who have a role or an affiliation.
+    /// Lists the users with a given role or affiliation.
     ///
     /// # Errors
-    /// `forbidden` for who may not read it; `bad-request` for a question that names no list, or two.
+    /// `forbidden` if `asker` may not read the list; `bad-request` unless the query names exactly one list.
     pub(in super::super) fn list(&self, asker: &Jid, query: &Query) -> Result<Query, StanzaError> {
         let [Item { affiliation, role, .. }] = query.items.as_slice() else { return Err(Condition::BadRequest.into()) };
         let items = match (affiliation, role) {
@@ -73,9 +73,9 @@ impl Room {
         Ok(Query { items })
     }
 
-    /// §9.2, §9.5, §10.5, §10.8, T35: administrators read the lists up to their own; the members' list is read by whom the configuration
-    /// names, too. Where everybody sees real addresses, members and those who are there may know who looks after the room, and members know
-    /// each other.
+    /// Checks that `asker` may read an affiliation list (§9.2, §9.5, §10.5, §10.8, T35). Administrators may read the lists up to their own
+    /// affiliation. The configured roles may also read the member list. In a non-anonymous room, members and occupants may read the lists
+    /// of administrators and owners, and members may read the member list.
     pub(super) fn check_reading(&self, asker: &Jid, list: Affiliation) -> Result<(), StanzaError> {
         let by = self.affiliation(asker);
         let role = self.occupant(asker).map(|it| it.role);
@@ -94,12 +94,12 @@ impl Room {
         Err(Condition::Forbidden.into())
     }
 
-    /// Changes roles and affiliations: all that are asked for, or none.
+    /// Changes roles and affiliations atomically: all requested changes apply, or none.
     ///
     /// # Errors
-    /// Those of [`RoleChange::check`] and [`AffiliationChange::check`]; `item-not-found` for a nick that nobody has; `conflict` where the
-    /// room would lose its last owner, or somebody would ban themselves; `bad-request` for an item that asks for nothing; `policy-violation`
-    /// for too many people, or too long a reason.
+    /// Those of [`RoleChange::check`] and [`AffiliationChange::check`]; `item-not-found` for an unknown nick; `conflict` if the room would
+    /// lose its last owner, or a user would ban themselves; `bad-request` for an item that requests no change; `policy-violation` for too
+    /// many users, or too long a reason.
     pub(in super::super) fn change(&mut self, asker: &Jid, query: &Query) -> Result<Effects, StanzaError> {
         if query.items.is_empty() {
             return Err(Condition::BadRequest.into());
@@ -157,7 +157,7 @@ impl Room {
         Ok(())
     }
 
-    /// Gives somebody an affiliation, with all that follows from it. `nick`: reserved for them; an empty one is none any more.
+    /// Sets a user's affiliation and applies its consequences. `nick` is reserved for the user; an empty one removes the reservation.
     pub(super) fn make(
         &mut self,
         person: &BareJid,
@@ -190,7 +190,7 @@ impl Room {
         effects
     }
 
-    /// What an item asks for, if it is allowed.
+    /// The change that `item` requests, if `asker` may make it.
     fn allowed(&self, asker: &Jid, item: &Item) -> Result<Change, StanzaError> {
         let by = self.affiliation(asker);
         match (item.affiliation, item.role) {
@@ -211,7 +211,7 @@ impl Room {
                 if to == Affiliation::Outcast && person.as_str() == asker.bare_str() {
                     return Err(Condition::Conflict.into());
                 }
-                // §9.2: all users of a domain can be banned, and nothing else.
+                // §9.2: a ban is the only affiliation that a whole domain can have.
                 if person.local().is_none() && to > Affiliation::None {
                     return Err(StanzaError::new(Condition::NotAcceptable).with_text("a domain can only be banned"));
                 }
@@ -245,7 +245,7 @@ impl Room {
         Ok(())
     }
 
-    /// Writes down what somebody is to the room.
+    /// Stores a user's affiliation.
     fn affiliate(
         &mut self,
         person: &BareJid,
@@ -258,7 +258,7 @@ impl Room {
         let versions = self.list_version.change(person, from, to);
         let affiliate = match to {
             Affiliation::None => Affiliate { hats, ..Affiliate::default() },
-            // Whoever is banned leaves their nick to others.
+            // A banned user loses their reserved nick.
             Affiliation::Outcast => Affiliate { affiliation: to, nick: None, reason, hats },
             _ => Affiliate { affiliation: to, nick: nick.or(known).filter(|nick| !nick.is_empty()), reason, hats },
         };
@@ -269,7 +269,7 @@ impl Room {
         Some(versions).filter(|_| from != to)
     }
 
-    /// §9.3, §10.3 to §10.7: those who may know hear of somebody who is not here.
+    /// §9.3, §10.3 to §10.7: announces an absent user's new affiliation to the occupants who may see it.
     fn tell_of_absent(&self, person: &BareJid, to: Affiliation, telling: &Telling, effects: &mut Effects) {
         let item = Item {
             affiliation: Some(to),
@@ -289,14 +289,15 @@ impl Room {
         }
     }
 
-    /// Whether somebody's affiliation is an occupant's: their own, or that of a domain whose users are nothing else to the room.
+    /// Whether `person`'s affiliation applies to `occupant`: `person` is the occupant's account, or its domain if the account has no
+    /// affiliation of its own.
     fn is_meant(&self, occupant: &Occupant, person: &BareJid) -> bool {
         let is_own = |name: &str| self.people.get(name).is_some_and(|it| it.affiliation != Affiliation::None);
         let is_user = || person.local().is_none() && occupant.jid.domain() == person.as_str();
         occupant.jid == *person || (is_user() && !is_own(occupant.jid.as_str()))
     }
 
-    /// What another affiliation means for those in the room who have it now (§9.1, §9.3, §9.4, §10.3 to §10.7).
+    /// Applies an affiliation change to the affected occupants (§9.1, §9.3, §9.4, §10.3 to §10.7).
     fn follow_affiliation(
         &mut self,
         here: &[Occupant],
@@ -316,7 +317,7 @@ impl Room {
                 self.remove(nick, &removed, effects);
                 continue;
             }
-            // §5.1.3: a role that was given stays; what came with the affiliation goes with it.
+            // §5.1.3: an explicitly granted role stays. A role that came with the affiliation is lost with it.
             let entering = role_on_entering(to, self.config.is_moderated);
             let loses = was_administrator && role == Role::Moderator;
             let role = if loses || entering > role { entering } else { role };

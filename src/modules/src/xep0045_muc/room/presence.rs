@@ -1,4 +1,4 @@
-//! Entering, changing nick or presence, leaving (XEP-0045 §7.1 to §7.7, §7.14).
+//! Handles joining, changing nick or presence, and leaving (XEP-0045 §7.1 to §7.7, §7.14).
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use super::privileges::role_on_entering;
 use super::telling::Telling;
 use super::{Effects, Occupant, OccupantSession, Room};
 
-/// How many occupants a room may have where its configuration says nothing.
+/// The occupant limit of a room whose configuration sets none.
 pub(in super::super) const OCCUPANTS_MAX: usize = 20_000;
 /// How many sessions may share a nick.
 const SESSIONS_MAX: usize = 16;
@@ -24,16 +24,16 @@ const SESSIONS_MAX: usize = 16;
 /// The largest presence of an occupant.
 const PRESENCE_BYTES_MAX: usize = 16 * 1024;
 
-/// Somebody wants to be in the room.
+/// A request to join the room.
 #[derive(Clone, Debug)]
 pub(in super::super) struct Entering<'a> {
-    /// The real address.
+    /// The real JID of the joining session.
     pub(in super::super) session: &'a Jid,
-    /// The nick that is wanted.
+    /// The requested nick.
     pub(in super::super) nick: &'a str,
-    /// What was said about it.
+    /// The join options, such as the password and the history request.
     pub(in super::super) join: Join,
-    /// The children of the presence that others are to see.
+    /// The children of the presence that are broadcast to other occupants.
     pub(in super::super) presence: Bytes,
     /// When.
     pub(in super::super) now: Timestamp,
@@ -56,20 +56,20 @@ pub(in super::super) fn shown(presence: &Element) -> Result<Bytes, StanzaError> 
     Ok(shown.into())
 }
 
-/// What a client is told that takes itself for an occupant, and is none (§7.2.18).
+/// The presence for a client that believes it is an occupant but is not (§7.2.18).
 pub(in super::super) fn not_there(address: Jid, affiliation: Affiliation) -> Envelope {
     let reason = Some("You are not in the room.".into());
     let item = Item { affiliation: Some(affiliation), role: Some(Role::None), reason, ..Item::default() };
     absence(address, item, vec![Status::OwnPresence, Status::Kicked, Status::Unreachable])
 }
 
-/// What a client is told that has left (§7.14), where nothing else is known of it any more.
+/// The presence that confirms a client's exit (§7.14) when the room has no record of the occupant any more.
 pub(in super::super) fn has_left(address: Jid, affiliation: Affiliation) -> Envelope {
     let item = Item { affiliation: Some(affiliation), role: Some(Role::None), ..Item::default() };
     absence(address, item, vec![Status::OwnPresence])
 }
 
-/// The presence of somebody who is in no room.
+/// Builds the unavailable presence of a user who is not an occupant.
 pub(super) fn absence(address: Jid, item: Item, statuses: Vec<Status>) -> Envelope {
     let mut absence = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(address);
     absence.append(&User { items: vec![item], statuses, ..User::default() }.to_element());
@@ -77,7 +77,7 @@ pub(super) fn absence(address: Jid, item: Item, statuses: Vec<Status>) -> Envelo
 }
 
 impl Room {
-    /// Somebody enters, or is here already and has lost sight of the room: all is told anew.
+    /// Handles a join. A session that is already in the room is resynchronizing, and receives the full join sequence again.
     ///
     /// # Errors
     /// Those of §7.2.5 to §7.2.10, in the order of [`Room::check_entering`].
@@ -87,7 +87,7 @@ impl Room {
         if self.occupant(session).is_none_or(|occupant| occupant.nick() == *nick) {
             return self.let_in(entering);
         }
-        // Under another nick than the room knows: it changes, and all is told anew all the same.
+        // The session rejoins under a different nick: change the nick, then send the full join sequence.
         let changed = self.change_nick(session, nick, presence)?;
         Ok(changed.and(self.let_in(entering)?))
     }
@@ -133,7 +133,7 @@ impl Room {
         Ok(effects)
     }
 
-    /// §7.2.5 to §7.2.10, and §10.1.3: may this one enter, with this nick?
+    /// §7.2.5 to §7.2.10, and §10.1.3: checks that the session may join with this nick.
     fn check_entering(&self, entering: &Entering<'_>) -> Result<(), StanzaError> {
         let affiliation = self.affiliation(entering.session);
         let account = entering.session.bare_str();
@@ -154,7 +154,7 @@ impl Room {
                                                                                     Condition::ServiceUnavailable),   // §7.2.9
         ];
         match hindrances.into_iter().find(|(is_so, _)| *is_so) {
-            // Somebody may leave.
+            // The error is temporary, because an occupant may leave.
             Some((_, Condition::ServiceUnavailable)) => {
                 Err(StanzaError::new(Condition::ServiceUnavailable).with_type(ErrorType::Wait))
             }
@@ -163,13 +163,13 @@ impl Room {
         }
     }
 
-    /// The occupant JID for a nick. One that can't be seen is none (§17.1).
+    /// The occupant JID for a nick. A nick of only whitespace is invalid (§17.1).
     pub(super) fn address(&self, nick: &str) -> Result<FullJid, StanzaError> {
         let address = self.jid.with_resource(nick).ok().filter(|_| !nick.trim().is_empty());
         address.ok_or_else(|| Condition::JidMalformed.into())
     }
 
-    /// Whether the nick is kept for somebody else (§7.10).
+    /// Whether the nick is reserved for another account (§7.10).
     pub(super) fn is_reserved_from(&self, nick: &str, account: &str) -> bool {
         self.people.iter().any(|(owner, it)| it.nick.as_deref() == Some(nick) && owner.as_str() != account)
     }
@@ -200,10 +200,10 @@ impl Room {
         Ok(effects)
     }
 
-    /// An occupant's presence changes (§7.7). A client that takes itself for one, and is none, is told that it is not there (§7.2.18).
+    /// Handles an occupant's presence update (§7.7). A client that is not an occupant is told that it is not in the room (§7.2.18).
     ///
     /// # Errors
-    /// Those of another nick (§7.6); `policy-violation`: too often.
+    /// Those of a nick change (§7.6); `policy-violation` if a rate limit is exceeded.
     pub(in super::super) fn change_presence(
         &mut self,
         session: &Jid,
@@ -229,7 +229,7 @@ impl Room {
         Ok(Effects { send: vec![Outgoing::to(session.clone(), kick)], ..Effects::default() })
     }
 
-    /// A session leaves (§7.14): by itself, with the presence that it says so with, or because it can't be reached.
+    /// Removes a session (§7.14) that has sent unavailable presence or has become unreachable.
     pub(in super::super) fn leave(&mut self, session: &Jid, presence: Bytes, statuses: &[Status]) -> Effects {
         let mut effects = Effects::default();
         let Some(nick) = self.nicks.get(session).cloned() else { return effects };
@@ -242,7 +242,7 @@ impl Room {
             effects.ends = self.is_over();
             return effects;
         }
-        // The others that share the nick are still here: only this one is told.
+        // Other sessions still share the nick, so only the leaving session gets the unavailable presence.
         let mut leaving = occupant.clone();
         leaving.sessions.retain(|it| it.jid == *session);
         self.tell_self(&leaving, &telling, vec![session.clone()], &mut effects);
@@ -256,17 +256,18 @@ impl Room {
         effects
     }
 
-    /// A session that is not here leaves once more: an earlier leader may have had the shard forget it, and been lost before everybody had heard.
+    /// Handles a retransmitted exit of a session that is no longer in the room. An earlier leader may have removed its record and then
+    /// failed before the broadcast reached everyone.
     ///
     /// # Errors
-    /// `jid-malformed` for a nick that nobody can have.
+    /// `jid-malformed` for an invalid nick.
     pub(in super::super) fn leave_again(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
         let (address, affiliation) = (Jid::from(self.address(nick)?), self.affiliation(session));
         let mut effects = Effects::default();
         let least = if self.config.is_members_only { Affiliation::Member } else { Affiliation::None };
         let role = role_on_entering(affiliation, self.config.is_moderated);
         let may_have_been_seen = affiliation >= least && self.config.told_roles.contains(&role);
-        // Whoever has the nick by now has been told of.
+        // If another user has the nick by now, the occupants have already received that user's presence.
         if may_have_been_seen && self.with_nick(nick).is_none() {
             let item = Item { affiliation: Some(affiliation), role: Some(Role::None), ..Item::default() };
             let stanza = Arc::new(absence(address.clone(), item, Vec::new()));
@@ -276,7 +277,7 @@ impl Room {
         Ok(effects)
     }
 
-    /// Removes an occupant with all sessions.
+    /// Removes an occupant with all of its sessions.
     pub(super) fn remove(&mut self, nick: &str, telling: &Telling, effects: &mut Effects) {
         if let Some(occupant) = self.take(nick) {
             self.tell(&occupant, telling, effects);
@@ -285,7 +286,7 @@ impl Room {
         }
     }
 
-    /// Gives an occupant another role, and tells of it and of the affiliation.
+    /// Sets an occupant's role, and broadcasts the role and the affiliation.
     pub(super) fn assign(&mut self, nick: &str, role: Role, telling: Telling, effects: &mut Effects) {
         let Some(mut occupant) = self.take(nick) else { return };
         let was_told = self.is_told(&occupant);
@@ -299,7 +300,7 @@ impl Room {
         self.tell(&occupant, &Telling { content: occupant.presence(), ..telling }, effects);
     }
 
-    /// §7.2.15: the last thing that who enters is told. An empty one where there is none.
+    /// §7.2.15: the subject message that ends the join sequence. Its subject is empty if the room has none.
     fn subject_for_newcomers(&self) -> Envelope {
         let subject = self.subject.clone().unwrap_or_else(|| {
             let mut none = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(self.jid.clone());
@@ -313,7 +314,7 @@ impl Room {
 }
 
 impl Occupant {
-    /// One of the sessions shows another presence: it is the one that is told from now on.
+    /// Sets a session's presence, and makes it the presence that is broadcast for the occupant.
     fn show(&mut self, session: &Jid, presence: &Bytes) {
         self.sessions.retain(|it| it.jid != *session);
         self.sessions.push(OccupantSession { jid: session.clone(), presence: presence.clone() });

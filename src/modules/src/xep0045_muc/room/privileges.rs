@@ -1,6 +1,6 @@
-//! Who may do what in a room: the tables of XEP-0045 §5, each row with its section.
+//! The privilege tables of XEP-0045 §5, each row with its section.
 //!
-//! A *role* is what an occupant may do while here, an *affiliation* what somebody is to the room for good.
+//! A *role* holds an occupant's privileges for one visit. An *affiliation* is a user's persistent standing with the room.
 
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::payload::muc::{Affiliation, Role};
@@ -9,35 +9,35 @@ use vesta_xmpp::stanza_error::Condition;
 use Affiliation::{Admin, Member, Owner};
 use Role::{Moderator, Participant, Visitor};
 
-/// What an occupant may do by role (§5.1.1, table 3). What the configuration loosens or tightens is said at
-/// [`super::config::RoomConfig`].
+/// A privilege that depends on the role (§5.1.1, table 3). [`super::config::RoomConfig`] documents the settings that widen or narrow these
+/// privileges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
-    /// Say something to all.
+    /// Send a groupchat message.
     Speak,
-    /// Change the subject, where the room leaves that to its moderators.
+    /// Change the subject in a room that restricts this to moderators.
     ChangeSubject,
-    /// Give voice, take it, remove occupants.
+    /// Grant and revoke voice, and kick occupants.
     Moderate,
-    /// See the real addresses in a semi-anonymous room.
+    /// See real JIDs in a semi-anonymous room.
     SeeAddresses,
 }
 
 #[rustfmt::skip]
 const BY_ROLE: &[(Act, Role, &str)] = &[
-    // what              from this role on  because of XEP-0045
+    // privilege         lowest role        XEP-0045 sections
     (Act::Speak,         Participant,       "5.1.1, 7.4"),
     (Act::ChangeSubject, Moderator,         "5.1.1, 8.1"),
     (Act::Moderate,      Moderator,         "5.1.1, 8.2, 8.3, 8.4"),
     (Act::SeeAddresses,  Moderator,         "3, 4.2: semi-anonymous"),
 ];
 
-/// Whether an occupant of this role may do it.
+/// Whether `role` has the privilege `act`.
 pub(crate) fn may(role: Role, act: Act) -> bool {
     BY_ROLE.iter().any(|(allowed, least, _)| *allowed == act && role >= *least)
 }
 
-/// The role that somebody has on entering (§5.1.2, table 4).
+/// A user's initial role on joining (§5.1.2, table 4).
 pub(crate) fn role_on_entering(affiliation: Affiliation, is_moderated: bool) -> Role {
     match affiliation {
         Owner | Admin => Moderator,
@@ -48,34 +48,36 @@ pub(crate) fn role_on_entering(affiliation: Affiliation, is_moderated: bool) -> 
     }
 }
 
-/// Who changes a role, and whose it is.
+/// A requested role change.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RoleChange {
-    /// What the one who asks is.
+    /// The requester's affiliation and role.
     pub(crate) by: (Affiliation, Role),
-    /// What the other one is.
+    /// The target's affiliation and role.
     pub(crate) of: (Affiliation, Role),
-    /// The role that is wanted.
+    /// The requested role.
     pub(crate) to: Role,
 }
 
 impl RoleChange {
-    /// Whether it is allowed (§5.1.2, §8.2 to §8.4, §9.6, §9.7).
+    /// Checks that the change is allowed (§5.1.2, §8.2 to §8.4, §9.6, §9.7).
     ///
     /// # Errors
-    /// `forbidden` for those who may change no such role, `not-allowed` where nobody of theirs may change this occupant's.
+    /// `forbidden` if the requester may not make this kind of role change, `not-allowed` if the requester's rank is too low for this
+    /// target.
     pub(crate) fn check(self) -> Result<(), StanzaError> {
         let (by, role) = self.by;
         let (of, now) = self.of;
         if !may(role, Act::Moderate) {
             return Err(Condition::Forbidden.into());
         }
-        // §8.2, §8.4, §9.7: nobody loses a role to somebody of a lesser affiliation, and administrators none to anybody but by theirs.
+        // §8.2, §8.4, §9.7: a user with a lower affiliation cannot demote the target. Administrators and owners can be kicked, but are
+        // demoted only through their affiliation.
         let loses = self.to < now;
         if loses && (of > by || (of >= Admin && self.to != Role::None)) {
             return Err(Condition::NotAllowed.into());
         }
-        // §5.1.3, §9.6, §9.7: only administrators make moderators, and unmake or kick them.
+        // §5.1.3, §9.6, §9.7: only administrators and owners may grant or revoke the moderator role, or kick a moderator.
         if (self.to == Moderator || now == Moderator) && by < Admin {
             return Err(if self.to == Role::None { Condition::NotAllowed } else { Condition::Forbidden }.into());
         }
@@ -83,24 +85,25 @@ impl RoleChange {
     }
 }
 
-/// Who changes an affiliation, and whose it is.
+/// A requested affiliation change.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AffiliationChange {
-    /// What the one who asks is.
+    /// The requester's affiliation.
     pub(crate) by: Affiliation,
-    /// What the other one is.
+    /// The target's affiliation.
     pub(crate) of: Affiliation,
-    /// The affiliation that is wanted.
+    /// The requested affiliation.
     pub(crate) to: Affiliation,
 }
 
 impl AffiliationChange {
-    /// Whether it is allowed (§5.2.2, §9, §10).
+    /// Checks that the change is allowed (§5.2.2, §9, §10).
     ///
     /// # Errors
-    /// `forbidden` for those who may change no such affiliation, `not-allowed` where theirs is not enough for this person.
+    /// `forbidden` if the requester may not grant this affiliation, `not-allowed` if the requester's affiliation is too low for this
+    /// target.
     pub(crate) fn check(self) -> Result<(), StanzaError> {
-        // §10.3 to §10.8: owners and administrators are made and unmade by owners.
+        // §10.3 to §10.8: only owners may grant or revoke the owner and admin affiliations.
         let least = if self.to >= Admin { Owner } else { Admin };
         if self.by < least {
             return Err(Condition::Forbidden.into());
@@ -118,7 +121,7 @@ mod tests {
 
     use super::*;
 
-    /// §5.1.1 as a whole: each role may do what the ones below it may.
+    /// §5.1.1: each role has all privileges of the roles below it.
     #[test]
     fn every_role_may_do_what_the_table_says() {
         let allowed = |role| {
@@ -161,7 +164,7 @@ mod tests {
         }
     }
 
-    /// §5.2.2: every cell. Of the rows: what somebody is; of the columns: what they are made.
+    /// §5.2.2: every cell of the table. Rows are the current affiliation, columns the new one.
     #[test]
     fn affiliations_are_changed_by_those_who_may() {
         let check = |by, of, to| AffiliationChange { by, of, to }.check().map_err(|error| error.condition).err();

@@ -1,17 +1,17 @@
-//! How a room is kept: what lasts as data of its address in the store, the occupants as records of its shard.
+//! Storage of a room's state: persistent data is in the store under the room's JID, and occupants are records of the room's shard.
 //!
 //! | where | name | value |
 //! |---|---|---|
-//! | store | `room` | the configuration as a filled-in form, what else the room knows of itself |
-//! | store | `subject` | the message that has set it |
+//! | store | `room` | the configuration as a submitted form, and the room's other metadata |
+//! | store | `subject` | the message that set the subject |
 //! | store | [`VCARD`] | the room's vCard |
 //! | store | `person:{bare JID}` | an affiliation, a reserved nick |
-//! | store | [`DIRECTORY`] | what disco lists of a public room |
-//! | store | [`made_by`] | the same of any room, under the name of who has made it |
-//! | store | [`UNTIL_EMPTY`] | that the room is not to stay when nobody is there |
+//! | store | [`DIRECTORY`] | the disco listing of a public room |
+//! | store | [`made_by`] | the listing of any room, keyed by its creator |
+//! | store | [`UNTIL_EMPTY`] | marks the room as temporary |
 //! | shard | the nick | an occupant: account, role, sessions with their presence |
 //!
-//! All are XML, so that a version may add to them what an older one passes over.
+//! All values are XML, so that a newer version can add content that an older one ignores.
 
 use std::sync::Arc;
 
@@ -30,14 +30,14 @@ use super::hats::Hat;
 use super::talk::without_user;
 use super::{Affiliate, Effects, Occupant, OccupantSession, Room, Surroundings};
 
-/// The name under which a room is kept.
+/// The key of a room's configuration and metadata.
 pub(in super::super) const ROOM: &str = "room";
 pub(super) const SUBJECT: &str = "subject";
 pub(in super::super) const PERSON: &str = "person:";
-/// The name under which a room that is to be listed says how.
+/// The key of a public room's disco listing.
 pub(in super::super) const DIRECTORY: &str = "directory";
 
-/// The name under which a room says that this account has made it.
+/// The key that marks a room as created by `account`.
 pub(in super::super) fn made_by(account: &BareJid) -> String {
     format!("made-by:{account}")
 }
@@ -52,10 +52,10 @@ pub(in super::super) fn is_ban(value: &[u8]) -> bool {
     Affiliate::parse(value).is_some_and(|affiliate| affiliate.affiliation == Affiliation::Outcast)
 }
 
-/// The name of a room's vCard.
+/// The key of a room's vCard.
 pub(in super::super) const VCARD: &str = "vcard";
 
-/// The hashes of the pictures in a vCard (XEP-0153 §3.1).
+/// The hashes of the avatars in a vCard (XEP-0153 §3.1).
 pub(in super::super) fn avatars(card: &Element) -> Vec<String> {
     let photos = card.children().filter(|child| child.is(ns::VCARD, "PHOTO"));
     let data = photos.filter_map(|photo| photo.child(ns::VCARD, "BINVAL"));
@@ -64,12 +64,12 @@ pub(in super::super) fn avatars(card: &Element) -> Vec<String> {
     bytes.filter(|bytes| !bytes.is_empty()).map(|bytes| hex(Hash::Sha1.of(&bytes))).collect()
 }
 
-/// What is listed of a room.
+/// A room's entry in the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in super::super) struct Listing {
-    /// Its name, for people.
+    /// The room's human-readable name.
     pub(in super::super) name: String,
-    /// Where it lives only as long as the cluster does: the cluster's generation.
+    /// For a temporary room, the cluster generation that the room does not outlive.
     pub(in super::super) until_after: Option<u64>,
 }
 
@@ -79,21 +79,21 @@ impl Listing {
         listing.with_optional("generation", self.until_after.map(|it| it.to_string())).to_bytes("")
     }
 
-    /// Reads what a room has said of itself, under [`DIRECTORY`] or [`ROOM`]. `None`: nothing that is understood.
+    /// Parses the value stored under [`DIRECTORY`] or [`ROOM`]. Returns `None` if it is malformed.
     pub(in super::super) fn parse(value: &[u8]) -> Option<Self> {
         let listing = Element::parse(value).ok()?;
         let generation = listing.attribute("generation").and_then(|value| value.parse().ok());
         Some(Self { name: listing.attribute("name")?.to_owned(), until_after: generation })
     }
 
-    /// Whether the room is there in this life of the cluster.
+    /// Whether the room exists in this cluster generation.
     pub(in super::super) fn holds_in(&self, generation: u64) -> bool {
         self.until_after.is_none_or(|it| it == generation)
     }
 }
 
 impl Room {
-    /// The room as it was kept. `None`: the store holds no room under this address.
+    /// Restores a room from its stored state. Returns `None` if the store has no room with this JID.
     pub(in super::super) fn load(
         jid: &BareJid,
         data: &[(String, Bytes)],
@@ -135,7 +135,7 @@ impl Room {
         Some(room)
     }
 
-    /// Keeps the configuration, and how the room is listed.
+    /// Stores the configuration and the room's listings.
     pub(super) fn keep_config(&self, effects: &mut Effects) {
         let until_after = (!self.config.is_persistent).then_some(self.generation);
         let room = room_record(&self.secret, &self.config)
@@ -161,7 +161,7 @@ impl Room {
         });
     }
 
-    /// Keeps all that lasts, of a room that is made just now.
+    /// Stores all persistent state of a newly created room.
     pub(in super::super) fn keep_all(&self) -> Effects {
         let mut effects = Effects::default();
         self.keep_config(&mut effects);
@@ -169,7 +169,7 @@ impl Room {
         effects
     }
 
-    /// Keeps what somebody is to the room.
+    /// Stores or removes a user's affiliation record.
     pub(super) fn keep_person(&self, person: &BareJid, effects: &mut Effects) {
         let key = person_key(person);
         effects.write.push(match self.people.get(person) {
@@ -178,7 +178,7 @@ impl Room {
         });
     }
 
-    /// Keeps the subject.
+    /// Stores the subject.
     pub(super) fn keep_subject(&self, effects: &mut Effects) {
         if let Some(subject) = &self.subject {
             let mut value = Vec::new();
@@ -194,7 +194,7 @@ impl Room {
         self.occupants.insert(nick, occupant);
     }
 
-    /// Takes an occupant out.
+    /// Removes and returns an occupant.
     pub(super) fn take(&mut self, nick: &str) -> Option<Occupant> {
         let occupant = self.occupants.remove(nick)?;
         for session in occupant.addresses() {
@@ -238,12 +238,12 @@ fn read_hat(kept: &Element) -> Option<(String, Hat)> {
 }
 
 impl Occupant {
-    /// The record of an occupant who is there.
+    /// The change that writes this occupant's shard record.
     pub(super) fn record(&self) -> RecordChange {
         let mut value = Vec::with_capacity(256);
         let head = Element::new("", "occupant").with("jid", self.jid.as_str()).with("role", self.role.name());
         let head = head.with_optional("unheard", (!self.is_told).then_some("true"));
-        // The presence is written as it came: taking it apart for each record would cost more than all the rest.
+        // The presence is copied as raw bytes, because parsing it for each record would cost more than all the rest.
         let head = head.to_bytes("");
         value.extend_from_slice(head.strip_suffix(b"/>").unwrap_or(&head));
         value.push(b'>');
@@ -258,7 +258,7 @@ impl Occupant {
         RecordChange { name: self.nick().to_owned(), value: Some(value.into()) }
     }
 
-    /// The occupant is there no longer.
+    /// The change that removes this occupant's shard record.
     pub(super) fn no_record(&self) -> RecordChange {
         RecordChange { name: self.nick().to_owned(), value: None }
     }

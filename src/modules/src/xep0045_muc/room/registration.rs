@@ -1,12 +1,12 @@
-//! Registration with a room (XEP-0045 §7.10, §9.9): who registers becomes a member, with a nick that nobody else may have.
+//! Registration with a room (XEP-0045 §7.10, §9.9), which makes the user a member and reserves a nick.
 //!
-//! | the room | who registers |
+//! | room | the user becomes a member |
 //! |---|---|
-//! | everybody may enter and speak | is a member at once |
-//! | only members may enter, a password is asked for, or voice has to be given | is one when an administrator says so |
+//! | open and unmoderated | immediately |
+//! | members-only, password-protected or moderated | when an administrator approves |
 //!
-//! Administrators are asked wherever they are. The room keeps no list of those who wait: the form that goes to them says it all, and they
-//! may make members anyway.
+//! Administrators get the request whether or not they are in the room. The room keeps no list of pending requests: the form sent to the
+//! administrators has all the data, and they may grant membership anyway.
 
 use vesta_engine::Timestamp;
 use vesta_engine::service::Outgoing;
@@ -21,14 +21,14 @@ use super::{Affiliate, Effects, Room};
 
 const NICK: &str = "muc#register_roomnick";
 const ALLOW: &str = "muc#register_allow";
-/// Whose request an administrator answers.
+/// The form field with the JID of the user whose request an administrator answers.
 const WHO: &str = "muc#jid";
 
 impl Room {
-    /// What somebody has to say to register, and the nick that is theirs already.
+    /// The registration form for `asker`, with their reserved nick if they have one.
     ///
     /// # Errors
-    /// `not-allowed` for who is banned.
+    /// `not-allowed` for a banned user.
     pub(in super::super) fn registration(&self, asker: &Jid) -> Result<Register, StanzaError> {
         let affiliation = self.affiliation(asker);
         if affiliation == Affiliation::Outcast {
@@ -46,11 +46,11 @@ impl Room {
         Ok(Register { registered, username: nick, form: Some(form), ..Register::default() })
     }
 
-    /// Somebody registers, wants another nick, or wants to be no member any more.
+    /// Registers a user, changes their reserved nick, or cancels their membership.
     ///
     /// # Errors
-    /// `not-allowed` for who is banned, `bad-request` without a nick, `conflict` for one that somebody else has, `registration-required`
-    /// for who is no member and wants to be one no longer, `policy-violation` for who asks too often.
+    /// `not-allowed` for a banned user, `bad-request` without a nick, `conflict` for another user's nick, `registration-required` if a
+    /// non-member cancels, `policy-violation` if the rate limit is exceeded.
     pub(in super::super) fn register(
         &mut self,
         asker: &Jid,
@@ -90,10 +90,11 @@ impl Room {
         Ok(effects)
     }
 
-    /// §9.9: an administrator answers a request.
+    /// §9.9: handles an administrator's answer to a registration request.
     ///
     /// # Errors
-    /// `forbidden` for others, `bad-request` for a form that does not say whom it is about, `conflict` where the nick is taken by now.
+    /// `forbidden` for a non-administrator, `bad-request` for a form that names no user, `conflict` if the nick has been taken in the
+    /// meantime.
     pub(super) fn decide_on_registration(&mut self, stanza: &Envelope, form: &Form) -> Result<Effects, StanzaError> {
         let administrator = stanza.from.as_ref().filter(|from| self.affiliation(from) >= Affiliation::Admin);
         let administrator = administrator.ok_or(Condition::Forbidden)?;
@@ -111,7 +112,7 @@ impl Room {
         Ok(effects)
     }
 
-    /// Whether somebody may have a nick for their own.
+    /// Checks that `person` may reserve `nick`.
     pub(super) fn check_free(&self, nick: &str, person: &BareJid) -> Result<(), StanzaError> {
         self.jid.with_resource(nick).map_err(|_| Condition::BadRequest)?;
         let is_worn = self.with_nick(nick).is_some_and(|it| it.jid != *person);
@@ -121,7 +122,7 @@ impl Room {
         Ok(())
     }
 
-    /// Keeps a nick for somebody who has an affiliation, or none any more.
+    /// Sets or clears the reserved nick of an affiliated user.
     fn reserve(&mut self, person: &BareJid, nick: Option<String>, effects: &mut Effects) {
         if let Some(affiliate) = self.people.get_mut(person) {
             *affiliate = Affiliate { nick, ..affiliate.clone() };
@@ -129,7 +130,7 @@ impl Room {
         }
     }
 
-    /// What administrators are asked: as a message for people, and as a form that answers it.
+    /// The approval request for the administrators: a human-readable message, and a form for the answer.
     fn request(&self, person: &BareJid, nick: &str) -> Outgoing {
         let field = |name: &str, kind, label: &str, value: &str| Field {
             kind: Some(kind),

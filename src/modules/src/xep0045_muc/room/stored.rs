@@ -54,7 +54,7 @@ impl Person {
 /// A room that is being imported.
 #[derive(Debug)]
 pub struct StoredRoom {
-    /// Its address.
+    /// The room's JID.
     pub jid: BareJid,
     config: RoomConfig,
     secret: String,

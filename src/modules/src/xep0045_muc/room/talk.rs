@@ -1,4 +1,4 @@
-//! Messages to all and to one, and the subject (XEP-0045 §7.4, §7.5, §8.1).
+//! Handles groupchat messages, private messages and subject changes (XEP-0045 §7.4, §7.5, §8.1).
 
 use vesta_engine::Timestamp;
 use vesta_engine::service::Outgoing;
@@ -14,28 +14,28 @@ use super::privileges::{Act, may};
 use super::telling::occupant_id;
 use super::{Effects, Occupant, Room};
 
-/// The most bytes of a message that sets the subject: whoever enters gets it.
+/// The maximum size in bytes of a message that sets the subject. Every joining user receives that message.
 const SUBJECT_BYTES_MAX: usize = 8 * 1024;
 
-/// What becomes of a message to all.
+/// An accepted groupchat message, ready to be broadcast.
 #[derive(Debug)]
 pub(in super::super) struct Said {
-    /// The message as the room passes it on.
+    /// The message as the room broadcasts it.
     pub(in super::super) message: Envelope,
-    /// The same for the archive.
+    /// The message as the archive stores it.
     pub(in super::super) kept: Envelope,
     /// To whom.
     pub(in super::super) to: Vec<Jid>,
-    /// Whether it is kept: in the archive if the room has one, and for those who enter.
+    /// Whether the message is added to the history, and to the archive if the room has one.
     pub(in super::super) lasts: bool,
 }
 
 impl Room {
-    /// A message to all (§7.4).
+    /// Handles a groupchat message (§7.4).
     ///
     /// # Errors
-    /// `not-acceptable` for who is no occupant, `forbidden` for who has no voice, or may not change the subject, `policy-violation` for who
-    /// speaks too fast.
+    /// `not-acceptable` for a non-occupant, `forbidden` if the sender has no voice or may not change the subject, `policy-violation` if a
+    /// rate limit is exceeded.
     pub(in super::super) fn say(&mut self, stanza: &Envelope, now: Timestamp) -> Result<(Said, Effects), StanzaError> {
         let speaker = self.speaker(stanza)?.clone();
         let mut effects = Effects::default();
@@ -76,7 +76,7 @@ impl Room {
         Ok(effects)
     }
 
-    /// XEP-0313 §6.1.2: the archive tells who has said it, if all could see that when it was said.
+    /// XEP-0313 §6.1.2: the archived copy has the sender's real JID if the room was non-anonymous when the message was sent.
     fn with_author(&self, message: &Envelope, speaker: &Occupant) -> Envelope {
         let mut kept = message.clone();
         if self.config.is_non_anonymous {
@@ -88,7 +88,7 @@ impl Room {
         kept
     }
 
-    /// A message of the archive as somebody may see it.
+    /// An archived message as `reader` may see it: without the sender's real JID unless `reader` may see real JIDs.
     pub(in super::super) fn shown_to(&self, reader: &Jid, message: Envelope) -> Option<Envelope> {
         let may_see = self.config.is_non_anonymous
             || self.occupant(reader).is_some_and(|it| self.sees_addresses(it))
@@ -96,7 +96,7 @@ impl Room {
         if may_see { Some(message) } else { without_user(message) }
     }
 
-    /// T38, and XEP-0500 §5: administrators may be fast.
+    /// Applies the rate limits (T38) and slow mode. Administrators are exempt from slow mode (XEP-0500 §5).
     fn check_pace(&mut self, speaker: &Occupant, stanza: &Envelope, now: Timestamp) -> Result<(), StanzaError> {
         self.paces.size(&speaker.jid, stanza.size(), now)?;
         self.paces.message(&speaker.jid, now)?;
@@ -120,11 +120,12 @@ impl Room {
         Ok(())
     }
 
-    /// A message to one occupant (§7.5). `unique` names the stanza: the same if it is processed again, and different for any other.
+    /// Handles a private message to one occupant (§7.5). `unique` returns an id that is the same if the stanza is processed again, and
+    /// different for any other stanza.
     ///
     /// # Errors
-    /// `not-acceptable` for who is no occupant, `item-not-found` where there is none of this nick, `forbidden` where the room allows none,
-    /// `bad-request` for a message that is meant for all, `policy-violation` for who speaks too fast.
+    /// `not-acceptable` for a non-occupant, `item-not-found` for an unknown nick, `forbidden` if the room does not allow the private
+    /// message, `bad-request` for type `groupchat`, `policy-violation` if a rate limit is exceeded.
     pub(in super::super) fn whisper(
         &mut self,
         stanza: &Envelope,
@@ -182,13 +183,13 @@ impl Room {
     }
 }
 
-/// §8.1: a message with a body or a thread may have a subject of its own.
+/// Whether a message changes the room's subject. §8.1: one that also has a body or a thread does not.
 pub(super) fn sets_subject(message: &Envelope) -> bool {
     let has = |flag| message.flags.has(flag);
     has(Flags::SUBJECT) && !has(Flags::BODY) && !has(Flags::THREAD)
 }
 
-/// A message as the room passes it on: from the occupant JID, with the occupant's id, without what only the room may say.
+/// A message as the room relays it: from the occupant JID, with the occupant id, and without the elements that only the room may add.
 fn passed_on(speaker: &Occupant, stanza: &Envelope) -> Result<Envelope, StanzaError> {
     let refused = || StanzaError::new(Condition::BadRequest);
     let mut message = stanza.clone().with_from(speaker.address.clone());
@@ -200,7 +201,7 @@ fn passed_on(speaker: &Occupant, stanza: &Envelope) -> Result<Envelope, StanzaEr
     Ok(message)
 }
 
-/// A message without what a room says of people. `None`: it is none.
+/// Removes the `muc#user` element from a message. Returns `None` if the message is malformed.
 pub(super) fn without_user(mut message: Envelope) -> Option<Envelope> {
     if message.flags.has(Flags::MUC_USER) {
         message.remove_children(|namespace, name| (namespace, name) == (ns::MUC_USER, "x")).ok()?;

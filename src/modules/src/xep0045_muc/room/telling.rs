@@ -1,10 +1,10 @@
-//! Who is told what of an occupant's presence (XEP-0045 §7.2.2, §7.2.4, §17.3): three tellings of one event.
+//! Broadcasts an occupant's presence (XEP-0045 §7.2.2, §7.2.4, §17.3). Each event has three variants:
 //!
-//! | who | hears of whom | sees the real address | status codes |
+//! | recipients | receive it | see the real JID | status codes |
 //! |---|---|---|---|
 //! | the occupant's own sessions | always | yes | all, and 110 |
-//! | moderators; in a non-anonymous room all | whose role is told | yes | those for all |
-//! | the others | whose role is told | no | those for all |
+//! | moderators; everyone in a non-anonymous room | if the occupant's role is broadcast | yes | the public ones |
+//! | other occupants | if the occupant's role is broadcast | no | the public ones |
 
 use std::sync::Arc;
 
@@ -21,27 +21,27 @@ use super::presence::absence;
 use super::privileges::{Act, may};
 use super::{Effects, Occupant, Room};
 
-/// An event of an occupant's presence.
+/// A change of an occupant's presence, to be broadcast.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Telling {
-    /// Whether the occupant is gone with it.
+    /// Whether the presence is of type `unavailable`.
     pub(super) leaves: bool,
     /// The children that the client has sent.
     pub(super) content: Bytes,
-    /// For everybody.
+    /// Status codes for all recipients.
     pub(super) statuses: Vec<Status>,
-    /// For the occupant's own sessions.
+    /// Status codes for the occupant's own sessions only.
     pub(super) own_statuses: Vec<Status>,
-    /// The list of affiliations has another version with it: for everybody, and for the occupant's own sessions.
+    /// The new version of the affiliation list, if any: one field for all recipients, one for the occupant's own sessions.
     pub(super) versions: Option<Versions>,
     pub(super) own_versions: Option<Versions>,
-    /// The nick from now on.
+    /// The new nick, in a nick change.
     pub(super) next_nick: Option<String>,
     /// By whom.
     pub(super) actor: Option<Actor>,
-    /// Why, for people.
+    /// The human-readable reason.
     pub(super) reason: Option<String>,
-    /// With the room itself.
+    /// Set if the occupant leaves because the room is destroyed.
     pub(super) destroy: Option<Destroy>,
 }
 
@@ -51,19 +51,20 @@ const LARGE_PRESENCES_BYTES_MAX: usize = 512 << 10;
 const USUAL_PRESENCE_BYTES: usize = 1024;
 
 impl Telling {
-    /// The occupant is there, as before.
+    /// The occupant's current available presence.
     pub(super) fn present(occupant: &Occupant) -> Self {
         Self { content: occupant.presence(), ..Self::default() }
     }
 
-    /// The occupant leaves, or is removed for one of these reasons.
+    /// The occupant leaves, or is removed for the reasons in `statuses`.
     pub(super) fn gone(statuses: &[Status]) -> Self {
         Self { leaves: true, statuses: statuses.to_vec(), ..Self::default() }
     }
 }
 
 impl Room {
-    /// Tells everybody in the room, the occupant's own sessions last: they know by it that all is told (§7.1).
+    /// Broadcasts a presence change. The occupant's own sessions come last, because self-presence marks the end of the presence list
+    /// (§7.1).
     pub(super) fn tell(&self, occupant: &Occupant, telling: &Telling, effects: &mut Effects) {
         if self.is_told(occupant) {
             self.tell_others(occupant, telling, effects);
@@ -83,8 +84,8 @@ impl Room {
         }
     }
 
-    /// Somebody is told of no longer, or from now on, for another reason than coming or going: the others see a change, and no ghost.
-    /// `was_told`: what [`Room::is_told`] said before it.
+    /// Sends available or unavailable presence to the others when an occupant becomes visible or hidden without joining or leaving, so
+    /// that no ghost occupant remains. `was_told` is the result of [`Room::is_told`] before the change.
     pub(super) fn follow_visibility(&self, occupant: &Occupant, was_told: bool, effects: &mut Effects) {
         match (was_told, self.is_told(occupant)) {
             (true, false) => self.tell_others(occupant, &Telling::gone(&[]), effects),
@@ -93,13 +94,13 @@ impl Room {
         }
     }
 
-    /// Tells only these sessions of the occupant's own.
+    /// Sends self-presence to the occupant's sessions in `to`.
     pub(super) fn tell_self(&self, occupant: &Occupant, telling: &Telling, to: Vec<Jid>, effects: &mut Effects) {
         let stanza = Arc::new(self.presence_of(occupant, telling, true, true));
         effects.send.push(Outgoing { stanza, to });
     }
 
-    /// Tells somebody who has just entered who is there (§7.2.2).
+    /// Sends the existing occupants' presence to a joining session (§7.2.2).
     pub(super) fn introduce(&mut self, newcomer: &Occupant, session: &Jid, effects: &mut Effects) {
         let with_address = self.sees_addresses(newcomer);
         let others = || self.occupants().filter(|it| it.address != newcomer.address && self.is_told(it));
@@ -118,10 +119,10 @@ impl Room {
         self.left_out.extend(left_out);
     }
 
-    /// Somebody asks how an occupant is (RFC 6121 §4.3). Routers do so for those who may have missed it.
+    /// Answers a presence probe for an occupant (RFC 6121 §4.3). Routers send probes for sessions that may have missed the presence.
     ///
     /// # Errors
-    /// `jid-malformed` for a nick that nobody can have.
+    /// `jid-malformed` for an invalid nick.
     pub(in super::super) fn answer_probe(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
         let Some(asker) = self.occupant(session) else { return self.tell_stranger(session, nick) };
         let mut effects = Effects::default();
@@ -141,17 +142,17 @@ impl Room {
         Ok(effects)
     }
 
-    /// Those of whom others hear, as many as somebody who enters is told of.
+    /// The occupants whose presence is broadcast, up to the number that a joining user receives.
     pub(in super::super) fn told_occupants(&self) -> impl Iterator<Item = &Occupant> {
         self.occupants().filter(|it| self.is_told(it)).take(self.told_max)
     }
 
-    /// Whether others hear of an occupant.
+    /// Whether an occupant's presence is broadcast.
     pub(super) fn is_told(&self, occupant: &Occupant) -> bool {
         occupant.is_told && self.config.told_roles.contains(&occupant.role)
     }
 
-    /// Somebody whom some have not heard of says something: they hear of them first.
+    /// Broadcasts a sender's presence ahead of their message if some occupants have not received it yet.
     pub(super) fn show_speaker(&mut self, nick: &str, effects: &mut Effects) {
         let was_left_out = self.left_out.remove(nick);
         let Some(speaker) = self.occupants.get_mut(nick).filter(|it| was_left_out || !it.is_told) else { return };
@@ -201,7 +202,7 @@ impl Room {
     }
 }
 
-/// XEP-0421.
+/// Builds an `<occupant-id/>` element (XEP-0421).
 pub(super) fn occupant_id(id: &str) -> Element {
     Element::new(ns::OCCUPANT_ID, "occupant-id").with("id", id)
 }

@@ -1,7 +1,8 @@
-//! Versions of the list of affiliations (XEP-0463): who enters and knows an older one is told what has changed, and no more.
+//! Versioning of the affiliation list (XEP-0463): a joining user who knows an older version receives only the changes.
 //!
-//! A version is the sum of the hashes of all affiliations. So the same list has the same version wherever and whenever it is loaded, and
-//! nothing has to be kept for it. What led from one to the next is known since the room was loaded; who asks for more gets the whole list.
+//! A version is the sum of the hashes of all affiliations. The same list therefore has the same version wherever and whenever it is
+//! loaded, and the version need not be stored. Changes are recorded only since the room was loaded. A client with an older version gets
+//! the whole list.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -15,19 +16,19 @@ use super::Room;
 
 /// How many changes are remembered.
 const CHANGES_MAX: usize = 256;
-/// How long a list may be to have versions: it has to fit into one message.
+/// The maximum length of a versioned list, which must fit into one message.
 const PEOPLE_MAX: usize = 1_000;
 
-/// See the module's documentation.
+/// The current version of the affiliation list, and its recent changes.
 #[derive(Debug, Default)]
 pub(super) struct ListVersion {
     now: u128,
-    /// Oldest first, each with the version before it, and from what to what somebody went.
+    /// Oldest first: the previous version, the user, and the old and new affiliation.
     changes: VecDeque<(u128, BareJid, [Affiliation; 2])>,
 }
 
 impl ListVersion {
-    /// An affiliation is another one from now on.
+    /// Records an affiliation change, and returns the versions before and after it.
     pub(super) fn change(&mut self, person: &BareJid, from: Affiliation, to: Affiliation) -> Versions {
         let before = self.now;
         self.now = before.wrapping_sub(weight(person, from)).wrapping_add(weight(person, to));
@@ -38,7 +39,7 @@ impl ListVersion {
         Versions { since: Some(written(before)), until: Some(written(self.now)) }
     }
 
-    /// What has changed since a version, each person once, with what they were then; `None`: nobody knows.
+    /// Each user whose affiliation has changed since `version`, with the affiliation then and now. `None` if the version is unknown.
     fn since(&self, version: &str) -> Option<BTreeMap<BareJid, [Affiliation; 2]>> {
         let first = self.changes.iter().rposition(|(before, ..)| written(*before) == version)?;
         let mut changed = BTreeMap::new();
@@ -49,7 +50,7 @@ impl ListVersion {
     }
 }
 
-/// Who is nothing to the room is not in the list.
+/// An affiliation's contribution to the version. Users without an affiliation are not in the list.
 fn weight(person: &BareJid, affiliation: Affiliation) -> u128 {
     match affiliation {
         Affiliation::None => 0,
@@ -62,19 +63,19 @@ fn written(version: u128) -> String {
 }
 
 impl Room {
-    /// The list as it was loaded has its version.
+    /// Computes the version of a newly loaded list.
     pub(super) fn weigh_people(&mut self) {
         let weights = self.people.iter().map(|(person, it)| weight(person, it.affiliation));
         self.list_version = ListVersion { now: weights.fold(0, u128::wrapping_add), changes: VecDeque::new() };
     }
 
-    /// The version of the list, if it has any.
+    /// The current version, or `None` if the list is too long to be versioned.
     pub(super) fn current_version(&self) -> Option<Versions> {
         let until = Some(written(self.list_version.now));
         (self.people.len() <= PEOPLE_MAX).then_some(Versions { since: None, until })
     }
 
-    /// What somebody who enters is told of the list, who knows an older version of it or none; `None`: there is nothing to tell.
+    /// The list update for a joining session that knows an older version or none. `None` if there is nothing to send.
     pub(super) fn people_since(&self, session: &Jid, known: &Versions) -> Option<Envelope> {
         let Versions { until, .. } = self.current_version()?;
         if known.since == until {
@@ -94,8 +95,8 @@ impl Room {
             jid: Some(person.into()),
             ..Item::default()
         };
-        // XEP-0463 §5.2: who has gone from a list that the reader knows is nobody to them any more, whatever they are now. Others they never
-        // hear of (T35).
+        // XEP-0463 §5.2: a user who moved from a list that the reader may read to one that it may not is reported as `none`. Users who
+        // were in no readable list are omitted (T35).
         let knows = |affiliation| affiliation != Affiliation::None && self.check_reading(session, affiliation).is_ok();
         let seen = |(person, [was, is]): (BareJid, [Affiliation; 2])| match knows(is) {
             true => Some((person, is)),
