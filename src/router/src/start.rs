@@ -21,7 +21,7 @@ impl Router {
     }
 }
 
-/// What takes the links that others make to a router.
+/// Accepts a router's incoming links.
 pub struct Acceptor(pub Arc<Router>);
 
 impl AttachAcceptor for Acceptor {

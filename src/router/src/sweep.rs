@@ -9,7 +9,7 @@ use crate::router::Router;
 const EVERY: Duration = Duration::from_secs(1);
 /// Every tenth sweep looks at all sessions, which is expensive and rarely finds anything.
 const THOROUGHLY_EVERY: u64 = 10;
-/// Runs until the router ends.
+/// Sweeps the shards that this router leads periodically, until the router stops.
 pub async fn run(router: Arc<Router>) {
     let mut tick = tokio::time::interval(EVERY);
     for round in 0_u64.. {

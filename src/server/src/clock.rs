@@ -1,4 +1,4 @@
-//! The wall clock: the only place of this crate that asks for it.
+//! Reads the wall clock. No other file in this crate does.
 
 use vesta_engine::Timestamp;
 

@@ -1,4 +1,4 @@
-//! The binary `vesta`.
+//! The entry point of the `vesta` binary.
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

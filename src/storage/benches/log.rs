@@ -1,5 +1,5 @@
-//! What the message log costs: CPU and bytes of each row that is appended, CPU of a page at the start, in the middle and at the
-//! end of an archive, CPU of each entry that is pruned.
+//! Benchmarks the message store: CPU and bytes per appended row, CPU per page at the start, middle and end of an archive, and CPU per
+//! pruned entry.
 //!
 //! ```text
 //! cargo bench -p vesta-storage --bench log -- append sqlite 200000 512 1000
@@ -7,9 +7,9 @@
 //! cargo bench -p vesta-storage --bench log -- pages sqlite 1000000
 //! ```
 //!
-//! `append` takes the number of rows, how many messages are under way at once, and the number of accounts; a rate (messages a
-//! second) may follow, else each message that is done lets the next one come. A message is two rows, its sender's and its
-//! recipient's. The CPU is that of this process and of all processes named `postgres` on this machine.
+//! `append` takes the number of rows, the number of messages in flight, the number of accounts, and an optional rate in messages per
+//! second. Without a rate, each completed message starts the next one. A message is two rows, its sender's and its recipient's. CPU time
+//! covers this process and all processes named `postgres` on this machine.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ async fn main() {
     store.close().await;
 }
 
-/// Where the data lies: a directory or a schema of its own, left behind for whoever wants to look at it.
+/// The benchmark's own directory or schema, which is left behind for inspection.
 enum Place {
     Sqlite(PathBuf),
     Postgres { server: String, url: String },
@@ -116,7 +116,7 @@ impl Cpu {
         Self { own: Self::of("/proc/self".as_ref()).expect("Linux"), database }
     }
 
-    /// In hundredths of a second; the threads' own counters are finer and summed up.
+    /// A process's CPU time in seconds, summed over its threads' counters. The per-process counter only resolves hundredths of a second.
     fn of(directory: &std::path::Path) -> Option<f64> {
         let threads = std::fs::read_dir(directory.join("task")).ok()?;
         let nanoseconds = threads.flatten().filter_map(|thread| {
@@ -148,7 +148,7 @@ async fn accounts(store: &SqlStore, count: u64) -> Vec<BareJid> {
     accounts
 }
 
-/// Of 300 bytes, as in the load test.
+/// An entry with a 300-byte stanza, as in the load test.
 fn entry(id: u64, peer: &BareJid) -> LogEntry {
     let mut stanza = format!(
         "<message xmlns='jabber:client' from='{peer}/balcony' to='romeo@montague.example' type='chat' id='{id}'><body>"
@@ -186,7 +186,7 @@ async fn append(place: &Place, store: Arc<SqlStore>, rows: u64, under_way: u64, 
         }
         chance = chance.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         let sender = (chance >> 33) % count;
-        // Everybody talks to ten others.
+        // Each account sends to ten others.
         let recipient = (sender + 1 + (chance >> 20) % 10) % count;
         for (owner, peer) in [(sender, recipient), (recipient, sender)] {
             let permit = places.clone().acquire_owned().await.expect("open");
@@ -220,7 +220,7 @@ async fn append(place: &Place, store: Arc<SqlStore>, rows: u64, under_way: u64, 
 async fn pages(place: &Place, store: Arc<SqlStore>, rows: u64) {
     append(place, store.clone(), 20_000, 512, 100, 0).await;
     let romeo = accounts_of_one(&store).await;
-    // Nine of ten come from one contact, the others from a thousand.
+    // Nine in ten messages come from one contact, the rest from a thousand contacts.
     let peers: Vec<_> = (0..1_000).map(jid).collect();
     let at = |number: u64| LogId((NOW + number * 1_000) << 20);
     for first in (0..rows).step_by(1_000) {
@@ -269,7 +269,7 @@ async fn pages(place: &Place, store: Arc<SqlStore>, rows: u64) {
     prune(&store, at(rows / 2)).await;
 }
 
-/// What it costs to take away a part of a long archive.
+/// Measures the cost of pruning part of a long archive.
 async fn prune(store: &SqlStore, before: LogId) {
     let (cpu, mut taken) = (Cpu::now(), 0);
     for _ in 0..20 {

@@ -22,7 +22,7 @@ pub struct Entry {
     pub domain: String,
     /// Its input, as a JSON object.
     pub input: String,
-    /// How it ended.
+    /// The outcome of the audited action.
     pub outcome: String,
     /// The accounts that the entry names, as JSON. `None` if its writer has not recorded them.
     pub subjects: Option<String>,
@@ -33,7 +33,7 @@ pub struct Entry {
 pub struct Listed {
     /// Its number. Later entries have higher ones.
     pub id: u64,
-    /// Milliseconds since 1970.
+    /// The entry's time, in milliseconds since the Unix epoch.
     pub at: u64,
     /// As [`Entry::actor`].
     pub actor: String,

@@ -1,8 +1,8 @@
-//! SQLite's checkpoints, beside the writer: what is committed is copied from the write-ahead log to the database a little at a time.
+//! Runs SQLite checkpoints in the background, copying committed pages from the write-ahead log to the database in small steps.
 //!
-//! Left to itself, SQLite does so within the commit that makes the log too long: at 2,000 messages a second twice a second, for some 25 ms
-//! in which nothing else is written. It still does, to begin the log anew, but finds little left to copy and to sync. Measured: the 99th
-//! percentile of delivery fell from 31 ms to 14.
+//! By default, SQLite checkpoints inside the commit that makes the log too long. At 2,000 messages per second, that blocks all writes for
+//! about 25 ms twice a second. SQLite still runs that checkpoint to restart the log, but finds little left to copy and sync. Measured
+//! 99th-percentile delivery latency is 14 ms with background checkpoints and 31 ms without.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,14 +15,15 @@ use tracing::debug;
 
 use crate::database::Database;
 
-/// After so many writes there is something to copy: the pages of some milliseconds under load, and nothing at all of a quiet hour.
+/// The number of writes between checkpoints. Under load that is a few milliseconds' worth of pages, and a quiet hour triggers no
+/// checkpoint.
 pub(crate) const EVERY: usize = 128;
 
-/// How long the disk is left to the writer after each copy. The last pages of busy accounts' indexes change with nearly every transaction: what one
-/// costs here is shared by all the messages that changed it meanwhile.
+/// The pause after each checkpoint, which leaves the disk to the writer. The last index pages of busy accounts change in nearly every
+/// transaction, so the pause amortizes the cost of copying a page over all the messages that changed it.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Copies whenever the writer says that something is `due`, until `stop` is cancelled.
+/// Runs a checkpoint whenever the writer signals `due`, until `stop` is cancelled.
 pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: CancellationToken) {
     let mut connection = None;
     while stop.run_until_cancelled(due.notified()).await.is_some() {
@@ -39,7 +40,7 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
                 connection = Some(open);
                 bring_to_disk(database.clone()).await;
             }
-            // The writer does it, or fails as well and says so.
+            // The writer's own checkpoint will do the work, or will also fail and report the error.
             Err(fault) => debug!(reason = %fault, "write-ahead log checkpoint failed"),
         }
         stop.run_until_cancelled(sleep(PAUSE)).await;
@@ -49,7 +50,7 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
     }
 }
 
-/// Who begins the log anew has to wait until all that was copied is on the disk: that much less is left for then.
+/// Syncs the database file. Restarting the write-ahead log blocks until all copied pages are on disk, so syncing early shortens that wait.
 async fn bring_to_disk(database: Arc<Database>) {
     match spawn_blocking(move || database.sync()).await {
         Ok(Ok(())) => {}

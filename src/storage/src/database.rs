@@ -1,8 +1,8 @@
-//! The two databases behind one face: the same SQL with the same parameters runs on both, and only this module knows
-//! the difference.
+//! A common interface to SQLite and PostgreSQL. The same SQL with the same parameters runs on both, and only this module knows the
+//! difference.
 //!
-//! Reads take a connection from a pool. Each writer keeps a [`Connection`] of its own, which it keeps after a refused
-//! statement and drops after any other error: the database then rolls back.
+//! Reads take a connection from a pool. Each writer has its own [`Connection`]. The writer keeps it after a rejected statement and drops
+//! it after any other error, which makes the database roll back.
 
 mod bulk;
 pub(crate) mod postgres;
@@ -31,22 +31,22 @@ use crate::{PostgresOptions, SQLITE_READERS};
 
 static SQLITE_MIGRATIONS: Migrator = sqlx::migrate!("migrations/sqlite");
 
-/// How long one statement, or one transaction of a writer, may take as seen from here.
+/// The client-side timeout for one statement, or for one transaction of a writer.
 pub(crate) const OPERATION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long SQLite waits for another writer.
 const SQLITE_BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The pages that each reader of SQLite keeps, in KiB, negated: the upper levels of the trees. The kernel has the rest, once for
-/// all readers.
+/// The page cache of each SQLite reader, in KiB (hence negative). It holds the upper levels of the B-trees. The kernel's page cache holds
+/// the rest, shared by all readers.
 const SQLITE_READER_CACHE: &str = "-512";
 
-/// The pages that the writer of SQLite keeps, in KiB, negated: what a batch of the largest size changes, and more. With less, pages
-/// go to the write-ahead log and come back within one transaction.
+/// The page cache of the SQLite writer, in KiB (hence negative). It holds more than the pages that a maximum-size batch changes. With a
+/// smaller cache, pages spill to the write-ahead log and are read back within one transaction.
 const SQLITE_WRITER_CACHE: &str = "-16384";
 
-/// How many pages come to the write-ahead log before the writer begins it anew, for which it has to copy what is left: about a second's under a full
-/// load, 64 MiB. See also [`crate::checkpoint`].
+/// The size of the write-ahead log, in pages, at which the writer checkpoints the remaining pages and restarts the log. This is 64 MiB,
+/// about one second of writes at full load. See also [`crate::checkpoint`].
 const SQLITE_CHECKPOINT_PAGES: &str = "16000";
 
 /// A parameter of a statement.
@@ -54,7 +54,7 @@ const SQLITE_CHECKPOINT_PAGES: &str = "16000";
 pub(crate) enum Value<'a> {
     Integer(i64),
     Boolean(bool),
-    /// As a text, which need not be copied.
+    /// Bound as text, without copying.
     Jid(&'a Jid),
     Text(&'a str),
     OptionalText(Option<&'a str>),
@@ -63,12 +63,12 @@ pub(crate) enum Value<'a> {
 }
 
 impl Value<'_> {
-    /// A number as SQL has it. What lies above 2^63−1 becomes that: such numbers only occur as "up to any".
+    /// Converts to an SQL integer, saturating at 2^63−1. Larger numbers occur only as "no upper bound".
     pub(crate) fn number(number: u64) -> Self {
         Value::Integer(i64::try_from(number).unwrap_or(i64::MAX))
     }
 
-    /// About how many bytes it takes on its way to the database.
+    /// The value's approximate encoded size in bytes.
     fn size(&self) -> usize {
         let text = match self {
             Value::Integer(_) | Value::Boolean(_) => 0,
@@ -101,27 +101,27 @@ impl Row {
         })
     }
 
-    /// The value of a column that holds a number which is never negative.
+    /// The value of a non-negative integer column.
     pub(crate) fn number(&self, column: &'static str) -> Result<u64, Fault> {
         let number: i64 = self.get(column)?;
         u64::try_from(number).map_err(|_| Fault::Broken(format!("the column {column} holds the number {number}")))
     }
 }
 
-/// Where connections come from.
+/// The connection options and pool of a SQLite or PostgreSQL database.
 pub(crate) enum Database {
     Sqlite { options: Box<SqliteConnectOptions>, pool: sqlx::SqlitePool, file: KeptOpen },
     Postgres(postgres::Server),
 }
 
 impl Database {
-    /// A file, made if it is not there.
+    /// A SQLite database. The file is created if it is missing.
     pub(crate) fn sqlite(path: &Path) -> Self {
         let options = SqliteConnectOptions::new()
             .filename(path)
             .create_if_missing(true)
             .journal_mode(SqliteJournalMode::Wal)
-            // WAL with NORMAL loses the last commits at a power cut; P1 needs each on disk before it is acknowledged.
+            // WAL with NORMAL loses the last commits on power loss. P1 needs each commit on disk before it is acknowledged.
             .synchronous(SqliteSynchronous::Full)
             .busy_timeout(SQLITE_BUSY_TIMEOUT)
             // Overwrites deleted rows, so that an erased account's data does not stay in free pages.
@@ -131,24 +131,24 @@ impl Database {
         let options = options
             .pragma("cache_size", SQLITE_WRITER_CACHE)
             .pragma("wal_autocheckpoint", SQLITE_CHECKPOINT_PAGES)
-            // A statement that changes many rows keeps each page as it was, in case it fails: above 64 KiB in a file, if not told
-            // otherwise. That was a quarter of the CPU of a busy writer. See also `Bulk::new`.
+            // A statement that changes many rows journals the original pages in case it fails. By default, that journal spills to a file
+            // above 64 KiB, which costs a quarter of a busy writer's CPU. See also `Bulk::new`.
             .pragma("temp_store", "MEMORY");
         let pool = SqlitePoolOptions::new().max_connections(SQLITE_READERS).connect_lazy_with(readers);
         Database::Sqlite { options: Box::new(options), pool, file: KeptOpen::default() }
     }
 
-    /// A server, which need not be there yet.
+    /// A PostgreSQL database. The server need not be reachable yet.
     pub(crate) fn postgres(url: &str, options: &PostgresOptions) -> Result<Self, OpenError> {
         postgres::Server::new(url, options).map(Database::Postgres)
     }
 
-    /// Brings the tables to this version's form. Many nodes may do so at once: on PostgreSQL an advisory lock lets one go first.
-    /// Migrations that only a newer version knows are left alone, so that old and new nodes live together.
+    /// Migrates the schema to this version. Several nodes may do so at once: on PostgreSQL an advisory lock serializes them. Migrations
+    /// applied by a newer version are ignored, so that old and new nodes can run together.
     pub(crate) async fn migrate(&self) -> Result<(), Fault> {
         match self {
             Database::Sqlite { options, .. } => {
-                // What a migration sorts may be a long archive: that goes to files.
+                // A migration may sort a large archive, so keep temporary data in files.
                 let mut connection = options.clone().pragma("temp_store", "FILE").connect().await?;
                 forgiving(&SQLITE_MIGRATIONS).run_direct(None, &mut connection, false).await?;
             }
@@ -157,7 +157,7 @@ impl Database {
         Ok(())
     }
 
-    /// A connection for a writer.
+    /// Opens a connection for a writer.
     pub(crate) async fn connect(&self) -> Result<Connection, Fault> {
         match self {
             Database::Sqlite { options, .. } => Ok(Connection::Sqlite(Box::new(options.connect().await?))),
@@ -165,7 +165,7 @@ impl Database {
         }
     }
 
-    /// All rows that a statement yields, in a transaction of its own.
+    /// Runs a statement in its own transaction and returns all rows.
     pub(crate) async fn rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, Fault> {
         Ok(match self {
             Database::Sqlite { pool, .. } => {
@@ -179,12 +179,12 @@ impl Database {
         })
     }
 
-    /// The first row that a statement yields, in a transaction of its own.
+    /// Runs a statement in its own transaction and returns the first row.
     pub(crate) async fn row(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Option<Row>, Fault> {
         Ok(self.rows(sql, values).await?.into_iter().next())
     }
 
-    /// Has all that was written to SQLite's file brought to the disk. Blocks.
+    /// Syncs the SQLite file to disk. This call blocks.
     pub(crate) fn sync(&self) -> io::Result<()> {
         match self {
             Database::Sqlite { options, file, .. } => file.of(options.get_filename())?.sync_data(),
@@ -192,7 +192,7 @@ impl Database {
         }
     }
 
-    /// Closes the pool's connections. Bounded by sqlx.
+    /// Closes the pool's connections. sqlx bounds the wait.
     pub(crate) async fn close(&self) {
         match self {
             Database::Sqlite { pool, .. } => pool.close().await,
@@ -201,13 +201,13 @@ impl Database {
     }
 }
 
-/// SQLite's file, opened beside SQLite. Closed only with the database: a process that closes a file loses all its locks on it, also
-/// those that SQLite took.
+/// A second handle to the SQLite file. It stays open as long as the database, because closing a file releases all of the process's locks
+/// on it, including SQLite's.
 #[derive(Default)]
 pub(crate) struct KeptOpen(OnceLock<File>);
 
 impl KeptOpen {
-    /// The file, opened the first time that it is asked for. By one at a time: who comes second would close it again.
+    /// Returns the file, opening it on first use. Must not be called concurrently: the caller that lost the race would close its handle.
     fn of(&self, path: &Path) -> io::Result<&File> {
         if let Some(file) = self.0.get() {
             return Ok(file);
@@ -217,14 +217,14 @@ impl KeptOpen {
     }
 }
 
-/// A writer's connection. To drop it is to roll back.
+/// A writer's connection. Dropping it rolls back the open transaction.
 pub(crate) enum Connection {
     Sqlite(Box<sqlx::SqliteConnection>),
     Postgres(Box<sqlx::PgConnection>),
 }
 
 impl Connection {
-    /// Begins a transaction. On SQLite it is the writing one from the start, or its reads could turn out stale.
+    /// Begins a transaction. On SQLite it takes the write lock immediately, because its reads could otherwise become stale.
     pub(crate) async fn begin(&mut self) -> Result<(), Fault> {
         match self {
             Connection::Sqlite(connection) => connection.execute("BEGIN IMMEDIATE").await.map(drop)?,
@@ -233,7 +233,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Commits. After an error it is unknown whether it did.
+    /// Commits. After an error, it is unknown whether the commit took effect.
     pub(crate) async fn commit(&mut self) -> Result<(), Fault> {
         match self {
             Connection::Sqlite(connection) => connection.execute("COMMIT").await.map(drop)?,
@@ -247,7 +247,7 @@ impl Connection {
         self.execute("ROLLBACK", &[]).await.map(drop)
     }
 
-    /// Runs a statement and tells how many rows it changed.
+    /// Runs a statement and returns the number of changed rows.
     pub(crate) async fn execute(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<u64, Fault> {
         Ok(match self {
             Connection::Sqlite(connection) => {
@@ -259,7 +259,7 @@ impl Connection {
         })
     }
 
-    /// All rows that a statement yields.
+    /// Runs a statement and returns all rows.
     pub(crate) async fn rows(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, Fault> {
         Ok(match self {
             Connection::Sqlite(connection) => {
@@ -273,7 +273,7 @@ impl Connection {
         })
     }
 
-    /// Says goodbye. Nothing depends on it.
+    /// Closes the connection gracefully, ignoring errors.
     pub(crate) async fn close(self) {
         use sqlx::Connection as _;
         let _ = match self {
@@ -283,7 +283,8 @@ impl Connection {
     }
 }
 
-/// Runs a query on a pooled connection, which is closed instead of going back when it hangs: it would hang there for others.
+/// Runs a query on a pooled connection. If the query hangs, the connection is closed instead of returned to the pool, where it would block
+/// other queries.
 async fn on_pooled<DB>(
     mut connection: PoolConnection<DB>,
     query: Query<'_, DB, DB::Arguments>,
@@ -303,7 +304,7 @@ where
     }
 }
 
-/// A statement with its parameters.
+/// Binds the parameters to a statement.
 fn bind<'q, DB>(sql: &'static str, values: &[Value<'_>]) -> Result<Query<'q, DB, DB::Arguments>, sqlx::Error>
 where
     DB: sqlx::Database,

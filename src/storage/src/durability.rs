@@ -1,21 +1,22 @@
-//! How durable a commit is: what promise P1 then means. A database can be set to forget what it has acknowledged.
+//! Checks how durable the database's commits are, and thus how far promise P1 holds. A database can be configured so that it may lose
+//! acknowledged commits.
 
 use vesta_engine::StoreError;
 
 use crate::database::Database;
 
-/// What acknowledged data survives.
+/// The failures that acknowledged data survives.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Durability {
-    /// The crash or power cut of the database's machine.
+    /// Data survives a crash or power loss of the database's machine.
     pub crash: bool,
-    /// The loss of that machine, by a failover to a synchronous standby.
+    /// Data survives the loss of that machine, through failover to a synchronous standby.
     pub failover: bool,
-    /// All of that in a sentence for log, console and documentation.
+    /// A one-sentence summary for the log, the console and the documentation.
     pub note: String,
 }
 
-/// Asks the database. Ask again now and then: the settings can be changed while it runs.
+/// Queries the database's durability settings. Call this periodically, because the settings can change at run time.
 pub(crate) async fn check(database: &Database) -> Result<Durability, StoreError> {
     match database {
         Database::Sqlite { .. } => Ok(Durability {
@@ -27,7 +28,7 @@ pub(crate) async fn check(database: &Database) -> Result<Durability, StoreError>
     }
 }
 
-/// The settings of PostgreSQL that matter here, as they are for our sessions.
+/// The PostgreSQL settings that affect durability, as they apply to our sessions.
 #[derive(Debug, Default)]
 struct Settings {
     synchronous_commit: String,

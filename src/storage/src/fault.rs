@@ -1,13 +1,13 @@
-//! What can go wrong between us and a database, sorted by what is to be done about it.
+//! Database errors, classified by how to handle them.
 
 use std::path::PathBuf;
 
 use vesta_engine::StoreError;
 
-/// Why a store can't be opened: the operator has to put something right. A database that is merely away is no such reason.
+/// Why a store cannot be opened. The operator must fix the cause. A temporary database outage alone does not prevent opening.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// The URL can't be read.
+    /// The URL cannot be parsed.
     #[error("the database URL can't be used: {0}. It should look like postgres://user:password@host:5432/database")]
     Url(String),
     /// The connection was refused: a wrong user, password or database name, a missing permission, or a TLS error.
@@ -22,38 +22,38 @@ pub enum OpenError {
     /// The SQLite file can't be opened.
     #[error("the database file {path} can't be opened: {reason}. Check that its directory exists and may be written")]
     File {
-        /// The file.
+        /// The file's path.
         path: PathBuf,
-        /// What SQLite says.
+        /// SQLite's error message.
         reason: String,
     },
-    /// The tables can't be brought to this version's form.
+    /// The schema migration failed.
     #[error("the tables of the database can't be brought up to date: {0}")]
     Migration(String),
 }
 
-/// An error of the database, by consequence.
+/// A database error, classified by how to handle it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Fault {
-    /// No connection, or one that was lost: try again on a new one.
+    /// The connection failed or was lost. Retry on a new connection.
     #[error("{0}")]
     Away(String),
-    /// The database answers but does not let us in. May pass when the operator has put it right.
+    /// The database is reachable but denies access. This may clear once the operator fixes the cause.
     #[error("{0}")]
     Refused(String),
     /// The database's encoding, schema or connection pooler is unusable. Found only at start-up.
     #[error("{0}")]
     Unsuitable(String),
-    /// This transaction gave way to another one or waited too long for a lock. Others may be well.
+    /// This transaction lost a conflict with another or timed out on a lock. Other transactions may succeed.
     #[error("{0}")]
     Contended(String),
-    /// The statement is wrong for what is stored.
+    /// The statement does not match the schema or the stored data.
     #[error("{0}")]
     Broken(String),
 }
 
 impl Fault {
-    /// An operation took longer than it may.
+    /// The error for an operation that timed out.
     pub(crate) fn timed_out(what: &str) -> Self {
         Fault::Away(format!("{what} took too long"))
     }
@@ -106,7 +106,8 @@ impl From<sqlx::Error> for Fault {
     }
 }
 
-/// PostgreSQL's codes have five characters (appendix A of its manual), SQLite's are numbers whose low byte is the kind.
+/// Classifies an error code. PostgreSQL's codes have five characters (appendix A of its manual). SQLite's are numbers whose low byte is
+/// the primary result code.
 fn from_code(code: &str, reason: String) -> Fault {
     if code.len() != 5 {
         return from_sqlite_code(code.parse().unwrap_or(0), reason);

@@ -1,5 +1,5 @@
-//! Only the newest leader of a shard writes: each transaction takes the rows of its shards to the fences of its writes, and
-//! leaves out the writes of those that are older than what stands there.
+//! Fencing, which ensures that only a shard's newest leader writes. Each transaction advances its shards' stored fences to those of its
+//! writes, and skips writes whose fence is older than the stored one.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -18,14 +18,14 @@ static PASS: LazyLock<Bulk> = LazyLock::new(|| {
     Bulk::new(&columns, statement)
 });
 
-/// What has become of the fences of a transaction. The rows of its shards are locked until it ends.
+/// The results of one transaction's fence checks. The shards' fence rows stay locked until the transaction ends.
 pub(crate) struct Fences {
-    /// By shard: the fence that was tried last, and whether it passed.
+    /// For each shard, the last fence checked and whether it passed.
     tried: HashMap<u32, (Fence, bool)>,
 }
 
 impl Fences {
-    /// Takes all shards of some writes to the first of their fences in one statement, in the order of the shards.
+    /// Checks and advances the fence of each shard in `fences`, using the shard's first fence. Runs one statement, in shard order.
     pub(crate) async fn pass(connection: &mut Connection, fences: impl Iterator<Item = Fence>) -> Result<Self, Fault> {
         let mut firsts = BTreeMap::new();
         for fence in fences {
@@ -36,7 +36,8 @@ impl Fences {
         Ok(passed)
     }
 
-    /// Whether a write may happen. Where several leaders of one shard are in one transaction, each is tried in its turn.
+    /// Whether a write with this fence may proceed. If a transaction has writes from several leaders of one shard, their fences are
+    /// checked in order.
     pub(crate) async fn let_through(&mut self, connection: &mut Connection, fence: Fence) -> Result<bool, Fault> {
         if self.outcome(fence).is_none() {
             self.try_all(connection, vec![fence]).await?;

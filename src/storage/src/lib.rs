@@ -1,12 +1,12 @@
-//! The engine's store ports ([`Store`]) on SQL: SQLite for one process, PostgreSQL for a cluster.
+//! Implements the engine's store ports ([`Store`]) on SQL: SQLite for one process, PostgreSQL for a cluster.
 //!
 //! | module | subject |
 //! |---|---|
 //! | `store` | the implementation of [`Store`], with most reads |
-//! | `verifiers` | the reads of logins, many in one statement |
-//! | `reader` | reads that wait while the database is away |
-//! | `operation` | the SQL of every write but those of logs |
-//! | `log` | the SQL of message logs: append, page, for whom something waits, prune |
+//! | `verifiers` | batched credential reads for logins |
+//! | `reader` | reads that retry while the database is unavailable |
+//! | `operation` | the SQL of all writes except those to the message store |
+//! | `log` | the SQL of the message store: append, page, find accounts with offline messages, prune |
 //! | `collections` | the SQL of ordered collections |
 //! | `access`, `grants` | credential generations, locks and links to providers; who has granted something to an account |
 //! | [`roles`], [`tokens`] | administrators' roles; API tokens and console sessions |
@@ -16,23 +16,24 @@
 //! | [`audit`] | the audit log |
 //! | [`traces`], `purge` | scans for an erased account's name; removes deleted text from SQLite's files |
 //! | `fence` | only the newest leader of a shard writes |
-//! | `queue` | where writes wait for their turn |
+//! | `queue` | the queue of pending writes |
 //! | `writer` | group commit: many writes, one transaction, one fsync |
-//! | `checkpoint` | SQLite's write-ahead log is copied beside the writer |
-//! | `patience` | how long the database is waited for while it is away |
-//! | `database` | SQLite and PostgreSQL behind one face |
-//! | `fault` | what can go wrong, by what is to be done about it |
+//! | `checkpoint` | background checkpoints of SQLite's write-ahead log |
+//! | `patience` | the timeout for database outages |
+//! | `database` | a common interface to SQLite and PostgreSQL |
+//! | `fault` | errors, classified by how to handle them |
 //! | [`metrics`] | durations, errors, the connection pool and the queues |
-//! | `durability` | what the database's settings make of a commit |
+//! | `durability` | how durable commits are with the database's settings |
 //!
-//! The tables are in `migrations/`, once for each dialect; every other statement is written once and runs on both.
+//! The tables are defined in `migrations/`, once for each dialect. Every other statement is written once and runs on both.
 //!
-//! **Fences.** Each transaction takes the row of each of its shards in `fences` to the writer's (generation, term), and fails with
-//! `StoreError::Fenced` where that is older than what stands there. The row stays locked until the commit, so that two leaders
-//! of one shard never interleave.
+//! **Fences.** Each transaction advances the row of each of its shards in `fences` to the writer's (generation, term), and fails with
+//! `StoreError::Fenced` if that is older than the stored value. The row stays locked until the commit, so that two leaders of one shard
+//! never interleave.
 //!
-//! **When the database is away** reads and writes wait until it is back, so that a restart or a fail-over fails nobody; after
-//! [`PostgresOptions::patience`] they fail as `Unavailable`, and from then on at once. Connections come back by themselves.
+//! **While the database is unavailable,** reads and writes wait for it, so that a restart or failover causes no errors. After
+//! [`PostgresOptions::patience`] they fail with `Unavailable`, and further ones fail immediately. Connections are re-established
+//! automatically.
 
 mod access;
 pub mod administration;
@@ -98,9 +99,9 @@ pub struct PostgresOptions {
     pub password: Option<String>,
     /// Connections for reads, at least one. Two more are kept for writes. Default: 12.
     pub pool_size: u32,
-    /// How long one attempt to read waits for a connection, and how long making one may take. Default: 3 s.
+    /// The timeout for acquiring a connection in one read attempt, and for opening a connection. Default: 3 s.
     pub connect_timeout: Duration,
-    /// How long the database may be away before reads and writes fail. Default: 30 s.
+    /// How long the database may be unavailable before reads and writes fail. Default: 30 s.
     pub patience: Duration,
 }
 
@@ -115,19 +116,19 @@ impl Default for PostgresOptions {
     }
 }
 
-/// Writers on PostgreSQL: the round trips of one hide behind those of the other. Four wrote no more under load, and took half as much CPU again
-/// at 2,000 messages a second, in smaller transactions. SQLite has one writer by nature.
+/// The number of writers on PostgreSQL. Two writers overlap their round trips. Four gave no more throughput under load, and used 50% more
+/// CPU at 2,000 messages per second, in smaller transactions. SQLite allows only one writer.
 const POSTGRES_WRITERS: usize = 2;
 /// Connections for reads on SQLite.
 const SQLITE_READERS: u32 = 4;
-/// How long a disk that is full or fails is waited for: it seldom mends itself.
+/// How long to wait for a full or failing disk, which seldom recovers by itself.
 const SQLITE_PATIENCE: Duration = Duration::from_secs(2);
 /// How long [`SqlStore::open_postgres`] waits for the first connection before it returns a store that is not ready yet.
 const FIRST_CONNECTION_TIMEOUT: Duration = Duration::from_secs(5);
-/// Pauses between attempts to reach a database that is away at start; they double up to the second.
+/// The initial and maximum backoff between attempts to reach the database at startup. The delay doubles each time.
 const START_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
-/// Durable data on SQL. Close it with [`SqlStore::close`]; dropped, it stops as well but leaves nothing time to end well.
+/// The SQL-backed store. Close it with [`SqlStore::close`]. Dropping it also stops it, but without a graceful shutdown.
 pub struct SqlStore {
     database: Arc<Database>,
     reader: Reader,
@@ -142,22 +143,22 @@ pub struct SqlStore {
     stop: CancellationToken,
 }
 
-/// Whether the tables are known to be as this version needs them.
+/// Whether the schema is known to be migrated to this version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Readiness {
-    /// The first attempt is under way.
+    /// The first migration attempt is running.
     Starting,
-    /// Not yet, and why.
+    /// The last attempt failed with this error.
     Not(Fault),
-    /// From now on.
+    /// The schema is migrated. This state is final.
     Ready,
 }
 
 impl SqlStore {
-    /// Opens an SQLite file, made if it is not there; its directory must be. One process at a time may do so.
+    /// Opens a SQLite file, creating it if it is missing. The directory must exist. Only one process at a time may open the file.
     ///
     /// # Errors
-    /// The file can't be opened or written, or its tables can't be brought to this version's form.
+    /// The file cannot be opened or written, or the schema migration fails.
     pub async fn open_sqlite(path: &Path) -> Result<Self, OpenError> {
         let store = Self::start(Database::sqlite(path), 1, SQLITE_PATIENCE);
         match store.first_readiness().await {
@@ -173,11 +174,11 @@ impl SqlStore {
         }
     }
 
-    /// Opens a PostgreSQL database by its URL (`postgres://user:password@host:5432/database?sslmode=verify-full`). If it is
-    /// away now, the store answers [`StoreError::Unavailable`] until it has come.
+    /// Opens a PostgreSQL database by its URL (`postgres://user:password@host:5432/database?sslmode=verify-full`). If the database is
+    /// unavailable, the store returns [`StoreError::Unavailable`] until it becomes available.
     ///
     /// # Errors
-    /// What waiting won't mend: the URL, user and password, the tables.
+    /// Failures that waiting cannot fix: a bad URL, wrong credentials or a failed migration.
     pub async fn open_postgres(url: &str, options: PostgresOptions) -> Result<Self, OpenError> {
         let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITERS, options.patience);
         match store.first_readiness().await {
@@ -250,7 +251,7 @@ impl SqlStore {
         }
     }
 
-    /// How the first attempt went; `Starting` if that takes long.
+    /// The result of the first migration attempt, or `Starting` if the wait times out.
     async fn first_readiness(&self) -> Readiness {
         let mut readiness = self.readiness.clone();
         match timeout(FIRST_CONNECTION_TIMEOUT, readiness.wait_for(|it| *it != Readiness::Starting)).await {
@@ -264,12 +265,12 @@ impl SqlStore {
         error
     }
 
-    /// The writer of a shard: always the same, which keeps the order.
+    /// The queue of a shard's writer. A shard always uses the same writer, which preserves write order.
     fn writer(&self, shard: u32) -> &Queue {
         &self.writers[shard as usize % self.writers.len()]
     }
 
-    /// How many writes wait for their commit, for the metric. At most 65,536 for each writer: one on SQLite, two on PostgreSQL.
+    /// The number of writes awaiting commit, for the metric. The limit is 65,536 per writer. SQLite has one writer and PostgreSQL two.
     pub fn waiting_writes(&self) -> usize {
         self.writers.iter().map(Queue::waiting).sum()
     }
@@ -284,15 +285,15 @@ impl SqlStore {
         }
     }
 
-    /// What acknowledged data survives with the database's settings as they are now.
+    /// Reports which failures acknowledged data survives with the database's current settings.
     ///
     /// # Errors
-    /// The database does not answer.
+    /// The database is unavailable.
     pub async fn durability_note(&self) -> Result<Durability, StoreError> {
         durability::check(self.reader.ready()?).await
     }
 
-    /// Takes no further writes, ends those that wait, and closes all connections.
+    /// Stops accepting writes, finishes the queued ones, and closes all connections.
     pub async fn close(&self) {
         self.stop.cancel();
         self.tasks.close();
@@ -307,7 +308,7 @@ impl Drop for SqlStore {
     }
 }
 
-/// Brings the tables to this version's form, and tries until it has.
+/// Migrates the schema, retrying until it succeeds.
 async fn make_ready(database: Arc<Database>, announce: watch::Sender<Readiness>, stop: CancellationToken) {
     let (mut pause, longest_pause) = START_PAUSES;
     loop {

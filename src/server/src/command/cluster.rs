@@ -88,7 +88,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
             let has_size = |status: &ClusterStatus| size.is_none_or(|size| status.routers.len() == size as usize);
             wait.until(server, |status| status.size == size && has_size(status)).await?;
         }
-        // Needs no server: see `Ctl::run`.
+        // `Ctl::run` handles recovery, because it needs no running server.
         Action::Recover { .. } => {}
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! `vesta config …`.
+//! The `vesta config` subcommands.
 
 use std::path::PathBuf;
 

@@ -133,7 +133,7 @@ enum SessionAction {
 }
 
 impl Ctl {
-    /// Does what was asked.
+    /// Runs the selected subcommand.
     pub fn run(self) -> Result<(), Failure> {
         let Self { options, subject } = &self;
         runtime(1)?.block_on(async {
@@ -206,9 +206,9 @@ pub(super) async fn carry_out(
     Ok(())
 }
 
-/// Waits for an answer. A router waits a while for a shard's leader and for the database: who sits before it is told.
+/// Awaits an answer, and prints a notice if it is slow. A router may be waiting for a shard's leader or for the database.
 pub(super) async fn patiently<T>(mut answer: impl Future<Output = T> + Unpin) -> T {
-    /// After that it is told.
+    /// The delay before the notice is printed.
     const SOON: Duration = Duration::from_secs(1);
     match tokio::time::timeout(SOON, &mut answer).await {
         Ok(answer) => answer,
@@ -260,7 +260,7 @@ async fn trace(ctl: &Options, account: &str, duration: Duration) -> Result<(), F
 }
 
 async fn list_users(server: &AdministrationClient, domain: &str) -> Result<(), Failure> {
-    /// Rows of one question.
+    /// Rows per request.
     const PAGE: u32 = 1_000;
     let mut after: Option<BareJid> = None;
     loop {
@@ -276,7 +276,7 @@ async fn list_users(server: &AdministrationClient, domain: &str) -> Result<(), F
 }
 
 async fn session(server: &AdministrationClient, action: &SessionAction) -> Result<(), Failure> {
-    /// Sessions shown; a cluster may have millions.
+    /// The maximum number of sessions shown. A cluster may have millions.
     const ROWS: u32 = 10_000;
     match action {
         SessionAction::List { domain } => {
@@ -306,7 +306,7 @@ async fn session(server: &AdministrationClient, action: &SessionAction) -> Resul
     Ok(())
 }
 
-/// Reads a password: from a person twice and without echo, from a pipe one line.
+/// Reads a password: twice and without echo from a terminal, or as one line from a pipe.
 pub(super) fn ask_password() -> Result<Secret, Failure> {
     let unreadable = |reason| Failure::Io { what: "the password can't be read".into(), reason };
     if std::io::stdin().is_terminal() {

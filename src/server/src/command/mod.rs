@@ -98,22 +98,22 @@ pub struct RunArguments {
     pub config: Option<PathBuf>,
 }
 
-/// Where data is kept if nothing else is said.
+/// The default data directory.
 pub const DEFAULT_DATA: &str = "./vesta-data";
 
-/// Why a command did not do its work: a sentence for the person who typed it.
+/// A command's error, worded for the person who ran the command.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
-    /// The configuration.
+    /// The configuration is invalid or unreadable.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// A role can't be started.
     #[error(transparent)]
     Compose(#[from] ComposeError),
-    /// The system refuses.
+    /// An operating system call failed.
     #[error("{what}: {reason}")]
     Io {
-        /// What was tried.
+        /// A description of the failed operation.
         what: String,
         /// Why not.
         reason: std::io::Error,
@@ -124,10 +124,10 @@ pub enum Failure {
     /// A snapshot or copy of the database has failed.
     #[error(transparent)]
     Copy(#[from] vesta_storage::CopyError),
-    /// Telemetry.
+    /// Telemetry could not be set up.
     #[error(transparent)]
     Telemetry(#[from] crate::telemetry::TelemetryError),
-    /// The server answers no.
+    /// The server returned an error.
     #[error(transparent)]
     Administration(#[from] vesta_wire::administration::AdministrationError),
     /// The server refuses a command of the registry.
@@ -136,13 +136,13 @@ pub enum Failure {
     /// The server does not answer.
     #[error("{0}")]
     Unreachable(String),
-    /// The request makes no sense.
+    /// The command was used incorrectly.
     #[error("{0}")]
     Usage(String),
-    /// Something that the process can't do without has failed; the log says what.
+    /// An essential part of the process failed. The log has the cause.
     #[error("the server stopped because of a fatal error; see the log")]
     Ended,
-    /// A second signal came while the process was ending in order.
+    /// A second signal arrived during graceful shutdown.
     #[error("a second signal cut the shutdown short")]
     Interrupted,
 }
@@ -162,7 +162,7 @@ impl Failure {
         if has_layout { output::long_note(text) } else { output::note(text) }
     }
 
-    /// 78 (EX_CONFIG) for the configuration, 64 (EX_USAGE) for the request, 1 for the rest.
+    /// The exit code: 78 (EX_CONFIG) for configuration errors, 64 (EX_USAGE) for usage errors, otherwise 1.
     pub fn exit_code(&self) -> ExitCode {
         match self {
             Failure::Config(_) | Failure::Compose(ComposeError::Setting { .. } | ComposeError::Config(_)) => {
@@ -182,7 +182,7 @@ impl Command {
         Self::command().name("vesta").mut_subcommand("ctl", registry::add_commands)
     }
 
-    /// Runs the command that the process's arguments name.
+    /// Parses the process's arguments and runs the command.
     ///
     /// # Errors
     /// See [`Failure`].
@@ -232,7 +232,7 @@ fn period(text: &str) -> Result<Period, String> {
     Period::try_from(text.to_owned())
 }
 
-/// A runtime with so many threads; with none, one for each core.
+/// Builds a runtime with `threads` worker threads, or one per core if `threads` is 0.
 fn runtime(threads: u16) -> Result<tokio::runtime::Runtime, Failure> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     if threads > 0 {

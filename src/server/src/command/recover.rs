@@ -1,4 +1,4 @@
-//! `vesta ctl cluster recover`: a cluster that can't decide any more begins anew.
+//! `vesta ctl cluster recover`: quorum recovery for a cluster that has permanently lost its quorum.
 
 use std::io::BufRead;
 use std::path::Path;
@@ -10,9 +10,9 @@ use super::{Failure, output};
 use crate::compose::forget_cluster;
 use crate::config::{environment, load};
 
-/// What has to be typed.
+/// The word that the operator must type to confirm.
 const WORD: &str = "recover";
-/// How long a router may take to show that it runs.
+/// The connect timeout when checking whether a router is still running.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 const EXPLANATION: &str = "\
@@ -24,11 +24,11 @@ Sessions are lost: all clients log in again. Messages that were neither acknowle
 
 All other routers must be stopped. Started after this one, they join as new members (see cluster.rejoin).";
 
-/// Explains, asks, and prepares the router's next start.
+/// Explains the consequences, asks for confirmation, and prepares the router's next start.
 pub async fn run(config: Option<&Path>, data: &Path) -> Result<(), Failure> {
     let settings = load(config, environment())?;
     for name in &settings.cluster.join {
-        // A name may stand for many.
+        // A name may resolve to several addresses.
         for address in tokio::net::lookup_host(name).await.into_iter().flatten() {
             if matches!(tokio::time::timeout(PATIENCE, TcpStream::connect(address)).await, Ok(Ok(_))) {
                 let text =

@@ -76,7 +76,7 @@ pub enum Action {
     },
 }
 
-/// Does what was asked.
+/// Runs a `vesta ctl room` subcommand.
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::List { domain } => {

@@ -1,4 +1,4 @@
-//! `vesta serve`, `vesta connection-manager`, `vesta session-router`: from the configuration to the end of the process.
+//! Runs `vesta serve`, `vesta connection-manager` and `vesta session-router`, from loading the configuration to process exit.
 
 use std::io::Write;
 
@@ -16,7 +16,7 @@ pub fn run(arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
     let settings = load(arguments.config.as_deref(), environment())?;
     let runtime = runtime(settings.threads)?;
     let outcome = runtime.block_on(serve(settings, arguments, roles));
-    // What has not ended by now was given up.
+    // Abandon the tasks that are still running.
     runtime.shutdown_background();
     outcome?;
     signals::restart_if_ordered().map_err(|reason| Failure::Io { what: "cannot restart".into(), reason })
@@ -31,7 +31,7 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
     reloading.spawn(reload_on(hangups, arguments.config.clone(), live.clone()));
     let fresh = !arguments.data.exists();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %arguments.data.display(), "Vesta is starting");
-    // Routers may have to wait for each other: whoever stops the process meanwhile is not kept waiting.
+    // Startup may block on other routers, so a stop signal must be able to interrupt it.
     let started = tokio::select! {
         started = Box::pin(Node::start(live, &arguments.data, roles)) => started.map(Some),
         () = signals::stop() => Ok(None),
@@ -89,7 +89,7 @@ async fn until_stopped(node: Node) -> Result<(), Failure> {
     outcome
 }
 
-/// Tells a person where clients connect, and on the first start what was made and what to do next.
+/// Reports the addresses for clients. On the first start, also reports what was created and the next steps.
 async fn greet(settings: &Settings, arguments: &RunArguments, roles: Roles, node: &Node, fresh: bool) {
     if let Some(manager) = node.manager() {
         let addresses = manager.addresses();

@@ -1,4 +1,4 @@
-//! Links within one process: the same frames, over channels.
+//! In-process links, which carry the same frames as network links over channels.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ impl AttachDialer for LocalDialer {
     }
 }
 
-/// The dialer of a router that has no peers: nobody can be reached, and nobody needs to be.
+/// The dialer of a router that has no peers. It cannot reach any node, and never needs to.
 pub struct Alone;
 
 fn nobody(address: &str) -> LinkError {

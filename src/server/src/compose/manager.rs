@@ -1,4 +1,4 @@
-//! The connection manager's configuration, from the server's.
+//! Derives the connection manager's configuration from the server's settings.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::config::secrets::Credentials;
 /// The directory in the data directory that holds the certificates that Vesta has issued.
 pub const CERTIFICATES: &str = "certificates";
 
-/// Everything but where the routers are.
+/// Builds the connection manager's configuration, except for the router addresses.
 pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Config, ComposeError> {
     let hosts: Vec<String> = settings.hosts.iter().map(|host| host.domain.clone()).collect();
     let clients = &settings.clients;
@@ -30,7 +30,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     config.acme = super::web::acme(settings);
     config.peers = super::peers::manager_config(settings, engine)?;
     config.require_tls = clients.require_tls;
-    // Whether a host offers it is decided where the request is answered; the feature is the listener's.
+    // The stream feature is per listener. Whether a given host allows registration is checked when the request is handled.
     config.registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
     for host in &settings.hosts {
         let offer = config.host_offers.entry(host.domain.clone()).or_default();
@@ -51,7 +51,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     Ok(config)
 }
 
-/// Where the routers of a cluster are found.
+/// The addresses of the cluster's routers.
 pub fn routers(settings: &Settings) -> Vec<Arc<str>> {
     settings.cluster.join.iter().map(|name| name.as_str().into()).collect()
 }
@@ -62,7 +62,7 @@ pub fn redis(credentials: &Credentials, name: &str) -> Result<Arc<RedisReputatio
     redis.map(Arc::new).map_err(|reason| ComposeError::Setting { key: "redis.url", reason })
 }
 
-/// How it leaves the cluster.
+/// The connection manager's drain timing.
 pub fn leaving(settings: &Settings) -> Leaving {
     Leaving { within: settings.clients.drain_timeout.0, settle: settings.clients.drain_delay.0 }
 }

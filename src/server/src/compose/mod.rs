@@ -1,4 +1,4 @@
-//! Composition: the one place that names concrete stores and transports, and puts the roles together from the configuration.
+//! Assembles the roles from the configuration. This is the only module that names concrete stores and transports.
 
 mod administration;
 pub mod authentication;
@@ -35,21 +35,21 @@ pub use peers::trust;
 pub use router::{DATABASE, forget_cluster, make_directory, migrate, open_store, uses_sqlite};
 pub use web::{chat, files};
 
-/// Why a role can't be started. All of them are for the operator to put right.
+/// Why a role cannot start. Every variant needs action by the operator.
 #[derive(Debug, thiserror::Error)]
 pub enum ComposeError {
-    /// A key that this role needs is missing or makes no sense here.
+    /// A key that this role needs is missing or invalid for the role.
     #[error("{key}: {reason}")]
     Setting {
         /// The key.
         key: &'static str,
-        /// What to do.
+        /// The problem and its remedy.
         reason: String,
     },
     /// The Kubernetes API is configured but unusable.
     #[error(transparent)]
     Kubernetes(#[from] crate::kubernetes::ApiError),
-    /// A directory can't be made or removed.
+    /// A directory cannot be created or removed.
     #[error("cannot create or remove the directory {path}: {reason}")]
     Directory {
         /// Which.
@@ -57,7 +57,7 @@ pub enum ComposeError {
         /// Why.
         reason: std::io::Error,
     },
-    /// An address can't be listened at.
+    /// A listener cannot bind its address.
     #[error("{key}: cannot listen on {address}: {reason}")]
     Listen {
         /// The key.
@@ -67,30 +67,30 @@ pub enum ComposeError {
         /// Why.
         reason: std::io::Error,
     },
-    /// The configuration's own fault.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] crate::config::ConfigError),
-    /// The database.
+    /// The database cannot be opened.
     #[error(transparent)]
     Store(#[from] vesta_storage::OpenError),
-    /// The database does not answer where it must.
+    /// A required database query failed.
     #[error("the database does not answer: {0}")]
     Database(#[from] vesta_engine::StoreError),
-    /// The nodes' certificates.
+    /// TLS between nodes cannot be set up.
     #[error(transparent)]
     NodeTls(#[from] vesta_wire::tls::TlsError),
-    /// Raft's log.
+    /// The Raft log cannot be opened.
     #[error(transparent)]
     Log(#[from] vesta_router::raft::OpenError),
-    /// The connection manager.
+    /// The connection manager cannot start.
     #[error(transparent)]
     Manager(#[from] vesta_connection_manager::StartError),
-    /// The way into the cluster.
+    /// The router cannot join the cluster.
     #[error(transparent)]
     Join(#[from] vesta_router::cluster::join::JoinError),
 }
 
-/// Which roles a process has.
+/// The roles that a process runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Roles {
     /// Everything in one process.

@@ -345,7 +345,7 @@ impl Node {
         })
     }
 
-    /// The registry that `/metrics` shows.
+    /// The metrics registry served at `/metrics`.
     pub fn registry(&self) -> Arc<Registry> {
         self.registry.clone()
     }

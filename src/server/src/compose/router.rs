@@ -1,4 +1,4 @@
-//! The session router: store, engine, Raft, and what listens.
+//! Assembles the session router: store, engine, Raft and listeners.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,23 +15,23 @@ use vesta_storage::{Durability, PostgresOptions, SqlStore};
 use super::{ComposeError, identity};
 use crate::config::{Settings, secrets};
 
-/// Where the data directory keeps what a router knows of the cluster.
+/// The subdirectory of the data directory that holds a router's Raft state.
 pub const RAFT: &str = "raft";
 /// The SQLite database in the data directory.
 pub const DATABASE: &str = "vesta.db";
-/// How often it is asked what the database promises.
+/// The interval between checks of the database's durability settings.
 const DURABILITY_EVERY: Duration = Duration::from_secs(60);
 
-/// A router and what it stands on. A clone is the same.
+/// A router and its dependencies. Clones share them.
 #[derive(Clone)]
 pub struct RouterParts {
     /// The router.
     pub router: Arc<Router>,
-    /// Its replicas.
+    /// The host of the router's Raft replicas.
     pub raft: RaftHost,
-    /// Its store.
+    /// The database.
     pub store: Arc<SqlStore>,
-    /// What operators may ask.
+    /// The administration interface for operators.
     pub administration: Arc<RouterAdministration>,
 }
 
@@ -81,7 +81,7 @@ pub async fn open_store(settings: &Settings, data: &Path, alone: bool) -> Result
     Ok(Arc::new(SqlStore::open_sqlite(&data.join(DATABASE)).await?))
 }
 
-/// Builds a router; it is in no cluster yet.
+/// Builds a router that has not joined a cluster yet.
 pub async fn build(
     settings: &Settings,
     mut config: RouterConfig,
@@ -114,7 +114,7 @@ pub async fn build(
     Ok(RouterParts { router, raft, store, administration })
 }
 
-/// What `vesta serve` is: a cluster of one.
+/// The router configuration for `vesta serve`: a single-node cluster.
 pub fn alone(settings: &Settings) -> RouterConfig {
     RouterConfig {
         name: identity::node_name(settings),
@@ -129,13 +129,13 @@ pub fn alone(settings: &Settings) -> RouterConfig {
     }
 }
 
-/// How many shards one process has: enough that its threads seldom wait for each other. Each takes about 1.5 MB.
+/// The shard count of a single process, high enough that its threads seldom contend. Each shard takes about 1.5 MB.
 fn shards_alone() -> u32 {
     let threads = std::thread::available_parallelism().map_or(1, |threads| threads.get() as u32);
     (2 * threads).clamp(4, 64)
 }
 
-/// A router of a cluster.
+/// The configuration of a router in a cluster.
 pub async fn of_cluster(settings: &Settings, data: &Path) -> Result<RouterConfig, ComposeError> {
     let cluster = &settings.cluster;
     if cluster.join.is_empty() {
@@ -167,10 +167,10 @@ pub fn delete_raft_data(data: &Path) -> Result<(), ComposeError> {
     }
 }
 
-/// Has this router found the cluster anew when it starts next, and forget what its disk knew.
+/// Deletes this router's Raft data and makes it bootstrap a new cluster on its next start.
 ///
 /// # Errors
-/// The database does not answer, or the disk can't be emptied.
+/// The database is unavailable, or the Raft data cannot be deleted.
 pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), ComposeError> {
     let store = open_store(settings, data, false).await?;
     delete_raft_data(data)?;
@@ -179,7 +179,7 @@ pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), Comp
     Ok(())
 }
 
-/// Says what promise P1 means with this database's settings (D4): in a metric, and in the log whenever that changes.
+/// Reports how far promise P1 holds with this database's settings (D4): in a metric, and in the log whenever that changes.
 async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<String>>, metrics: Arc<RouterMetrics>) {
     loop {
         if let Ok(Durability { crash, failover, note: text }) = store.durability_note().await {
@@ -201,7 +201,7 @@ async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<String>>, metri
     }
 }
 
-/// Makes a directory that only this user may read.
+/// Creates a directory that only the current user can access.
 pub fn make_directory(path: &Path) -> Result<(), ComposeError> {
     use std::os::unix::fs::DirBuilderExt;
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path);

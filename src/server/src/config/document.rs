@@ -1,4 +1,4 @@
-//! The generated default: every key with its documentation and its default, as TOML.
+//! Generates the default configuration file: every key with its documentation and its default, as TOML.
 
 use std::fmt::Write;
 
@@ -30,17 +30,17 @@ fn defaults() -> Value {
     serde_json::to_value(Settings::default()).expect("the defaults are plain data")
 }
 
-/// A place in the schema, references resolved.
+/// A node of the JSON schema, with the root for resolving references.
 #[derive(Clone, Copy)]
 pub struct Node<'a> {
-    /// Where definitions are.
+    /// The root schema, which holds the definitions.
     pub root: &'a Value,
-    /// The place.
+    /// This node's schema.
     pub schema: &'a Value,
 }
 
 impl<'a> Node<'a> {
-    /// Follows a reference, and takes the value's schema of an optional one.
+    /// Follows a `$ref`, and unwraps an optional value to its inner schema.
     pub fn resolve(self) -> Node<'a> {
         if let Some(path) = self.schema.get("$ref").and_then(Value::as_str) {
             let target = self.root.pointer(path.trim_start_matches('#')).unwrap_or(&Value::Null);
@@ -60,7 +60,7 @@ impl<'a> Node<'a> {
         self
     }
 
-    /// The fields of a table, in the order of the type's.
+    /// A table's fields, in declaration order.
     pub fn properties(self) -> Option<&'a Map<String, Value>> {
         self.resolve().schema.get("properties").and_then(Value::as_object)
     }
@@ -70,7 +70,7 @@ impl<'a> Node<'a> {
         Some(Node { root: self.root, schema: self.properties()?.get(name)? })
     }
 
-    /// What an array's elements are.
+    /// The schema of an array's elements.
     pub fn items(self) -> Option<Node<'a>> {
         Some(Node { root: self.root, schema: self.resolve().schema.get("items")? })
     }
@@ -144,7 +144,7 @@ fn write_table_array(out: &mut String, item: &Node, defaults: &Value, path: &str
 }
 
 fn write_comment(out: &mut String, text: Option<&str>) {
-    /// Where comments are broken.
+    /// The column at which comments wrap.
     const WIDTH: usize = 100;
     let mut line = String::new();
     for word in text.unwrap_or_default().split_whitespace() {
@@ -160,7 +160,7 @@ fn write_comment(out: &mut String, text: Option<&str>) {
     }
 }
 
-/// `key = value`, commented out where there is no default.
+/// Writes `key = value`, commented out if the key has no default.
 fn write_value(out: &mut String, name: &str, value: &Value) {
     let written = to_toml(value);
     let _ = match written {
@@ -169,7 +169,7 @@ fn write_value(out: &mut String, name: &str, value: &Value) {
     };
 }
 
-/// `None` for null: TOML has none.
+/// Converts JSON to TOML. Returns `None` for null, which TOML lacks.
 fn to_toml(value: &Value) -> Option<toml::Value> {
     Some(match value {
         Value::Null => return None,

@@ -1,5 +1,5 @@
-//! Headers that go with requests to somebody else's server. Their values are secrets: no error, log or printed configuration shows
-//! them.
+//! Configured headers for requests to external servers. Their values are secrets, so they never appear in errors, logs or the printed
+//! configuration.
 
 use std::collections::BTreeMap;
 
@@ -70,7 +70,7 @@ impl TryFrom<BTreeMap<String, toml::Value>> for Headers {
 }
 
 impl From<Headers> for BTreeMap<String, String> {
-    /// Names, and dots for the values.
+    /// Keeps the names and redacts the values.
     fn from(headers: Headers) -> Self {
         headers.0.iter().map(|(name, _)| (name.to_string(), "…".to_owned())).collect()
     }

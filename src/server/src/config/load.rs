@@ -11,7 +11,7 @@ use super::document::{Node, schema};
 use super::normalize::normalize;
 use super::{renamed, variables};
 
-/// What is wrong with a configuration.
+/// An error in loading or validating the configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file can't be read.
@@ -22,40 +22,40 @@ pub enum ConfigError {
         /// Why.
         reason: std::io::Error,
     },
-    /// It is not TOML. The line itself is not shown: there may be a secret in it.
+    /// The file is not valid TOML. The message omits the offending line, which may contain a secret.
     #[error("the configuration {path} is not valid TOML in line {line}: {reason}")]
     Syntax {
         /// Which.
         path: PathBuf,
-        /// Where, from 1.
+        /// The line number, starting at 1.
         line: usize,
         /// Why.
         reason: String,
     },
-    /// A key that there is not.
+    /// A key is unknown.
     #[error("{origin}: there is no key {key:?}{}", hint(.nearest))]
     UnknownKey {
-        /// File or variable.
+        /// The file or environment variable that set the key.
         origin: String,
-        /// Its path.
+        /// The key's dotted path.
         key: String,
-        /// The most similar one that there is.
+        /// The most similar known key.
         nearest: Option<String>,
     },
-    /// A value of the wrong kind.
+    /// A value has the wrong type.
     #[error("{origin}: {reason}")]
     Value {
-        /// File or variable.
+        /// The file or environment variable that set the value.
         origin: String,
-        /// Which key, and why.
+        /// The key and the problem.
         reason: String,
     },
-    /// Values that make no sense together.
+    /// A value is invalid or conflicts with another.
     #[error("{key}: {reason}")]
     Invalid {
         /// The key.
         key: &'static str,
-        /// Why, and what to do.
+        /// The problem and its remedy.
         reason: String,
     },
 }
@@ -64,15 +64,15 @@ fn hint(nearest: &Option<String>) -> String {
     nearest.as_ref().map_or_else(String::new, |nearest| format!(": did you mean {nearest:?}?"))
 }
 
-/// A stanza goes from node to node with others, in messages of 16 MiB.
+/// Nodes exchange stanzas in batches, in messages of up to 16 MiB.
 const STANZA_MAX: u64 = 4 * 1024 * 1024;
-/// What waits for one client is counted in 32 bit.
+/// The bytes queued for one client are counted in 32 bits.
 const OUTGOING_MAX: u64 = 1024 * 1024 * 1024;
 
-/// Reads the file, if one is given, and applies `environment`.
+/// Reads the file, if one is given, and applies the overrides in `environment`.
 ///
 /// # Errors
-/// The first thing found wrong.
+/// Returns the first error found.
 pub fn load(
     file: Option<&Path>,
     environment: impl IntoIterator<Item = (String, String)>,
@@ -115,12 +115,12 @@ fn check_keys(table: &toml::Table, node: Node, path: &str, origin: &str) -> Resu
             let known = node.properties().into_iter().flat_map(Map::keys);
             let sibling = |name: String| if path.is_empty() { name } else { format!("{path}.{name}") };
             let nearest = nearest(name, known.map(String::as_str)).map(sibling);
-            // A key that stands in the wrong table is found among all.
+            // The key may be in the wrong table, so search all tables.
             let nearest = nearest.or_else(|| nearest_path(name, &paths(Node { root: node.root, schema: node.root })));
             return Err(ConfigError::UnknownKey { origin: origin.into(), key: here, nearest });
         };
         match value {
-            // A host's own table of modules is checked against the modules'.
+            // A host's module overrides use the schema of the top-level `modules` table.
             toml::Value::Table(table) if here == "hosts.modules" => {
                 let root = Node { root: node.root, schema: node.root };
                 check_keys(table, root.field("modules").unwrap_or(root), &here, origin)?;
@@ -139,7 +139,7 @@ fn check_keys(table: &toml::Table, node: Node, path: &str, origin: &str) -> Resu
     Ok(())
 }
 
-/// Every key outside arrays, as its path.
+/// The paths of all keys that are not inside arrays.
 pub(super) fn paths(root: Node) -> Vec<Vec<String>> {
     fn collect(node: Node, path: &mut Vec<String>, out: &mut Vec<Vec<String>>) {
         for name in node.properties().into_iter().flat_map(Map::keys) {
@@ -160,13 +160,13 @@ fn nearest_path(name: &str, keys: &[Vec<String>]) -> Option<String> {
     keys.iter().find(|path| path.last().is_some_and(|last| last == name)).map(|path| path.join("."))
 }
 
-/// The most similar name, if one is similar at all.
+/// The known name most similar to `name`, if any is close enough.
 pub(super) fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<String> {
     let (distance, best) = known.into_iter().map(|it| (distance(name, it), it)).min()?;
     (distance <= name.len().max(best.len()) / 2).then(|| best.to_owned())
 }
 
-/// Levenshtein's distance.
+/// The Levenshtein distance.
 fn distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();
     let mut row: Vec<usize> = (0..=b.len()).collect();
@@ -181,7 +181,7 @@ fn distance(a: &str, b: &str) -> usize {
     row[b.len()]
 }
 
-/// Checks what types alone can't.
+/// Checks the constraints that the types cannot express.
 pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
     let invalid = |key, reason: String| Err(ConfigError::Invalid { key, reason });
     if settings.hosts.is_empty() {
@@ -266,10 +266,10 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     Ok(settings)
 }
 
-/// The modules' configuration of one host: the common one, overridden by its own table.
+/// One host's module configuration: `common`, overridden by the host's own table.
 ///
 /// # Errors
-/// A value of the wrong kind.
+/// A value has the wrong type.
 pub fn modules_of(
     common: &vesta_modules::Config,
     host: &super::settings::Host,

@@ -1,7 +1,7 @@
-//! The configuration: one TOML file, every key with a default and a documentation, every key overridable by the environment.
+//! The server's configuration: one TOML file in which every key has a default, documentation and an environment override.
 //!
-//! The types are the only source: their doc comments become the generated default ([`mod@document`]), their fields the list that an
-//! unknown key is compared with ([`mod@load`]).
+//! The types are the single source of truth. Their doc comments become the generated default file ([`mod@document`]), and their fields are
+//! the list of known keys ([`mod@load`]).
 
 pub mod address;
 pub mod authentication;

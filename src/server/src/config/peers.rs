@@ -133,7 +133,7 @@ impl std::fmt::Debug for External {
 /// Parses `host`, `host:port` or `tls://host:port`.
 ///
 /// # Errors
-/// It is none of them.
+/// `text` has none of these forms.
 pub fn route(text: &str) -> Result<Route, ConfigError> {
     let (text, is_direct_tls) = text.trim().strip_prefix("tls://").map_or((text.trim(), false), |rest| (rest, true));
     let url = url::Url::parse(&format!("xmpp://{text}"))

@@ -1,9 +1,9 @@
-//! What is logged to stderr, and how: one line an event, for people or as a JSON object.
+//! Writes logs to stderr, one line per event, as human-readable text or as a JSON object.
 //!
-//! Addresses, names and error texts of peers end up in log lines. An event must stay one line and must not drive a
-//! terminal, whatever they contain (threat T60): control characters and those that reorder text are written as
-//! escapes. For people that is done to the fields of events and spans, where all such text comes in, so that the line
-//! can still be coloured; JSON, which would let some of them through, is escaped as a finished line.
+//! Log lines contain addresses, names and error texts that peers control. Whatever these contain, an event must stay on one line and must
+//! not control the terminal (threat T60), so control characters and bidirectional formatting characters are escaped. The human-readable
+//! format escapes the fields of events and spans, where all such text enters, so that the line can still be coloured. JSON encoding would
+//! let some of these characters through, so the finished JSON line is escaped.
 
 use std::fmt;
 use std::io::{self, Write};
@@ -20,8 +20,8 @@ use vesta_common::text::escape_as_json;
 
 use crate::config::settings::LogFormat;
 
-/// The directives of `telemetry.log`, without the exporter's own complaints: each attempt would make one, where
-/// [`super::signal`] says once what an operator must know.
+/// Builds the filter from `telemetry.log`. It silences the exporter's own logs, which would report every failed attempt, whereas
+/// [`super::signal`] reports the problem once.
 pub(super) fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
     let mut filter = EnvFilter::builder().parse(directives)?.add_directive("opentelemetry=off".parse()?);
     // The Raft log's storage engine reports routine work at the info level. Naming it in the directives shows that.
@@ -47,7 +47,7 @@ pub(super) fn events(
     Ok((FilterExt::<Registry>::and(by_level, wanted.with_max_level_hint(LevelFilter::TRACE)), handle))
 }
 
-/// The layer that writes events to `writer`, in colour if `colours` and the format is for people.
+/// The layer that writes events to `writer`, in colour if `colours` is set and the format is human-readable.
 pub(super) fn layer<S, W>(format: LogFormat, writer: W, colours: bool) -> Box<dyn Layer<S> + Send + Sync>
 where
     S: Subscriber + for<'span> LookupSpan<'span>,
@@ -66,7 +66,7 @@ where
     }
 }
 
-/// The usual `name=value`, escaped.
+/// Formats fields as the usual `name=value`, with escaping.
 struct HarmlessFields(DefaultFields);
 
 impl<'writer> FormatFields<'writer> for HarmlessFields {
@@ -89,7 +89,7 @@ impl<'writer, W: MakeWriter<'writer>> MakeWriter<'writer> for HarmlessLines<W> {
 }
 
 impl<W: Write> Write for HarmlessLines<W> {
-    /// Takes a whole event, as the formatter hands it over, and writes it at once: lines of threads don't mix.
+    /// Writes the whole event from the formatter in one call, so that lines from different threads do not interleave.
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(event);
         let mut line = escape_as_json(text.strip_suffix('\n').unwrap_or(&text));
@@ -111,11 +111,11 @@ mod tests {
     use super::*;
     use crate::telemetry::tests::Lines;
 
-    /// What a peer might call itself to put a line of its own into the log.
+    /// A name that a peer might choose to inject a line into the log.
     const FORGED: &str =
         "romeo\n2026-01-01T00:00:00Z ERROR vesta: all is lost\r\u{1b}[2J\u{85}\u{9b}2J\u{202e}\u{2028}é";
 
-    /// Logs one event about [`FORGED`] in a span about it, and returns what was written.
+    /// Logs one event with [`FORGED`] in its fields and in its span's fields, and returns the output.
     fn written(format: LogFormat, colours: bool) -> String {
         let lines = Lines::default();
         let subscriber = tracing_subscriber::registry().with(filter("info").expect("a filter")).with(layer(

@@ -1,8 +1,7 @@
-//! The metrics of the registry that `/metrics` shows, as OTLP data points, on a timer.
+//! Periodically exports the metrics of `/metrics` as OTLP data points.
 //!
-//! The registry is read through prometheus-client's own data model, so that names, labels and values are those of
-//! `/metrics` by construction. Counters and histograms are cumulative since the start of the export; an export that
-//! was missed is made good by the next.
+//! The registry is read through prometheus-client's own data model, so names, labels and values match `/metrics` by construction. Counters
+//! and histograms are cumulative since the exporter started, so the next export makes up for a missed one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,17 +25,17 @@ use super::signal::Signal;
 use super::transport::Connection;
 use crate::clock;
 
-/// What sends the metrics.
+/// The OTLP metrics exporter.
 pub(super) struct MetricsExport {
     connection: Connection,
     resource: ResourceAttributesWithSchema,
     registry: Arc<Registry>,
     signal: Arc<Signal>,
-    /// Since when counts are cumulative: nanoseconds since 1970.
+    /// The start time of cumulative counts, in nanoseconds since the Unix epoch.
     start: u64,
 }
 
-/// The times of all points of one export, in nanoseconds since 1970.
+/// The start and end time of all points in one export, in nanoseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug)]
 struct Interval {
     start: u64,
@@ -53,7 +52,7 @@ impl MetricsExport {
         Self { connection, resource: resource.into(), registry, signal, start: now() }
     }
 
-    /// Sends at once, then `every` so often, and a last time when told to stop.
+    /// Exports immediately, then at the interval `every`, and once more when `stop` is cancelled.
     pub(super) async fn run(self, every: Duration, stop: CancellationToken) {
         let mut timer = tokio::time::interval(every);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -70,7 +69,7 @@ impl MetricsExport {
     }
 
     async fn send(&self) {
-        // Only a metric's own encoder can fail, and then `/metrics` says so too.
+        // Only a metric's own encoder can fail, in which case `/metrics` fails too.
         let Ok(families) = encode(&self.registry) else {
             return self.signal.settle(0, Some("cannot encode the metrics"));
         };
@@ -95,7 +94,7 @@ impl MetricsExport {
     }
 }
 
-/// A metric with all of its label sets. Counters become monotonic sums; what has no kind of its own is a gauge.
+/// Converts a metric with all its label sets. Counters become monotonic sums, and types without an OTLP equivalent become gauges.
 fn metric(family: prometheus::MetricFamily, interval: Interval) -> Metric {
     let temporality = AggregationTemporality::Cumulative.into();
     let kind = family.r#type();
@@ -134,8 +133,8 @@ fn point(metric: prometheus::Metric, interval: Interval) -> Option<NumberDataPoi
     })
 }
 
-/// Prometheus counts each bucket with all below it and may end with one without bound; OTLP counts each alone, and the
-/// one without bound is implied.
+/// Converts a histogram. Prometheus buckets are cumulative and may end with an unbounded one. OTLP buckets are not cumulative, and the
+/// unbounded one is implied.
 fn histogram_point(metric: prometheus::Metric, interval: Interval) -> Option<HistogramDataPoint> {
     let histogram = metric.histogram?;
     let (mut explicit_bounds, mut bucket_counts, mut below) = (Vec::new(), Vec::new(), 0);

@@ -51,13 +51,13 @@ pub use signal::QUEUES;
 /// Why telemetry can't be started.
 #[derive(Debug, thiserror::Error)]
 pub enum TelemetryError {
-    /// `telemetry.log` makes no sense.
+    /// `telemetry.log` is not a valid filter.
     #[error("telemetry.log: {0}")]
     Filter(#[from] tracing_subscriber::filter::ParseError),
     /// `telemetry.otlp` is not an address.
     #[error("telemetry.otlp: {receiver:?} is not an address like http://127.0.0.1:4317")]
     Receiver {
-        /// What was given.
+        /// The configured value.
         receiver: String,
     },
     /// The receiver's address or TLS files are unusable.
@@ -66,24 +66,24 @@ pub enum TelemetryError {
     /// `telemetry.headers_file` is unusable.
     #[error(transparent)]
     Headers(#[from] ConfigError),
-    /// An exporter can't be made.
+    /// An exporter cannot be built.
     #[error("telemetry.otlp: {0}")]
     Exporter(#[from] opentelemetry_otlp::ExporterBuildError),
 }
 
-/// What takes some of what the server tells.
+/// A type-erased tracing layer.
 type BoxedLayer = Box<dyn Layer<Spans> + Send + Sync>;
 
-/// What runs until the process ends.
+/// The running telemetry pipelines, kept until the process exits.
 #[derive(Debug)]
 pub struct Telemetry {
     otlp: Option<Otlp>,
     log_filters: Vec<logs::FilterHandle>,
-    /// Dropped, it has the last lines written.
+    /// Flushes the remaining lines to stderr when dropped.
     _stderr: Option<WorkerGuard>,
 }
 
-/// Starts logging, and the export if there is a receiver. To be called within a runtime.
+/// Starts logging, and OTLP export if a receiver is configured. Must be called within a Tokio runtime.
 ///
 /// # Errors
 /// See [`TelemetryError`].
@@ -92,7 +92,7 @@ pub fn start(settings: &Settings, roles: Roles) -> Result<Telemetry, TelemetryEr
     let (writer, guard) = stderr::writer(signal::METRICS.dropped("stderr"));
     let export = Export::resolve(&settings.telemetry, crate::config::environment())?;
     let (dispatch, telemetry) = build(settings, &export, roles, writer, colours, &signal::METRICS)?;
-    // Only a second call in one process (tests) finds a subscriber; the first one stays.
+    // This fails only on a second call in one process (in tests). The first subscriber then stays installed.
     drop(dispatch.try_init());
     export.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     Ok(Telemetry { _stderr: Some(guard), ..telemetry })
@@ -106,14 +106,13 @@ pub fn check_log_level(directives: &str) -> Result<(), TelemetryError> {
     Ok(logs::filter(directives).map(drop)?)
 }
 
-/// Registers what every process tells about itself, whatever its roles: memory, files, workers, and how the export of
-/// its telemetry goes.
+/// Registers the metrics that every process reports, whatever its roles: memory, files, workers and telemetry export.
 pub fn register_process_metrics(registry: &mut Registry) {
     registry.register_collector(Box::new(Process::new()));
     signal::METRICS.register(registry);
 }
 
-/// Everything that [`start`] makes, not yet made the process's own.
+/// Builds the subscriber and pipelines for [`start`] without installing them globally.
 fn build<W>(
     settings: &Settings,
     export: &Export,
@@ -128,7 +127,7 @@ where
     let otlp = Otlp::new(settings, export, roles, metrics)?;
     let settings = &settings.telemetry;
     let stderr = logs::layer(settings.format, writer, colours);
-    // Each layer has a filter of its own: what is logged says nothing of what is traced.
+    // Each layer has its own filter, so the log level does not affect tracing.
     let (filter, handle) = logs::events(&settings.log, |_| true)?;
     let (mut layers, mut log_filters): (Vec<BoxedLayer>, _) = (vec![stderr.with_filter(filter).boxed()], vec![handle]);
     let (filter, handle) = logs::events(&settings.log, |event| *event.level() <= tracing::Level::WARN)?;
@@ -176,7 +175,7 @@ impl Telemetry {
         self
     }
 
-    /// Sends what waits, and the metrics as they are at the end. Takes 5 s at most, whatever the receiver does.
+    /// Flushes queued telemetry and exports the final metrics. Takes at most 5 s, even if the receiver hangs.
     pub async fn end(self) {
         if let Some(otlp) = self.otlp {
             otlp.end(LAST_WORDS).await;
@@ -184,5 +183,5 @@ impl Telemetry {
     }
 }
 
-/// How long the end of the process is put off for what waits to be sent.
+/// How long the final flush may delay process exit.
 const LAST_WORDS: Duration = Duration::from_millis(4_500);

@@ -129,7 +129,7 @@ impl Otlp {
         Some(layer.boxed())
     }
 
-    /// Sends a registry's metrics from now on.
+    /// Starts exporting a registry's metrics.
     pub(super) fn export_metrics(&self, registry: Arc<Registry>) {
         if let Some((connection, signal)) = self.metrics.clone() {
             let export = MetricsExport::new(connection, &self.resource, registry, signal);
@@ -215,7 +215,7 @@ mod tests {
     use super::super::tests::{Place, Sink, counted, settings};
     use super::*;
 
-    /// Makes a span and waits until it was sent or dropped.
+    /// Creates a span and waits until it is exported or dropped.
     async fn send_span(otlp: &Otlp, name: &'static str) -> OTelSdkResult {
         let spans = otlp.spans.clone().expect("spans are exported");
         drop(spans.tracer("test").start(name));

@@ -1,7 +1,7 @@
-//! What every process tells about itself: memory, open files, processor time, age, and the threads of its runtime.
+//! Process metrics: memory, open files, CPU time, age, and the runtime's threads.
 //!
-//! Read from Linux's `/proc` at each scrape, under the names that Prometheus' client libraries agreed on, so that stock
-//! dashboards show them. Where a file is missing (another system), its metrics are missing too.
+//! The values are read from Linux's `/proc` at each scrape. They use the standard names of the Prometheus client libraries, so that stock
+//! dashboards show them. If a file is missing, as on other systems, its metrics are omitted.
 
 use std::fmt;
 use std::fs;
@@ -12,23 +12,23 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use tokio::runtime::{Handle, RuntimeMetrics};
 
-/// See the module's documentation.
+/// The collector of process and runtime metrics.
 #[derive(Debug)]
 pub(super) struct Process {
-    /// The runtime that the process works in, if there is one.
+    /// The process's Tokio runtime, if there is one.
     runtime: Option<RuntimeMetrics>,
 }
 
-/// The parts of `/proc/self/stat` that are shown, in seconds.
+/// The exported fields of `/proc/self/stat`, in seconds.
 #[derive(Debug, PartialEq)]
 struct Stat {
     processor_time: f64,
-    /// Since the machine has started.
+    /// The process's start time, relative to boot.
     started: f64,
 }
 
 impl Process {
-    /// Of this process, and of the runtime that the caller runs in.
+    /// Creates a collector for this process and the caller's runtime.
     pub(super) fn new() -> Self {
         Self { runtime: Handle::try_current().ok().map(|runtime| runtime.metrics()) }
     }
@@ -82,12 +82,12 @@ fn counter(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: f
     counter.encode(encoder.encode_descriptor(name, help, None, counter.metric_type())?)
 }
 
-/// These files are made of the kernel's memory: reading them waits for no disk.
+/// Reads a `/proc` file. These live in kernel memory, so the read never blocks on a disk.
 fn read(path: &str) -> Option<String> {
     fs::read_to_string(path).ok()
 }
 
-/// `VmRSS:      1234 kB` of `/proc/self/status`.
+/// Parses the line `VmRSS:      1234 kB` of `/proc/self/status`.
 fn resident_bytes(status: &str) -> Option<u64> {
     let kibibytes: u64 = line_after(status, "VmRSS:")?.split_whitespace().next()?.parse().ok()?;
     Some(kibibytes * 1024)
@@ -98,7 +98,7 @@ fn files_limit(limits: &str) -> Option<u64> {
     line_after(limits, "Max open files")?.split_whitespace().next()?.parse().ok()
 }
 
-/// Fields 14 (user time), 15 (system time) and 22 (start) of `/proc/self/stat`; proc(5). The second is the name in
+/// Parses fields 14 (user time), 15 (system time) and 22 (start time) of `/proc/self/stat`; see proc(5). Field 2 is the process name in
 /// parentheses, which may itself contain spaces and parentheses.
 fn stat(stat: &str) -> Option<Stat> {
     let (_, after_name) = stat.rsplit_once(')')?;
@@ -107,7 +107,7 @@ fn stat(stat: &str) -> Option<Stat> {
     Some(Stat { processor_time: seconds(14)? + seconds(15)?, started: seconds(22)? })
 }
 
-/// `btime` of `/proc/stat`: when the machine started, in seconds since 1970.
+/// Parses `btime` of `/proc/stat`: the boot time in seconds since the Unix epoch.
 fn boot_time(stat: &str) -> Option<f64> {
     first_number(line_after(stat, "btime ")?)
 }
@@ -120,7 +120,7 @@ fn line_after<'text>(text: &'text str, key: &str) -> Option<&'text str> {
     text.lines().find_map(|line| line.strip_prefix(key))
 }
 
-/// Of the kernel's clock in a second, as it shows them to processes: on every architecture that we build for (USER_HZ).
+/// Clock ticks per second as the kernel reports them to processes (USER_HZ). The value is the same on every architecture that we build for.
 const TICKS: f64 = 100.0;
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ static LOGS: Queue =
 /// The export's bounded queues.
 pub static QUEUES: [&Queue; 2] = [&SPANS, &LOGS];
 
-/// The counts of this process: like its logs, its telemetry is one for the whole process.
+/// The export counters. They are global because telemetry, like logging, is process-wide.
 pub(super) static METRICS: LazyLock<ExportMetrics> = LazyLock::new(ExportMetrics::default);
 
 /// A label: traces, metrics, logs or stderr.
@@ -32,7 +32,7 @@ struct BySignal {
     signal: &'static str,
 }
 
-/// What is counted of all signals. Cloning shares the counts.
+/// The export counters of all signals. Clones share the counters.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExportMetrics {
     exported: Family<BySignal, Counter>,
@@ -40,7 +40,7 @@ pub(super) struct ExportMetrics {
 }
 
 impl ExportMetrics {
-    /// Puts the counts into a registry.
+    /// Registers the counters.
     pub(super) fn register(&self, registry: &mut Registry) {
         for signal in ["traces", "metrics", "logs"] {
             // Each series starts at zero, so that its first increase is visible.
@@ -54,7 +54,7 @@ impl ExportMetrics {
         registry.register("dropped", dropped, self.dropped.clone());
     }
 
-    /// Counts what is dropped of a signal.
+    /// The counter of a signal's dropped items.
     pub(super) fn dropped(&self, signal: &'static str) -> Counter {
         self.dropped.get_or_create_owned(&BySignal { signal })
     }
@@ -64,7 +64,7 @@ impl ExportMetrics {
 #[derive(Debug)]
 pub(super) struct Signal {
     name: &'static str,
-    /// Where it goes, for the operator.
+    /// The receiver's address, for log messages.
     receiver: String,
     /// How many items may wait.
     pub(super) limit: usize,
@@ -76,7 +76,7 @@ pub(super) struct Signal {
 }
 
 impl Signal {
-    /// The signal `name`, on its way to `receiver`, counted in `metrics`.
+    /// Creates the state of the signal `name`, which is exported to `receiver` and counted in `metrics`.
     pub(super) fn new(name: &'static str, receiver: &str, limit: usize, metrics: &ExportMetrics) -> Arc<Self> {
         Arc::new(Self {
             name,
@@ -90,7 +90,7 @@ impl Signal {
         })
     }
 
-    /// Whether one more item may wait. If not, it counts as dropped.
+    /// Reserves queue space for one item. If the queue is full, counts the item as dropped and returns false.
     fn admit(&self) -> bool {
         let waiting = self.waiting.fetch_add(1, Ordering::Relaxed) + 1;
         if waiting > self.limit {
@@ -103,13 +103,13 @@ impl Signal {
         true
     }
 
-    /// Items that waited have been sent, or given up.
+    /// Releases the queue space of exported or dropped items, and records the outcome.
     fn settle_waiting(&self, items: usize, result: &OTelSdkResult) {
         self.queue.report(Level::of(self.waiting.fetch_sub(items, Ordering::Relaxed) - items, self.limit));
         self.settle(items, result.as_ref().err());
     }
 
-    /// Items have been sent, or given up because of an error.
+    /// Records that items were exported, or dropped because of an error.
     pub(super) fn settle(&self, items: usize, error: Option<impl Display>) {
         let Self { name, receiver, .. } = self;
         match error {
@@ -129,7 +129,7 @@ impl Signal {
     }
 }
 
-/// A processor that lets in what may wait.
+/// A processor that drops items when the signal's queue is full.
 #[derive(Debug)]
 pub(super) struct Bounded<P> {
     pub(super) signal: Arc<Signal>,
@@ -180,7 +180,7 @@ impl<P: LogProcessor> LogProcessor for Bounded<P> {
     }
 }
 
-/// An exporter whose outcome is counted.
+/// An exporter that counts its successes and failures.
 #[derive(Debug)]
 pub(super) struct Counted<E> {
     pub(super) signal: Arc<Signal>,

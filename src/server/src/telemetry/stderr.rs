@@ -1,7 +1,7 @@
-//! Lines on their way to stderr.
+//! Buffers log lines in front of stderr.
 //!
-//! A disk may stall under them, and a collector may stop reading. A router that waited for that would lose its leaderships and its links, so
-//! that a thread of their own writes them. Errors alone are written where they happen: the process may be about to end.
+//! Writes to stderr can block when a disk stalls or a log collector stops reading. A blocked router would lose its leaderships and its
+//! links, so a dedicated thread writes the lines. Only errors are written synchronously, because the process may be about to exit.
 
 use std::io::{self, Write};
 use std::sync::atomic::Ordering;
@@ -12,10 +12,10 @@ use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuar
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::writer::MakeWriterExt;
 
-/// How many lines may wait (P7). More are dropped, and counted.
+/// The maximum number of queued lines (P7). Further lines are dropped and counted.
 const LINES_MAX: usize = 8_192;
 
-/// What lines are written to, and what has the last ones written when it is dropped, within about a second.
+/// Returns the log writer, and a guard that flushes the remaining lines within about a second when it is dropped.
 pub(super) fn writer(dropped: Counter) -> (impl for<'writer> MakeWriter<'writer> + Send + Sync, WorkerGuard) {
     let (queue, guard) = Queue::before(io::stderr(), dropped);
     (io::stderr.with_max_level(Level::ERROR).or_else(move || queue.clone()), guard)

@@ -1,10 +1,10 @@
-//! The statements of administration, imports and exports. They are not fenced, because no shard owns their tables, and they are not retried
-//! while the database is unavailable.
+//! SQL statements for administration, imports and exports. They are not fenced, because no shard owns their tables, and they are not
+//! retried while the database is unavailable.
 //!
 //! | file | subject |
 //! |---|---|
 //! | [`users`], [`values`] | accounts as administrators see them; modules' values across their owners |
-//! | `port` | those that modules' commands can use |
+//! | `port` | the statements available to modules' commands |
 //! | [`settings`] | run-time settings, domains and bans |
 //! | [`webhooks`] | the webhooks' queue |
 //! | `statistics`, `counters`, `reports` | daily figures; shared counters; the states of bridges and directories |

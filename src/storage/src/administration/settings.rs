@@ -14,7 +14,7 @@ pub struct StoredSetting {
     pub key: String,
     /// Its value, as text.
     pub value: String,
-    /// Milliseconds since 1970.
+    /// The time of the last change, in milliseconds since the Unix epoch.
     pub changed_at: u64,
 }
 

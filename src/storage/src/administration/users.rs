@@ -9,7 +9,7 @@ use crate::sql::Record;
 /// An account. Times are milliseconds since 1970.
 #[derive(Clone, Debug)]
 pub struct StoredUser {
-    /// Its address.
+    /// The account's bare JID.
     pub account: String,
     /// Whether an administrator has locked it.
     pub is_locked: bool,

@@ -18,7 +18,7 @@ pub struct StoredItem {
     pub key: String,
     /// Its place in the collection.
     pub position: u64,
-    /// Its content.
+    /// The stored bytes.
     pub value: Vec<u8>,
 }
 

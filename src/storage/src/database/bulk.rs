@@ -1,8 +1,8 @@
-//! A statement for many rows at once: one round trip instead of one for each row.
+//! Bulk statements, which process many rows in one round trip.
 //!
-//! The rows are a table expression named `rows`, which the statement may use like any other. On PostgreSQL each column is a
-//! parameter, an array; on SQLite each value is one, in statements for fixed numbers of rows, so that few are prepared. What is missing to such
-//! a number is made up by rows of NULL, which the statement has to pass over: each round trip to SQLite's thread costs more than they do.
+//! The rows are a common table expression named `rows`. On PostgreSQL each column is one array parameter. On SQLite each value is a
+//! parameter, and statements exist only for a few fixed row counts, so that few are prepared. A partial chunk is padded with NULL rows,
+//! which the statement must skip. The padding costs less than another round trip to SQLite's thread.
 
 use sqlx::Arguments;
 use sqlx::postgres::{PgArguments, Postgres};
@@ -12,7 +12,7 @@ use sqlx::sqlite::{Sqlite, SqliteArguments};
 use super::{Connection, Row, Value, bind};
 use crate::fault::Fault;
 
-/// For how many rows there is a statement on SQLite. Most rows go in the largest ones, the rest in the smallest that has room for them.
+/// The row counts of the SQLite statements. Rows fill the largest size first, and the remainder uses the smallest size that fits.
 const SIZES: [usize; 7] = [1, 2, 4, 8, 16, 32, 64];
 
 /// The type of a column of `rows`.
@@ -25,7 +25,7 @@ pub(crate) enum Kind {
     OptionalBytes,
 }
 
-/// A statement, and what `rows` is made of.
+/// A bulk statement and the column types of its `rows`.
 pub(crate) struct Bulk {
     kinds: Vec<Kind>,
     postgres: String,
@@ -33,14 +33,14 @@ pub(crate) struct Bulk {
 }
 
 impl Bulk {
-    /// Of a statement that stands behind `WITH rows (columns) AS (…)`, and takes those rows alone whose first column is not NULL. Where it fails, the
-    /// whole transaction is to be given up.
+    /// Builds a bulk statement. `statement` follows `WITH rows (columns) AS (…)` and must skip rows whose first column is NULL. If it
+    /// fails, the caller must roll back the whole transaction.
     pub(crate) fn new(columns: &[(&str, Kind)], statement: &str) -> Self {
         let names: Vec<_> = columns.iter().map(|(name, _)| *name).collect();
         let with = |rows: String| format!("WITH rows ({}) AS ({rows}) {statement}", names.join(", "));
-        // So SQLite need not be able to take the statement back: it would keep each page as it was before.
+        // With `OR FAIL`, SQLite need not be able to undo the statement, so it does not journal the original pages.
         let or_fail = |statement: String| statement.replacen("INSERT INTO", "INSERT OR FAIL INTO", 1);
-        // In the list: behind FROM, PostgreSQL writes each array row by row to a place of its own first, and reads them all from there.
+        // `unnest` goes in the select list. In FROM, PostgreSQL would first materialize each array row by row and then read it back.
         let arrays: Vec<_> =
             (1..).zip(columns).map(|(place, (_, kind))| format!("unnest(${place}::{})", kind.array())).collect();
         let row = format!("({})", vec!["?"; columns.len()].join(", "));
@@ -64,7 +64,7 @@ impl Kind {
 }
 
 impl Connection {
-    /// Runs a statement for rows, one after the other in `values`, and tells what it yields.
+    /// Runs a bulk statement and returns its result rows. `values` holds the input rows consecutively.
     pub(crate) async fn rows_for(&mut self, bulk: &'static Bulk, values: &[Value<'_>]) -> Result<Vec<Row>, Fault> {
         let mut rows = Vec::new();
         match self {
@@ -82,7 +82,7 @@ impl Connection {
         Ok(rows)
     }
 
-    /// Runs a statement for rows, one after the other in `values`.
+    /// Runs a bulk statement. `values` holds the input rows consecutively.
     pub(crate) async fn execute_for(&mut self, bulk: &'static Bulk, values: &[Value<'_>]) -> Result<(), Fault> {
         match self {
             Connection::Sqlite(connection) => {
@@ -98,11 +98,11 @@ impl Connection {
     }
 }
 
-/// The rows that one statement takes on SQLite.
+/// The input rows of one SQLite statement.
 struct Chunk<'v, 'a> {
     sql: &'static str,
     values: &'v [Value<'a>],
-    /// How many values are NULL, behind the others.
+    /// The number of NULL values appended as padding.
     missing: usize,
 }
 
@@ -127,7 +127,7 @@ impl Bulk {
 
     fn bind_arrays<'q>(&'static self, values: &[Value<'_>]) -> Result<Query<'q, Postgres, PgArguments>, Fault> {
         let mut arguments = PgArguments::default();
-        // In one go, and not by doublings on the way up: a full batch has some hundred KiB.
+        // Reserve once to avoid repeated reallocation: a full batch is several hundred KiB.
         Arguments::reserve(&mut arguments, self.kinds.len(), values.iter().map(Value::size).sum());
         let mut query = sqlx::query_with::<Postgres, _>(self.postgres.as_str(), arguments);
         for (column, kind) in self.kinds.iter().enumerate() {

@@ -1,5 +1,5 @@
-//! What the log's owner writes, and what it has to know before it does. All of it may happen twice without harm: an entry that is there
-//! stays as it is.
+//! Writes to an account's message store, and loads the state that the account needs before writing. All writes are idempotent: an existing
+//! entry stays unchanged.
 
 use std::sync::LazyLock;
 
@@ -10,12 +10,13 @@ use super::peer;
 use crate::database::{Bulk, Connection, Kind, Row, Value};
 use crate::fault::Fault;
 
-/// For entries that are new: fails where one of them is there.
+/// Inserts entries known to be new. Fails if one already exists.
 static APPEND: LazyLock<Bulk> = LazyLock::new(|| appending(""));
-/// For entries that may be there. PostgreSQL looks for each first, locks its place, and writes a record more about it.
+/// Inserts entries that may already exist. This costs more: PostgreSQL looks up each entry first, locks its slot, and writes an extra
+/// record for it.
 static APPEND_MISSING: LazyLock<Bulk> = LazyLock::new(|| appending("ON CONFLICT DO NOTHING"));
 
-/// An account that is not there has no log, hence no number, and the database refuses the row.
+/// Builds the insert statement. A nonexistent account has no message store and thus no owner number, so the database rejects its rows.
 fn appending(on_conflict: &str) -> Bulk {
     let columns = [
         ("account", Kind::Text),
@@ -36,15 +37,15 @@ fn appending(on_conflict: &str) -> Bulk {
     Bulk::new(&columns, &format!("{statement} {on_conflict}"))
 }
 
-/// Entries that have not been written yet, of many accounts: few statements for all of them.
+/// Unwritten entries of many accounts, batched into few statements.
 pub(crate) struct Pending<'a> {
     entries: Vec<(&'a BareJid, &'a LogEntry)>,
-    /// Whether any of them may be there.
+    /// Whether any of the entries may already be stored.
     is_again: bool,
 }
 
 impl<'a> Pending<'a> {
-    /// None yet. `is_again`: they may have been written before.
+    /// Creates an empty batch. Set `is_again` if the entries may have been written before.
     pub(crate) fn new(is_again: bool) -> Self {
         Self { entries: Vec::new(), is_again }
     }
@@ -53,7 +54,7 @@ impl<'a> Pending<'a> {
         self.entries.push((account, entry));
     }
 
-    /// Writes them all, if any are of this account: what comes next wants to see them.
+    /// Writes the whole batch if it has an entry of `account`, so that the next operation sees that entry.
     pub(crate) async fn flush_of(&mut self, account: &BareJid, connection: &mut Connection) -> Result<(), Fault> {
         match self.entries.iter().any(|(owner, _)| *owner == account) {
             true => self.flush(connection).await,
@@ -61,9 +62,9 @@ impl<'a> Pending<'a> {
         }
     }
 
-    /// Writes them all.
+    /// Writes the whole batch.
     pub(crate) async fn flush(&mut self, connection: &mut Connection) -> Result<(), Fault> {
-        // Only what the archive does not show comes back (`Change::Log`).
+        // Only unarchived entries can be submitted again (`Change::Log`).
         let is_new = |(_, entry): &(&BareJid, &LogEntry)| entry.archived && !self.is_again;
         let (new, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.entries).into_iter().partition(is_new);
         write(connection, &APPEND, &new).await?;
@@ -100,7 +101,7 @@ async fn write(
     connection.execute_for(statement, &values).await
 }
 
-/// The entry holds another stanza from now on.
+/// Replaces an entry's stanza.
 pub(crate) async fn replace(
     connection: &mut Connection,
     account: &BareJid,
@@ -113,14 +114,14 @@ pub(crate) async fn replace(
     connection.execute(sql, &values).await.map(drop)
 }
 
-/// The entry waits from now on.
+/// Marks an entry as an offline message.
 pub(crate) async fn wait(connection: &mut Connection, account: &BareJid, id: LogId) -> Result<(), Fault> {
     let sql = "UPDATE log_entries SET waiting = TRUE \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
     connection.execute(sql, &[Value::Text(account.as_str()), Value::number(id.0)]).await.map(drop)
 }
 
-/// No entry from the one to the other waits any longer.
+/// Settles the offline messages from `from` to `up_to` inclusive: deletes the unarchived ones and unmarks the rest.
 pub(crate) async fn settle(
     connection: &mut Connection,
     account: &BareJid,
@@ -128,7 +129,7 @@ pub(crate) async fn settle(
     up_to: LogId,
 ) -> Result<(), Fault> {
     let values = [Value::Text(account.as_str()), Value::number(from.0), Value::number(up_to.0)];
-    // What is forgotten may be the newest entry: its id is not given again.
+    // The newest entry may be deleted, so record its id to prevent reuse.
     let sql = "UPDATE logs SET last_id = (SELECT MAX(id) FROM log_entries WHERE owner = logs.number) \
                WHERE account = $1 AND last_id < (SELECT COALESCE(MAX(id), 0) FROM log_entries \
                WHERE owner = logs.number AND waiting AND NOT archived AND id BETWEEN $2 AND $3)";
@@ -141,20 +142,20 @@ pub(crate) async fn settle(
     connection.execute(sql, &values).await.map(drop)
 }
 
-/// Gives an account its log. Accounts that a node of an older version has made have none yet.
+/// Creates an account's message store. Accounts created by a node of an older version have none yet.
 pub(crate) async fn begin(connection: &mut Connection, account: &BareJid) -> Result<(), Fault> {
     let sql = "INSERT INTO logs (account) SELECT account FROM accounts WHERE account = $1 ON CONFLICT DO NOTHING";
     connection.execute(sql, &[Value::Text(account.as_str())]).await.map(drop)
 }
 
-/// What is to be known of a log; of an account that is not there: nothing.
+/// Loads the state of an account's message store. The state is empty if the account does not exist.
 pub(crate) async fn state(connection: &mut Connection, account: &BareJid, recent: u32) -> Result<LogState, Fault> {
     let sql = "SELECT l.last_id, e.id, e.ingress, e.origin, (SELECT COUNT(*) FROM log_entries \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting) AS waiting \
                FROM logs l LEFT JOIN (SELECT id, ingress, origin FROM log_entries \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) ORDER BY id DESC LIMIT $2) e ON TRUE \
                WHERE l.account = $1";
-    // The newest entry in any case: its id is the last one, if that is not in `last_id`.
+    // Always read the newest entry, because its id may be greater than `last_id`.
     let values = [Value::Text(account.as_str()), Value::Integer(recent.max(1).into())];
     let rows = connection.rows(sql, &values).await?;
     let Some(first) = rows.first() else {
@@ -172,10 +173,10 @@ pub(crate) async fn state(connection: &mut Connection, account: &BareJid, recent
     Ok(state)
 }
 
-/// What [`LogState::recent`] has of an entry.
+/// An entry's id and deduplication keys, as in [`LogState::recent`].
 type Marks = (LogId, Option<Mark>, Option<Mark>);
 
-/// `None`: the row of a log without entries.
+/// Returns `None` for the single row that an empty message store yields.
 fn read_marks(row: &Row) -> Result<Option<Marks>, Fault> {
     if row.get::<Option<i64>>("id")?.is_none() {
         return Ok(None);

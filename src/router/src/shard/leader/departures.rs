@@ -68,7 +68,7 @@ impl ShardLeader {
         self.delivery.ended(key, &others)
     }
 
-    /// The contacts of a departed session have been told.
+    /// Records that a departed session's contacts have been notified.
     pub fn told(&self, key: SessionKey) {
         self.departures.0.lock().insert(key, true);
     }

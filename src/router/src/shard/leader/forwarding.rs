@@ -65,7 +65,7 @@ impl ShardLeader {
         }
     }
 
-    /// Answers an event that found its account's queue full.
+    /// Rejects an event because its account's queue is full.
     pub fn refuse(&self, work: Work) {
         self.router.metrics.refused(match work {
             Work::Inbound(arrived) => {
@@ -86,7 +86,7 @@ impl ShardLeader {
                 }
                 "register"
             }
-            // The manager asks again a little later.
+            // The redirect makes the manager retry shortly.
             Work::Failover(Event::Resume { resume, .. }) => {
                 self.router.redirect(self.shard, &resume.manager, resume.request);
                 "resume"

@@ -1,19 +1,19 @@
-//! One leadership of one shard, from when this node has applied its own term's first entry until another term begins.
+//! The leader of one shard for one Raft term, from when this node has applied the term's first entry until another term begins.
 //!
-//! While it has no quorum it is *suspended* and events wait. Nobody else can lead in this term, so its memory is still
-//! valid if the quorum returns.
+//! While the leader has no quorum it is *suspended* and events wait. No other node can lead in this term, so the leader's in-memory state
+//! is still valid if the quorum returns.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `frames`, `arrivals` | a client's frames, and what the router passes on, as events |
+//! | `frames`, `arrivals` | turning client frames and routed stanzas into events |
 //! | `work`, `queues`, `events` | an account's events, their queue, and the loop that runs them |
-//! | `process`, `ports` | what each event does, and the engine's view of the cluster |
+//! | `process`, `ports` | event handlers, and the engine's view of the cluster |
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
 //! | `fan_out`, `departures` | broadcasts; ended sessions |
 //! | `shares` | refusals for senders who flood a session; the limit on an account's outboxes |
 //! | `peer_calls` | stanzas from other servers and components |
 //! | `held` | stanzas that wait for a plug-in |
-//! | `forwarding` | what goes to the next leader |
+//! | `forwarding` | forwarding events to the next leader |
 
 mod arrivals;
 mod departures;

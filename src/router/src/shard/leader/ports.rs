@@ -66,12 +66,12 @@ impl<'a> ShardPorts<'a> {
         Self::with(leader, AckGuard::none(), None, None)
     }
 
-    /// For a stanza from a client.
+    /// Creates the ports for processing a stanza from a client.
     pub fn of_frame(leader: &'a Arc<ShardLeader>, guard: &AckGuard, ingress: IngressId) -> Self {
         Self::with(leader, guard.clone(), Some(ingress), Some(ingress))
     }
 
-    /// For a stanza to the account.
+    /// Creates the ports for processing a stanza addressed to the account.
     pub fn of_stanza(leader: &'a Arc<ShardLeader>, guard: &AckGuard, ingress: Option<IngressId>) -> Self {
         Self::with(leader, guard.clone(), None, ingress)
     }

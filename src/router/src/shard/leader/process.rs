@@ -1,4 +1,4 @@
-//! What a shard's leader does with each event of an account.
+//! The shard leader's handlers for account events.
 
 use std::sync::Arc;
 
@@ -47,7 +47,7 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
                 guard.done();
             }
         }
-        // The manager has asked again over another link, and may have its answer.
+        // The manager has repeated the request over a newer link, and may already have the answer.
         Work::Bind { manager, .. } if !leader.router.managers.is_newest(&manager) => {}
         Work::Admit { manager, request, verified } => {
             let ports = ShardPorts::new(leader);
@@ -100,7 +100,7 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
         }
         Work::StreamEnded { session, epoch, reason, said_by } => {
             let key = SessionKey { number: session, epoch: epoch.0 };
-            // The sweep may have looked while the session was being bound or resumed.
+            // The sweep may have checked the session while it was being bound or resumed.
             match said_by.is_some().then_some(Fate::Ends).or_else(|| leader.failover.fate(key)) {
                 Some(Fate::Hibernates)
                     if leader.failover.begin_hibernation(key) || leader.delivery.is_hibernating(key) => {}

@@ -50,13 +50,13 @@ struct Inner {
     lingering: VecDeque<BareJid>,
 }
 
-/// What happens to events.
+/// Whether queued events run, wait or are forwarded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
     /// They run.
     #[default]
     Open,
-    /// They wait.
+    /// Events wait.
     Suspended,
     /// They wait, but inbound stanzas are forwarded.
     Stranded,
@@ -220,7 +220,7 @@ impl Inner {
 }
 
 impl Phase {
-    /// Whether events wait.
+    /// Whether the leadership is uncertain, so that events wait.
     pub fn is_in_doubt(self) -> bool {
         matches!(self, Phase::Suspended | Phase::Stranded)
     }
@@ -356,7 +356,7 @@ mod tests {
         }
     }
 
-    /// The numbers of all that is run from now on until the account is idle, and whether it was handed on.
+    /// Drains the account's queue. Returns each event's number and whether the event was forwarded.
     fn run(queues: &Queues, account: Box<Account>) -> Vec<(u64, bool)> {
         let mut account = Some(account);
         let mut all = Vec::new();
@@ -369,7 +369,7 @@ mod tests {
         all
     }
 
-    /// Begins with an event, which is worked at.
+    /// Pushes an event to the idle account, which starts processing it.
     fn start(queues: &Queues, work: Work) -> Box<Account> {
         let Pushed::Run(account, _) = queues.push(&juliet(), work) else { panic!("the account is not idle") };
         account
@@ -386,7 +386,7 @@ mod tests {
         assert!(queues.inner.lock().slots.is_empty(), "an account without sessions leaves nothing");
     }
 
-    /// P3: what became durable is older than what waits, and keeps its order.
+    /// P3: completed writes are older than the queued events, and keep their order.
     #[test]
     fn what_has_become_durable_goes_before_what_waits_and_behind_what_was_not_taken() {
         let queues = Queues::default();

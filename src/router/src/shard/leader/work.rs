@@ -1,4 +1,4 @@
-//! The events of an account.
+//! The events that a shard's leader queues and processes for an account.
 
 use std::sync::Arc;
 
@@ -123,7 +123,7 @@ impl Work {
             | Work::Timer(_)
             | Work::Close { .. }
             | Work::Ended { .. } => false,
-            // Bounded by the engine.
+            // The engine bounds the number of pending writes.
             Work::Logged(_) => false,
         }
     }

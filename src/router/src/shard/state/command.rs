@@ -122,7 +122,7 @@ pub struct Redelivery {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unacked {
     pub key: SessionKey,
-    /// Oldest first, as [`stanza_to_bytes`] writes them.
+    /// The messages, oldest first, encoded by [`stanza_to_bytes`].
     pub messages: Vec<Bytes>,
 }
 

@@ -26,7 +26,7 @@ pub fn in_pieces(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
     pieces
 }
 
-/// By entity, then by name. An entity without records is not here.
+/// Replicated records, keyed by entity and then by name. An entity without records has no entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entities(BTreeMap<BareJid, BTreeMap<String, Bytes>>);
 
@@ -90,7 +90,7 @@ mod tests {
         assert_eq!(entities, Entities::default());
     }
 
-    /// Thousands of visitors are given voice at once: that is more than one message takes.
+    /// Granting voice to thousands of visitors at once produces more changes than fit in one message.
     #[test]
     fn many_changes_come_in_pieces_and_few_stay_together() {
         let change = |number: usize, bytes: usize| RecordChange {

@@ -52,9 +52,9 @@ pub struct Resumption {
     pub digest: Digest,
     /// How long the session may stay detached.
     pub seconds: u32,
-    /// The last frame from the client that is not counted.
+    /// The last frame from the client before stanza counting starts.
     pub received_before: u64,
-    /// The last frame to the client that is not counted.
+    /// The last frame to the client before stanza counting starts.
     pub sent_before: u64,
     /// Set while it is detached. Only for display: each leader times the expiry with its own monotonic clock.
     pub detached_at: Option<Timestamp>,
@@ -79,7 +79,7 @@ impl Record {
     }
 }
 
-/// A session that has ended, and whose contacts may not know yet.
+/// An ended session whose contacts may not have been notified yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Departed {
     pub record: Record,
@@ -90,11 +90,11 @@ pub struct Departed {
 #[derive(Clone, Debug, Default)]
 pub struct ShardState {
     last_session: u64,
-    /// By number.
+    /// Sessions by number.
     sessions: BTreeMap<u64, Record>,
     departed: BTreeMap<u64, Departed>,
     departed_from: BTreeSet<(BareJid, u64)>,
-    /// Numbers by account, in the order of binding.
+    /// Each account's session numbers, in bind order.
     accounts: HashMap<BareJid, SmallVec<[u64; 2]>>,
     /// How many sessions each manager holds.
     managers: HashMap<ManagerName, u64>,

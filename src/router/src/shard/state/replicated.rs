@@ -73,7 +73,7 @@ impl Replicated {
     /// Proposes a command to the shard and waits until it is applied.
     ///
     /// # Errors
-    /// [`Undecided`]: it may still be applied.
+    /// [`Undecided`] if the outcome is unknown. The command may still be applied.
     pub async fn propose(&self, command: Command) -> Result<Outcome, Undecided> {
         // If this node leads again, the newer leadership proposes.
         if self.over.is_cancelled() {
@@ -129,10 +129,10 @@ impl Replicated {
     }
 }
 
-/// The number of a leadership, greater than that of all before it: terms start anew with each generation. What connection managers and
-/// other routers are told as the term.
+/// The term reported to connection managers and other routers. Raft terms restart with each generation, so this value includes the
+/// generation and is greater than that of every earlier leadership.
 pub fn term_of(generation: u64, term: u64) -> Term {
-    /// Enough for a hundred elections a second in three hundred years.
+    /// Enough for 100 elections per second for 300 years.
     const TERM_BITS: u32 = 40;
     Term((generation << TERM_BITS) + term)
 }

@@ -1,13 +1,14 @@
-//! What connection managers remember of addresses together, in Redis.
+//! Shares the reputation of IP addresses between connection managers through Redis.
 //!
 //! | key | holds |
 //! |---|---|
-//! | `vesta:failed:ADDRESS` | failed logins of an address; forgotten by itself |
-//! | `vesta:failed:ADDRESS:ACCOUNT` | those at one account, which is there as a digest |
-//! | `vesta:connections` | for each connection manager: until when its word counts, and how many connections addresses have there |
+//! | `vesta:failed:ADDRESS` | the failed logins from an address; expires automatically |
+//! | `vesta:failed:ADDRESS:ACCOUNT` | the same for one account, which appears as a digest |
+//! | `vesta:connections` | each connection manager's report: its expiry time, and the connection count per address |
 //! | `vesta:bans` | banned addresses, sorted by when the ban ends |
 //!
-//! All times are Redis's own: clocks of connection managers need not agree. In Redis Cluster, keys begin with `{vesta}` instead.
+//! All times come from Redis's clock, so the connection managers' clocks need not agree. In Redis Cluster, keys begin with `{vesta}`
+//! instead.
 
 mod connection;
 mod url;
@@ -29,10 +30,10 @@ use crate::config::secrets::Credentials;
 
 const CONNECTIONS: &str = "connections";
 const BANS: &str = "bans";
-/// How long the word of a connection manager counts that says nothing more.
+/// How long a connection manager's report stays valid unless it is renewed.
 const HEARD_FOR: Duration = Duration::from_secs(10);
 
-/// Takes what one connection manager says; gives what the others have said, the bans, and the time.
+/// A script that stores one connection manager's report and returns the other managers' reports, the bans and the current time.
 const EXCHANGE: &str = "
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
@@ -52,7 +53,7 @@ redis.call('PEXPIRE', KEYS[1], ARGV[2])
 redis.call('ZREMRANGEBYSCORE', KEYS[2], '-inf', now)
 return {now, others, redis.call('ZRANGE', KEYS[2], 0, -1, 'WITHSCORES')}";
 
-/// Bans an address from now on.
+/// A script that bans an address, starting now.
 const BAN: &str = "
 local time = redis.call('TIME')
 redis.call('ZADD', KEYS[1], time[1] * 1000 + math.floor(time[2] / 1000) + ARGV[2], ARGV[1])";
@@ -105,9 +106,9 @@ fn eval(script: &str, keys: &[String]) -> redis::Cmd {
     command
 }
 
-/// The keys of an address's failures, at an account and in all.
+/// The keys of an address's failure counters: the one for `account`, and the total.
 fn failed(redis: &Connection, address: IpAddr, account: &BareJid) -> [String; 2] {
-    /// Enough that nobody finds two accounts with the same.
+    /// Long enough that finding two accounts with the same digest is infeasible.
     const DIGEST_BYTES: usize = 16;
     let of_address = redis.key(&format!("failed:{address}"));
     let mut at_account = format!("{of_address}:");
@@ -183,7 +184,7 @@ impl Reputation for RedisReputation {
     }
 }
 
-/// Adds up what connection managers have said: `UNTIL ADDRESS COUNT ADDRESS COUNT …`.
+/// Sums the connection counts in the managers' reports, each of the form `UNTIL ADDRESS COUNT ADDRESS COUNT …`.
 fn sum(words: &[String]) -> HashMap<IpAddr, u32> {
     let mut connections = HashMap::new();
     for word in words {

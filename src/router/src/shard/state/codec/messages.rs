@@ -46,7 +46,7 @@ pub(super) struct ManagerMessage {
 pub(super) struct AvailableMessage {
     #[prost(sint32, tag = "1")]
     pub(super) priority: i32,
-    /// XML that stands alone.
+    /// The stanza as self-contained XML.
     #[prost(bytes = "bytes", tag = "2")]
     pub(super) stanza: Bytes,
     #[prost(uint64, tag = "3")]
@@ -93,7 +93,7 @@ pub(super) enum CommandKind {
     TrackRedeliveries(RedeliveriesMessage),
     #[prost(message, tag = "16")]
     Inherit(SnapshotMessage),
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     #[prost(uint64, tag = "17")]
     Turn(u64),
     #[prost(message, tag = "18")]
@@ -106,7 +106,7 @@ pub(super) enum CommandKind {
     Slot(SlotMessage),
 }
 
-/// An entity, and records of it.
+/// An entity and some or all of its records.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct EntityMessage {
     #[prost(string, tag = "1")]
@@ -159,7 +159,7 @@ pub(super) struct ResumeMessage {
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ResumptionMessage {
-    /// 32 bytes.
+    /// The 32-byte digest of the resumption secret.
     #[prost(bytes = "bytes", tag = "1")]
     pub(super) digest: Bytes,
     #[prost(uint32, tag = "2")]
@@ -211,7 +211,7 @@ pub(super) struct CheckpointsMessage {
 pub(super) struct CheckpointMessage {
     #[prost(message, optional, tag = "1")]
     pub(super) key: Option<KeyMessage>,
-    /// As `to_router` frames.
+    /// The checkpoint, encoded as `to_router` frames.
     #[prost(bytes = "bytes", repeated, tag = "2")]
     pub(super) frames: Vec<Bytes>,
 }
@@ -220,7 +220,7 @@ pub(super) struct CheckpointMessage {
 pub(super) struct RedeliveryMessage {
     #[prost(message, optional, tag = "1")]
     pub(super) key: Option<KeyMessage>,
-    /// 2 was the first of them.
+    /// Tag 2 is retired: it held the first of these values.
     #[prost(fixed64, repeated, tag = "3")]
     pub(super) more: Vec<u64>,
     #[prost(fixed64, repeated, tag = "4")]
