@@ -1,4 +1,4 @@
-//! The HTTP endpoint.
+//! Serves the health checks and metrics over HTTP.
 
 use std::sync::Arc;
 
@@ -14,17 +14,17 @@ use tokio_util::sync::CancellationToken;
 
 use crate::Health;
 
-/// What the handlers share.
+/// State shared by the handlers.
 #[derive(Clone)]
 struct Shared {
     health: Health,
     registry: Arc<Registry>,
 }
 
-/// Serves until `shutdown`.
+/// Serves requests until `shutdown` is cancelled.
 ///
 /// # Errors
-/// The listener fails as a whole.
+/// The listener itself fails.
 pub async fn serve(
     listener: TcpListener,
     health: Health,

@@ -1,4 +1,4 @@
-//! XEP-0313: what was said before, page by page.
+//! Reads message archives page by page (XEP-0313).
 
 use std::collections::VecDeque;
 
@@ -10,23 +10,23 @@ use vesta_xmpp::{Envelope, IqType, Jid};
 
 use crate::{Client, Error, random};
 
-/// Messages on a page, unless [`Archive::pages_of`] says otherwise.
+/// The default page size, in messages. [`Archive::pages_of`] overrides it.
 const PAGE: u32 = 100;
-/// The longest page that may be asked for: a page is in memory at once.
+/// The maximum page size. It bounds memory use, because a whole page is held at once.
 const PAGE_MAX: u32 = 1000;
 
 /// A message in an archive.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Archived {
-    /// Its id there: what [`Archive::catch_up`] goes on from.
+    /// The message's archive id. Pass it to [`Archive::catch_up`] to continue after this message.
     pub id: String,
-    /// When it was archived; `None` where the server doesn't say.
+    /// When the message was archived; `None` if the server gives no time.
     pub stamp: Option<DateTime>,
     /// The message.
     pub message: Envelope,
 }
 
-/// What is wanted of an archive. Made by [`Client::archive`].
+/// A builder for an archive query, created by [`Client::archive`].
 #[derive(Clone)]
 pub struct Archive {
     client: Client,
@@ -36,7 +36,7 @@ pub struct Archive {
 }
 
 impl Client {
-    /// The own archive, all of it until [`Archive::with`] and its like say otherwise.
+    /// Starts a query of the account's own archive. It matches all messages unless filters such as [`Archive::with`] narrow it.
     ///
     /// ```no_run
     /// # async fn example(client: vesta_client::Client, last: Option<String>) -> Result<(), vesta_client::Error> {
@@ -52,7 +52,7 @@ impl Client {
 }
 
 impl Archive {
-    /// The archive of somebody else: of a room, say.
+    /// Queries the archive of another entity, such as a room.
     #[must_use]
     pub fn of(mut self, place: impl Into<Jid>) -> Self {
         self.place = Some(place.into());
@@ -80,26 +80,25 @@ impl Archive {
         self
     }
 
-    /// So many messages are asked for at once; the server may give fewer. Default: 100; from 1 to 1,000.
+    /// Sets the page size, from 1 to 1,000 messages. The server may return fewer. Default: 100.
     #[must_use]
     pub fn pages_of(mut self, messages: u32) -> Self {
         self.page = messages.clamp(1, PAGE_MAX);
         self
     }
 
-    /// What was missed: everything behind the message with the id `since` (`None`: from the beginning), oldest first, until the
-    /// archive has no more.
+    /// Reads all messages after the one with the id `since`, oldest first. `None` starts at the beginning of the archive.
     pub fn catch_up(self, since: Option<&str>) -> History {
         History::new(self, Direction::Forwards, since)
     }
 
-    /// Everything before the message with the id `before` (`None`: from the end), newest first.
+    /// Reads all messages before the one with the id `before`, newest first. `None` starts at the end of the archive.
     pub fn backwards(self, before: Option<&str>) -> History {
         History::new(self, Direction::Backwards, before)
     }
 
     async fn page(&self, position: Position) -> Result<(Vec<ArchiveResult>, Fin), Error> {
-        // One and the same: an answer finds its request by the id, a result by the query's.
+        // The IQ and the query share one id, so that both the response and the results can be matched to this request.
         let id = random::id();
         let page = Request { max: Some(self.page), position };
         let query = Query { query_id: Some(id.clone()), page: Some(page), ..self.query.clone() };
@@ -117,11 +116,11 @@ enum Direction {
     Backwards,
 }
 
-/// Messages of an archive, one after the other, whatever pages they come in. Not more than one page is in memory.
+/// Yields archived messages one at a time, fetching pages as needed. At most one page is in memory.
 pub struct History {
     archive: Archive,
     direction: Direction,
-    /// The message at whose side the next page lies.
+    /// The id of the message that the next page starts after or ends before.
     at: Option<String>,
     /// The rest of the last page.
     page: VecDeque<Archived>,
@@ -133,12 +132,11 @@ impl History {
         Self { archive, direction, at: at.map(Into::into), page: VecDeque::new(), is_complete: false }
     }
 
-    /// The next message; `None` at the end. After an error it may be called again, and asks once more. May be dropped and called
-    /// again without loss.
+    /// Returns the next message, or `None` at the end. Calling it again after an error retries the request. Cancel safe.
     ///
     /// # Errors
-    /// As [`Client::get`]. `item-not-found` ([`Error::Refused`]): the message to go on from is not in the archive any more;
-    /// [`Archive::start`] with its time leads on.
+    /// As [`Client::get`]. `item-not-found` ([`Error::Refused`]) means that the message to continue from is no longer in the archive. In
+    /// that case, continue from its time with [`Archive::start`].
     pub async fn next(&mut self) -> Result<Option<Archived>, Error> {
         while self.page.is_empty() && !self.is_complete {
             self.turn().await?;
@@ -146,7 +144,7 @@ impl History {
         Ok(self.page.pop_front())
     }
 
-    /// The same as a stream, which ends with the first error.
+    /// Converts the history into a stream, which ends after the first error.
     pub fn into_stream(self) -> impl Stream<Item = Result<Archived, Error>> + Send {
         stream::try_unfold(self, async |mut history| Ok(history.next().await?.map(|message| (message, history))))
     }

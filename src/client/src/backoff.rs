@@ -1,15 +1,15 @@
-//! When to try again: ever later, and not all clients at once.
+//! Exponential backoff with jitter, so that clients do not all reconnect at once.
 
 use std::time::Duration;
 
-/// A policy of reconnection. The n-th pause lies between half and all of `first · 2ⁿ`, capped at `longest`.
+/// A reconnection policy. The n-th pause lies between half and all of `first · 2ⁿ`, capped at `longest`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backoff {
-    /// The first pause at most. Default: 1 s.
+    /// The upper bound of the first pause. Default: 1 s.
     pub first: Duration,
-    /// No pause is longer. Default: 60 s.
+    /// The upper bound of every pause. Default: 60 s.
     pub longest: Duration,
-    /// After so many attempts in a row the client ends. Default: `None`, never.
+    /// The client ends after this many consecutive failed attempts. Default: `None`, no limit.
     pub attempts_max: Option<u32>,
 }
 
@@ -20,7 +20,7 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// The pause before attempt number `attempt`, counted from 0; `random` is any random number. `None`: no more.
+    /// Returns the pause before attempt number `attempt`, counted from 0, or `None` if no attempts are left. `random` is any random number.
     pub fn pause(&self, attempt: u32, random: u64) -> Option<Duration> {
         if self.attempts_max.is_some_and(|most| attempt >= most) {
             return None;

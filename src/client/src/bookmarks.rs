@@ -22,7 +22,7 @@ const OPTIONS: [(&str, &str); 4] = [
 pub struct Bookmark {
     /// The room.
     pub room: BareJid,
-    /// A name for people.
+    /// A display name.
     pub name: Option<String>,
     /// Whether clients join it when they log in.
     pub autojoin: bool,

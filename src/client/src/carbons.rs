@@ -1,4 +1,4 @@
-//! XEP-0280: copies of what the account's other resources send and receive.
+//! Message carbons (XEP-0280): copies of the messages that the account's other resources send and receive.
 
 use std::sync::atomic::Ordering;
 
@@ -7,7 +7,7 @@ use vesta_xmpp::payload::carbon::Switch;
 use crate::{Client, Error};
 
 impl Client {
-    /// Asks for copies from now on ([`Event::Carbon`](crate::Event::Carbon)), until the session ends.
+    /// Enables carbons ([`Event::Carbon`](crate::Event::Carbon)) until the session ends.
     ///
     /// # Errors
     /// As [`Client::set`].
@@ -15,7 +15,7 @@ impl Client {
         self.set(None, &Switch::Enable.to_element()).await.map(drop)
     }
 
-    /// Wants no more copies.
+    /// Disables carbons.
     ///
     /// # Errors
     /// As [`Client::set`].
@@ -23,8 +23,8 @@ impl Client {
         self.set(None, &Switch::Disable.to_element()).await.map(drop)
     }
 
-    /// How many messages were dropped because they were made to look like the server's: copies from somebody else than the own
-    /// account (T24), results of an archive that was not asked.
+    /// The number of messages dropped as forgeries: carbons that did not come from the client's own account (T24), and results from an
+    /// archive that was not queried.
     pub fn forged(&self) -> u64 {
         self.forged.load(Ordering::Relaxed)
     }

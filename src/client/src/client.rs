@@ -1,4 +1,4 @@
-//! The client: a cheap handle to a connection that is kept by a task.
+//! The client, a cheap handle to a connection that a background task maintains.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -43,29 +43,30 @@ pub struct Client {
 impl std::panic::UnwindSafe for Client {}
 impl std::panic::RefUnwindSafe for Client {}
 
-/// The session that a client has just now.
+/// Describes a client's current session.
 #[derive(Clone, Debug)]
 pub struct SessionInfo {
     /// The address that the server has bound.
     pub jid: FullJid,
     /// The features of the authenticated stream.
     pub features: Element,
-    /// What TLS has negotiated; `None` in clear.
+    /// The negotiated TLS parameters; `None` on a plaintext connection.
     pub tls: Option<TlsInfo>,
 }
 
 impl Client {
-    /// Connects, secures, authenticates and binds a resource. The events must be read: when too many wait, the connection
-    /// is read no further.
+    /// Connects, negotiates TLS, authenticates and binds a resource. The caller must read the events: when too many are queued, the client
+    /// stops reading from the connection.
     ///
     /// # Errors
-    /// The server can't be found or reached, or does not let us in. Only a connection that was there is made again by itself.
+    /// The server cannot be found or reached, or refuses the login. The first connection is not retried. Automatic reconnection starts
+    /// only after it has succeeded.
     pub async fn connect(config: Config) -> Result<(Self, Events), Error> {
         let (stream, established) = Box::pin(Stream::connect(&config)).await?;
         Ok(Self::over(stream, established, config))
     }
 
-    /// Takes over a stream that is up.
+    /// Creates a client from an established stream.
     pub fn over(stream: Stream, established: Established, config: Config) -> (Self, Events) {
         // The items are boxed, because an empty channel holds room for 32.
         let (commands, obeyed) = mpsc::channel(COMMANDS_MAX);
@@ -112,7 +113,7 @@ impl Client {
         (client, Events(told))
     }
 
-    /// The session of this moment. It lasts while it can be resumed, with a connection or without; `None` while there is none.
+    /// Returns the current session, or `None` if there is none. A disconnected session counts as current while it can be resumed.
     pub fn session(&self) -> Option<Arc<SessionInfo>> {
         self.session.borrow().clone()
     }
@@ -122,15 +123,15 @@ impl Client {
         self.session().map(|session| session.jid.clone())
     }
 
-    /// Sends a stanza. A message without id gets a random one, and an origin-id (XEP-0359) if it has none.
+    /// Sends a stanza. A message gets a random id and an origin-id (XEP-0359) if it lacks them.
     ///
-    /// Waits for a place while many others wait: so it does while the server does not acknowledge
-    /// ([`config::Management`](crate::Management)), and while a session has lost its connection and can be resumed. A stanza that
-    /// was taken is acknowledged in the end ([`Event::Acknowledged`](crate::Event::Acknowledged)), or given back with the next
-    /// session or at the end. Where the server does not manage streams, what was sent last may be lost with the connection.
+    /// Waits while the send queue is full. That happens when the server does not acknowledge stanzas
+    /// ([`config::Management`](crate::Management)), or when a resumable session has lost its connection. An accepted stanza is eventually
+    /// acknowledged ([`Event::Acknowledged`](crate::Event::Acknowledged)), or returned to the application when the next session starts or
+    /// the client ends. Without stream management, the last stanzas sent may be lost with the connection.
     ///
     /// # Errors
-    /// There is no session just now, or the client was closed.
+    /// There is currently no session, or the client is closed.
     pub async fn send(&self, stanza: Envelope) -> Result<(), Error> {
         self.command(Command::Send(stanza::identified(stanza))).await
     }
@@ -143,16 +144,16 @@ impl Client {
         self.send(stanza::chat(to, body)).await
     }
 
-    /// Sends an IQ of type `get` or `set` and waits for its answer, which counts only if it comes from whom was asked. An IQ
-    /// without id gets a random one.
+    /// Sends an IQ of type `get` or `set` and waits for the response. Only a response from the IQ's recipient is accepted. An IQ without
+    /// an id gets a random one.
     ///
     /// # Errors
-    /// The answer is an error ([`Error::Refused`]) or does not come in time; there is no session just now, or it is lost.
+    /// The response is an error ([`Error::Refused`]) or times out, there is currently no session, or the session is lost.
     pub async fn request(&self, iq: Envelope, limit: Duration) -> Result<Envelope, Error> {
         Ok(self.exchange(iq, 0, limit).await?.iq)
     }
 
-    /// As [`Client::request`], for an IQ whose id marks the results of an archive, of which `results_max` may come.
+    /// Like [`Client::request`], but also collects up to `results_max` archive results whose query id is the IQ's id.
     pub(crate) async fn query(&self, iq: Envelope, results_max: usize) -> Result<Answer, Error> {
         self.exchange(iq, results_max, self.timeouts.request).await
     }
@@ -174,10 +175,10 @@ impl Client {
         }
     }
 
-    /// Asks `to` (`None`: the own account) with an IQ of type `get` and gives the payload of the answer.
+    /// Sends an IQ of type `get` to `to` (`None`: the client's own account) and returns the response's payload.
     ///
     /// # Errors
-    /// As [`Client::request`]; waits for [`Timeouts::request`].
+    /// As [`Client::request`], with the timeout [`Timeouts::request`].
     pub async fn get(&self, to: Option<Jid>, payload: &Element) -> Result<Option<Element>, Error> {
         self.ask(IqType::Get, to, payload).await
     }
@@ -196,7 +197,8 @@ impl Client {
         Ok(self.request(iq, self.timeouts.request).await?.payload_element()?)
     }
 
-    /// Pings `to` (`None`: the own server) by XEP-0199. Whoever does not know it answers with an error, and is there all the same.
+    /// Pings `to` (`None`: the client's own server) with XEP-0199. An entity without ping support replies with an error, which still shows
+    /// that it is reachable.
     ///
     /// # Errors
     /// As [`Client::request`].
@@ -204,8 +206,8 @@ impl Client {
         self.get(to, &Ping.to_element()).await.map(drop)
     }
 
-    /// Ends the stream and the client. What was sent before goes out first, and is waited for to be acknowledged; then the
-    /// server's end of the stream is. Both waits last as long as [`Timeouts::close`] at most.
+    /// Closes the stream and ends the client. It first sends the queued stanzas and waits for their acknowledgement, then waits for the
+    /// server to close its stream. [`Timeouts::close`] limits both waits.
     pub async fn close(&self) {
         self.closing.cancel();
         self.tasks.wait().await;

@@ -82,7 +82,7 @@ impl Stage {
         self.act(Action::Execute, self.command.form.as_ref().map(|form| fill(form, answers)).transpose()?).await
     }
 
-    /// Goes on with any action, such as [`Action::Previous`] or [`Action::Cancel`].
+    /// Continues the command with any action, such as [`Action::Previous`] or [`Action::Cancel`].
     ///
     /// # Errors
     /// As [`Client::set`].

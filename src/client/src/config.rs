@@ -1,4 +1,4 @@
-//! What a client is told: who it is, where its server is, whom it trusts, how patient it is.
+//! The client's configuration: account, server address, certificate trust and timeouts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,8 +11,8 @@ use vesta_xmpp::{BareJid, JidError, Secret};
 use crate::backoff::Backoff;
 use crate::known::Known;
 
-/// Configuration of a [`Client`](crate::Client) or a [`Stream`](crate::Stream). [`Config::new`] gives safe defaults; the
-/// fields are public to be changed.
+/// Configuration of a [`Client`](crate::Client) or a [`Stream`](crate::Stream). [`Config::new`] gives safe defaults, which can be changed
+/// through the public fields.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The account.
@@ -21,38 +21,38 @@ pub struct Config {
     pub password: Secret,
     /// The resource to ask for. Default: `None`, the server chooses.
     pub resource: Option<String>,
-    /// Where the server is. Default: as the DNS says.
+    /// The server's address. Default: discovered through DNS.
     pub server: Server,
-    /// Which certificates are believed. Default: those that the system trusts.
+    /// The server certificates to trust. Default: those that the system trusts.
     pub trust: Trust,
-    /// Whether to go on only inside TLS. Default: yes; no is for tests on loopback.
+    /// Whether TLS is required. Default: yes. Turn it off only for tests on loopback.
     pub require_tls: bool,
-    /// The mechanisms that may be used; the strongest that the server offers is. PLAIN is only ever used inside TLS.
-    /// Default: all but PLAIN.
+    /// The allowed SASL mechanisms. The client uses the strongest one that the server offers, and uses PLAIN only over TLS. Default: all
+    /// except PLAIN.
     pub mechanisms: Vec<Mechanism>,
     /// The longest stanza accepted from the server, in bytes. Default: 1 MiB.
     pub stanza_bytes_max: usize,
-    /// How long things may take.
+    /// The timeouts for connecting, requests and closing.
     pub timeouts: Timeouts,
-    /// How a silent connection is kept and its loss noticed. Default: a ping after a minute of silence.
+    /// How to keep an idle connection alive and detect its loss. Default: a ping after one idle minute.
     pub keepalive: Keepalive,
-    /// What to do when the connection is lost. Default: make a new one, for ever. `None`: the client ends.
+    /// The reconnection policy. Default: retry forever. With `None`, the client ends when the connection is lost.
     pub reconnect: Option<Backoff>,
-    /// XEP-0198: stanzas are acknowledged, and a session outlives its connection. Default: wherever the server offers it.
-    /// `None`: not at all.
+    /// Stream management (XEP-0198), which acknowledges stanzas and lets a session outlive its connection. Default: enabled if the server
+    /// offers it. `None` disables it.
     pub management: Option<Management>,
-    /// What earlier logins have left. Clones of a configuration share it.
+    /// State cached from earlier logins. Clones of a configuration share it.
     pub known: Known,
-    /// XEP-0184: whether whoever asks for a receipt of a message gets it. It tells them that we are here, even if they don't see
-    /// our presence (§8). Default: no.
+    /// Whether to send delivery receipts (XEP-0184) on request. A receipt reveals that the client is online, even to senders who cannot
+    /// see its presence (§8). Default: no.
     pub answer_receipts: bool,
 }
 
 impl Config {
-    /// The defaults for an account.
+    /// Creates the default configuration for an account.
     ///
     /// # Errors
-    /// `account` is no bare JID.
+    /// `account` is not a bare JID.
     pub fn new(account: &str, password: &str) -> Result<Self, JidError> {
         Ok(Self {
             account: BareJid::parse(account)?,
@@ -72,7 +72,7 @@ impl Config {
         })
     }
 
-    /// Names the server instead of asking the DNS. Called again, it names one more endpoint, to be tried after those before it.
+    /// Sets the server's address instead of using DNS discovery. Each further call adds an endpoint, and the endpoints are tried in order.
     #[must_use]
     pub fn with_server(mut self, host: impl Into<String>, port: u16, security: Security) -> Self {
         let endpoint = Endpoint { host: host.into(), port, security };
@@ -90,7 +90,7 @@ impl Config {
         self
     }
 
-    /// Chooses whom to trust.
+    /// Sets the server certificates to trust.
     #[must_use]
     pub fn with_trust(mut self, trust: Trust) -> Self {
         self.trust = trust;
@@ -98,53 +98,53 @@ impl Config {
     }
 }
 
-/// Where the server is.
+/// How the client finds the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Server {
-    /// SRV records of the account's domain: `_xmpps-client` (XEP-0368) and `_xmpp-client` (RFC 6120 §3.2.1) together, by
-    /// priority; without any, the domain itself at port 5222.
+    /// Uses the SRV records of the account's domain, with `_xmpps-client` (XEP-0368) and `_xmpp-client` (RFC 6120 §3.2.1) merged by
+    /// priority. Without any records, uses the domain itself at port 5222.
     Discover,
-    /// Here: at the first of these that lets us in.
+    /// Tries these endpoints in order until one accepts the client.
     At(Vec<Endpoint>),
 }
 
-/// A place to connect to.
+/// A server address to connect to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
     /// A name or an IP address.
     pub host: String,
     /// The port.
     pub port: u16,
-    /// How TLS comes to be there.
+    /// How TLS is started at this endpoint.
     pub security: Security,
 }
 
-/// How TLS comes to be there.
+/// How a connection starts TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Security {
-    /// In clear first, then STARTTLS (RFC 6120 §5).
+    /// Plaintext first, then STARTTLS (RFC 6120 §5).
     StartTls,
-    /// From the first byte (XEP-0368).
+    /// TLS from the first byte (XEP-0368).
     DirectTls,
 }
 
-/// Which server certificates are believed. But for [`Trust::Pinned`] the certificate must be valid for the account's domain.
+/// The server certificates to trust. Except with [`Trust::Pinned`], the certificate must be valid for the account's domain.
 #[derive(Clone, Debug)]
 pub enum Trust {
-    /// Issued by an authority that the operating system trusts.
+    /// Certificates issued by a CA that the operating system trusts.
     System,
-    /// Issued by one of these, or by one that the operating system trusts.
+    /// Certificates issued by one of these CAs, or by a CA that the operating system trusts.
     SystemAnd(Vec<CertificateDer<'static>>),
-    /// Issued by one of these, or one of these itself, if it is self-signed.
+    /// Certificates issued by one of these CAs. A self-signed certificate in the list is also trusted itself.
     Only(Vec<CertificateDer<'static>>),
-    /// The certificate with one of these SHA-256 fingerprints, whatever else it says.
+    /// Certificates with one of these SHA-256 fingerprints, regardless of their contents.
     Pinned(Vec<[u8; 32]>),
-    /// As this configuration of rustls says; its ALPN is replaced. Many clients can share one.
+    /// Uses this rustls configuration, with its ALPN list replaced. Many clients can share one configuration.
     Custom(Arc<rustls::ClientConfig>),
 }
 
 impl PartialEq for Trust {
-    /// Two configurations of rustls are the same where they are one.
+    /// Compares rustls configurations by pointer.
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
             (Trust::System, Trust::System) => true,
@@ -157,27 +157,26 @@ impl PartialEq for Trust {
 }
 
 impl Trust {
-    /// [`Trust::Only`] the certificates of a PEM file.
+    /// Creates [`Trust::Only`] from the certificates in a PEM file.
     ///
     /// # Errors
-    /// The text is no PEM.
+    /// The text is not valid PEM.
     pub fn only_pem(pem: &[u8]) -> Result<Self, pem::Error> {
         Ok(Trust::Only(CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>()?))
     }
 }
 
-/// XEP-0198: what is asked of the server, and how much may be open.
+/// Stream management settings (XEP-0198): resumption and the limits on unacknowledged stanzas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Management {
-    /// Whether a lost connection is to be followed by another one for the same session. Default: yes.
+    /// Whether to resume the session after the connection is lost. Default: yes.
     pub resume: bool,
-    /// So many stanzas may be sent that the server has not acknowledged; whoever sends more waits. Default: 256.
+    /// The maximum number of unacknowledged stanzas. Further sends wait. Default: 256.
     pub unacknowledged_max: usize,
-    /// As before, in bytes; what is sent last may go beyond. Default: 1 MiB.
+    /// The maximum total size of unacknowledged stanzas, in bytes. The last stanza sent may exceed it. Default: 1 MiB.
     pub unacknowledged_bytes_max: usize,
-    /// Whether messages that were not acknowledged when their session was lost for good are sent again in the next one, before
-    /// anything else. They carry the same origin-id (XEP-0359), by which a server or a recipient can tell what it has already.
-    /// Default: no, the application is told of them.
+    /// Whether to resend unacknowledged messages at the start of the next session when a session is permanently lost. They keep their
+    /// origin-id (XEP-0359), so a server or recipient can deduplicate them. Default: no, they are reported to the application.
     pub resend: bool,
 }
 
@@ -187,16 +186,16 @@ impl Default for Management {
     }
 }
 
-/// How long things may take.
+/// The client's timeouts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
-    /// One TCP connection. Default: 10 s.
+    /// Opening one TCP connection. Default: 10 s.
     pub connect: Duration,
     /// TLS, authentication and resource binding together. Default: 30 s.
     pub negotiate: Duration,
-    /// The answer to a request, where the caller names no time. Default: 30 s.
+    /// Waiting for a response, unless the caller gives its own timeout. Default: 30 s.
     pub request: Duration,
-    /// The wait for the server's end of the stream after ours. Default: 5 s.
+    /// Waiting for the server to close its stream after the client has closed its own. Default: 5 s.
     pub close: Duration,
 }
 
@@ -211,14 +210,14 @@ impl Default for Timeouts {
     }
 }
 
-/// How a silent connection is kept.
+/// How the client keeps an idle connection alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keepalive {
-    /// Not at all: no timer runs.
+    /// No keepalive, and no timer.
     Off,
-    /// A space is sent each time (RFC 6120 §4.6.1). Keeps address translators from forgetting the connection.
+    /// Sends a space at this interval (RFC 6120 §4.6.1), which keeps NAT mappings from expiring.
     Whitespace(Duration),
-    /// After so long without a byte from the server it is asked, by XEP-0198 where the stream is managed, by XEP-0199 where it
-    /// isn't; after the same time without answer the connection counts as lost.
+    /// Probes the server after this long without incoming data: with XEP-0198 on a managed stream, otherwise with XEP-0199. The connection
+    /// counts as lost after the same time again without a response.
     Ping(Duration),
 }

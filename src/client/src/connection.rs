@@ -1,4 +1,4 @@
-//! The task behind a client: it keeps a session over one connection after the other, and makes a new one when it is lost for good.
+//! The client's background task. It resumes the session across connections, and starts a new session when the old one is permanently lost.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,72 +20,72 @@ use crate::session::{End, Session};
 use crate::stream::{Beginning, Stream};
 use crate::{Error, random};
 
-/// What a client asks of its connection.
+/// A command from a client handle to the connection task.
 pub(crate) enum Command {
     /// Send a stanza.
     Send(Envelope),
-    /// Send an IQ, and hand over its answer.
+    /// Send an IQ and return its response.
     Request(Request),
-    /// Enter a room.
+    /// Join a room.
     Enter(Entering),
 }
 
-/// A room that is to be entered.
+/// A request to join a room.
 pub(crate) struct Entering {
-    /// The occupant JID that is wanted.
+    /// The requested occupant JID.
     pub address: FullJid,
-    /// What the room is told.
+    /// The join element to send to the room.
     pub join: Join,
-    /// Told when we are in, or are not let in.
+    /// Completed when the join succeeds or is refused.
     pub reply: oneshot::Sender<Result<(), Error>>,
 }
 
-/// An IQ that wants an answer.
+/// An IQ that expects a response.
 pub(crate) struct Request {
     /// The stanza, with an id.
     pub iq: Envelope,
-    /// How many results of an archive may come before the answer.
+    /// The maximum number of archive results that may precede the response.
     pub results_max: usize,
-    /// Where the answer goes.
+    /// Receives the response.
     pub reply: Reply,
 }
 
-/// Stanzas and requests that may wait for the connection; whoever comes later waits for a place.
+/// Capacity of the command queue. Senders wait while it is full.
 pub(crate) const COMMANDS_MAX: usize = 64;
-/// Events that may wait for whoever reads them. When so many more wait inside, the connection is read no further.
+/// Capacity of the event channel. When the task has buffered as many events again, it stops reading from the connection.
 pub(crate) const EVENTS_MAX: usize = 256;
-/// Requests of others that may be unanswered at once; further ones are refused with `resource-constraint`.
+/// The maximum number of unanswered incoming requests. Further ones are refused with `resource-constraint`.
 pub(crate) const UNANSWERED_MAX: usize = 256;
 
-/// All that outlives a connection.
+/// The state that outlives an individual connection.
 pub(crate) struct Connection {
     pub config: Config,
     pub registry: Arc<crate::extension::Registry>,
     pub commands: mpsc::Receiver<Box<Command>>,
-    /// Room for the answers to requests of others.
+    /// The channel for responses to incoming requests.
     pub answers: mpsc::Sender<Box<Envelope>>,
     pub answered: mpsc::Receiver<Box<Envelope>>,
     pub events: mpsc::Sender<Box<Event>>,
-    /// Events for which the channel had no room yet.
+    /// Events that do not fit into the channel yet.
     pub undelivered: VecDeque<Event>,
     pub session: watch::Sender<Option<Arc<SessionInfo>>>,
-    /// The stanzas that are acknowledged or not.
+    /// Stream management state, including the unacknowledged stanzas.
     pub management: Management,
-    /// The requests of the session that are not answered.
+    /// The session's outgoing requests that await a response.
     pub pending: Pending,
     /// The last available presence that was broadcast. A new session gets it too.
     pub presence: Option<Box<Envelope>>,
-    /// The rooms that we are in.
+    /// The joined rooms.
     pub rooms: Rooms,
-    /// Messages that were made to look like the server's.
+    /// The number of messages dropped as forgeries.
     pub forged: Arc<AtomicU64>,
-    /// Whether there was no session before.
+    /// Whether this is the client's first session.
     pub is_first: bool,
     pub closing: CancellationToken,
 }
 
 impl Connection {
-    /// Runs until the client is closed, or there is nothing more to be tried.
+    /// Runs until the client is closed or gives up reconnecting.
     pub(crate) async fn run(mut self, mut stream: Stream, mut beginning: Beginning, mut own: FullJid) {
         let end = loop {
             if let Beginning::Bound(established, _) = &beginning {
@@ -117,7 +117,7 @@ impl Connection {
         self.pending = Pending::default();
     }
 
-    /// Tries until there is a connection again; at an endpoint that has fallen silent only if no other lets us in.
+    /// Retries until a connection succeeds. The `silent` endpoint, which stopped responding, is used only if all others fail.
     async fn reconnect(&mut self, mut error: Error, silent: Option<Endpoint>) -> Result<(Stream, Beginning), End> {
         if self.config.reconnect.is_some() && error.may_pass() {
             self.undelivered.push_back(Event::Disconnected(error.clone()));
@@ -146,7 +146,7 @@ impl Connection {
         }
     }
 
-    /// Waits for `connecting`; commands wait too. `None`: the client was closed.
+    /// Waits for `connecting` and leaves commands queued meanwhile. Returns `None` if the client was closed.
     async fn while_away<T>(&mut self, connecting: impl Future<Output = T>) -> Option<T> {
         tokio::pin!(connecting);
         loop {
@@ -159,12 +159,12 @@ impl Connection {
         }
     }
 
-    /// Waits until there is room for an event, or nobody to read it.
+    /// Waits until the event channel has capacity or is closed.
     pub(crate) async fn room(events: &mpsc::Sender<Box<Event>>) {
         let _ = events.reserve().await;
     }
 
-    /// Delivers the events that there is room for.
+    /// Moves buffered events into the channel until it is full.
     pub(crate) fn deliver(&mut self) {
         while let Ok(permit) = self.events.try_reserve() {
             match self.undelivered.pop_front() {
@@ -174,7 +174,7 @@ impl Connection {
         }
     }
 
-    /// Tells how it ended and what is left over, unless nobody wants to know any more.
+    /// Reports the reason for ending and the unacknowledged stanzas, unless the application has dropped its events.
     async fn end(mut self, end: End) {
         self.commands.close();
         let mut unacknowledged = self.management.give_up();

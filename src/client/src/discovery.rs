@@ -1,4 +1,4 @@
-//! Where the server of a domain is: SRV records (RFC 6120 §3.2.1, RFC 2782) and XEP-0368.
+//! Finds a domain's server through SRV records (RFC 6120 §3.2.1, RFC 2782, XEP-0368).
 
 use hickory_resolver::TokioResolver;
 use hickory_resolver::proto::rr::RData;
@@ -8,7 +8,7 @@ use crate::{Error, random};
 
 /// The port of RFC 6120 §14.7.
 const CLIENT_PORT: u16 = 5222;
-/// How many endpoints of a domain are tried at most.
+/// The maximum number of endpoints tried for a domain.
 const ENDPOINTS_MAX: usize = 16;
 
 /// An SRV record.
@@ -19,7 +19,7 @@ struct Record {
     endpoint: Endpoint,
 }
 
-/// The places to try, in this order.
+/// Returns the endpoints to try, in order.
 pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
     #[cfg(any(feature = "websocket", feature = "bosh"))]
     if let Some(choice) = &config.known.transport.web {
@@ -46,7 +46,7 @@ pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
     if records.is_empty() {
         return Ok(fallback());
     }
-    // RFC 2782: the target "." says that the service is decidedly not there.
+    // RFC 2782: the target "." means that the domain does not offer the service.
     records.retain(|record| !record.endpoint.host.is_empty());
     if records.is_empty() {
         return Err(failed("the domain says that it has no XMPP service for clients".into()));
@@ -54,7 +54,7 @@ pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
     Ok(in_order(records, &mut random::number).into_iter().take(ENDPOINTS_MAX).collect())
 }
 
-/// The endpoint that a server has named for resumption (XEP-0198 §5): `host:port`, `[address]:port` or `host`.
+/// Parses a server's resumption location (XEP-0198 §5): `host:port`, `[address]:port` or `host`.
 pub(crate) fn named(location: &str, security: Security) -> Option<Endpoint> {
     let (host, port) = match location.rsplit_once(':') {
         // Colons of an IPv6 address without port.
@@ -66,7 +66,7 @@ pub(crate) fn named(location: &str, security: Security) -> Option<Endpoint> {
     (!host.is_empty()).then(|| Endpoint { host, port: port.unwrap_or(CLIENT_PORT), security })
 }
 
-/// A domainpart as the DNS and certificates have it: A-labels.
+/// Converts a domainpart to A-labels, the form that DNS and certificates use.
 pub(crate) fn ascii_domain(domain: &str) -> Result<String, Error> {
     let bare = domain.trim_start_matches('[').trim_end_matches(']');
     if bare.parse::<std::net::IpAddr>().is_ok() {
@@ -76,9 +76,9 @@ pub(crate) fn ascii_domain(domain: &str) -> Result<String, Error> {
         .map_err(|error| Error::Lookup { domain: domain.to_owned(), reason: error.to_string() })
 }
 
-/// No records and a DNS that does not answer come to the same: the domain itself is tried.
+/// Looks up SRV records. A failed lookup counts as no records, so the caller falls back to the domain itself.
 async fn look_up(resolver: &TokioResolver, domain: &str, service: &str, security: Security) -> Vec<Record> {
-    // The final dot keeps the system's search list out.
+    // The final dot bypasses the system's search list.
     let answer = match resolver.srv_lookup(format!("{service}.{domain}.")).await {
         Ok(answer) => answer,
         Err(error) => {
@@ -101,7 +101,7 @@ async fn look_up(resolver: &TokioResolver, domain: &str, service: &str, security
     records.collect()
 }
 
-/// RFC 2782: by priority; among equals by chance, as their weights say, those without weight last.
+/// Orders records as in RFC 2782: by priority, then randomly by weight. Records with weight 0 come last within their priority.
 fn in_order(mut records: Vec<Record>, random: &mut dyn FnMut() -> u64) -> Vec<Endpoint> {
     let mut endpoints = Vec::with_capacity(records.len());
     while let Some(priority) = records.iter().map(|record| record.priority).min() {

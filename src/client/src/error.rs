@@ -1,4 +1,4 @@
-//! Why something did not work.
+//! The client's error type.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use vesta_xmpp::scan::ScanError;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{JidError, StanzaError, StreamError};
 
-/// Why something did not work.
+/// An error from a client operation or its connection.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// The server's address could not be found.
@@ -17,10 +17,10 @@ pub enum Error {
     Lookup {
         /// The account's domain.
         domain: String,
-        /// What the DNS said.
+        /// The reason that the lookup failed.
         reason: String,
     },
-    /// The configuration names the server by an empty list.
+    /// The configured list of endpoints is empty.
     #[error("no endpoint of the server is configured")]
     NoEndpoint,
     /// No connection to the server, or TLS failed.
@@ -28,55 +28,55 @@ pub enum Error {
     Connect {
         /// The last address tried.
         address: String,
-        /// What happened.
+        /// The reason that the connection failed.
         reason: String,
     },
     /// The settings for TLS can't be used.
     #[error("TLS can't be set up: {0}")]
     Tls(String),
-    /// Data came in clear behind the server's leave to start TLS: somebody may be in between (T6).
+    /// Plaintext data arrived after the server's `<proceed/>`, which suggests a man-in-the-middle attack (T6).
     #[error("the server sent data in clear where TLS was to begin")]
     DataBeforeTls,
-    /// The server did not let us in.
+    /// Stream negotiation or login failed.
     #[error(transparent)]
     Negotiation(#[from] Failure),
     /// The server ended the stream with an error.
     #[error(transparent)]
     Stream(#[from] StreamError),
-    /// What the server sent is no XMPP.
+    /// The server sent data that is not valid XMPP.
     #[error(transparent)]
     Scan(#[from] ScanError),
     /// The server acknowledged more stanzas than were sent (XEP-0198 §4).
     #[error(transparent)]
     Miscounted(#[from] TooMany),
-    /// The server wants answers without end and acknowledges none.
+    /// The server keeps sending requests without acknowledging the responses.
     #[error("the server acknowledges nothing")]
     Unacknowledged,
     /// The connection broke.
     #[error("the connection broke: {0}")]
     Io(Arc<std::io::Error>),
-    /// The server closed the connection, or a client that ended is used.
+    /// The server closed the connection, or the client has already ended.
     #[error("the connection is closed")]
     Closed,
-    /// There is no connection just now.
+    /// There is currently no connection.
     #[error("there is no connection just now")]
     NotConnected,
-    /// It took longer than it may.
+    /// The named operation timed out.
     #[error("{0} took too long")]
     TimedOut(&'static str),
-    /// More requests wait for their answers than [`PENDING_MAX`](crate::PENDING_MAX).
+    /// More than [`PENDING_MAX`](crate::PENDING_MAX) requests are waiting for a response.
     #[error("too many requests wait for their answers")]
     TooManyRequests,
     /// A request was answered with an error.
     #[error(transparent)]
     Refused(#[from] StanzaError),
-    /// A request was answered with something else than its specification says.
+    /// A response does not match its specification.
     #[error("the answer is malformed: {0}")]
     Malformed(String),
 }
 
 impl Error {
-    /// Whether trying again later makes sense. Wrong credentials and an own newer session do not pass.
+    /// Whether the error is transient, so that a retry may succeed. Wrong credentials and replacement by a newer session are permanent.
     pub fn may_pass(&self) -> bool {
         let condition = match self {
             Error::Stream(error) | Error::Negotiation(Failure::Stream(error)) => Some(error.condition),

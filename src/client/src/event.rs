@@ -1,4 +1,4 @@
-//! What a client is told.
+//! The events that a client reports to the application.
 
 use tokio::sync::mpsc;
 use vesta_xmpp::payload::carbon::Direction;
@@ -9,75 +9,76 @@ use vesta_xmpp::{BareJid, Element, Envelope, FullJid, Jid, StanzaError};
 
 use crate::{Error, RoomEvent};
 
-/// What happened.
+/// An incoming stanza or a change in the connection's state.
 #[derive(Debug)]
 pub enum Event {
-    /// A message came, of whatever type.
+    /// A message of any type arrived.
     Message(Envelope),
-    /// Another resource of the account has sent or received a message ([`Client::enable_carbons`](crate::Client::enable_carbons)).
-    /// Only ever from the own account.
+    /// Another resource of the account has sent or received a message ([`Client::enable_carbons`](crate::Client::enable_carbons)). Only
+    /// carbons from the client's own account are reported.
     Carbon {
-        /// Which way it went.
+        /// Whether the message was sent or received.
         direction: Direction,
         /// The message.
         message: Envelope,
-        /// When, if the server says so.
+        /// The message's timestamp, if the server gave one.
         stamp: Option<DateTime>,
     },
-    /// A message of ours has come to somebody's client (XEP-0184). Whoever asked for it knows whether `from` is the one to say so.
+    /// A delivery receipt (XEP-0184) arrived for a sent message. The application must check that `from` is the message's recipient.
     Delivered {
         /// The message's id.
         id: String,
-        /// Who says so.
+        /// The receipt's sender.
         from: Jid,
     },
-    /// A presence came, of whatever type.
+    /// A presence of any type arrived.
     Presence(Envelope),
-    /// Something happens in a room that we are in ([`Client::enter`](crate::Client::enter)).
+    /// An event in a joined room ([`Client::enter`](crate::Client::enter)).
     Room {
         /// The room.
         room: BareJid,
-        /// What happens.
+        /// The room's event.
         event: RoomEvent,
     },
-    /// Somebody asks for something. Dropped without an answer, it is answered with `service-unavailable` (RFC 6120 §8.4).
+    /// An IQ request arrived. If it is dropped unanswered, the client replies with `service-unavailable` (RFC 6120 §8.4).
     Request(IqRequest),
-    /// The roster has changed (RFC 6121 §2.1.6). Only ever from the own account, and already confirmed.
+    /// The roster has changed (RFC 6121 §2.1.6). Only pushes from the client's own account are reported, and the client has already
+    /// acknowledged them.
     RosterPush {
-        /// The roster's version now, where the server gives versions.
+        /// The new roster version, if the server supports versioning.
         version: Option<String>,
-        /// The item as it is now; its subscription `remove` says that it is gone.
+        /// The updated item. The subscription `remove` means that it was deleted.
         item: Item,
     },
-    /// The server has counted a message or a presence of ours (XEP-0198): it answers for it from now on. A server that keeps
-    /// Vesta's promise has made a message durable by then.
+    /// The server has acknowledged a sent message or presence (XEP-0198) and is now responsible for it. A server with Vesta's delivery
+    /// guarantee has made a message durable by then.
     Acknowledged(Envelope),
-    /// The connection is lost, and another one is being made.
+    /// The connection is lost, and the client is reconnecting.
     Disconnected(Error),
-    /// There is a connection again, and the session goes on: nothing is lost, what was not acknowledged is sent again.
+    /// The client has reconnected and resumed its session. Nothing is lost: unacknowledged stanzas are retransmitted.
     Resumed,
     /// There is a connection again, and the session is a new one. The client has restored its presence and its rooms. The
     /// roster and carbons have to be asked for again, and what was missed is in the archive.
     NewSession {
         /// The address that the server has bound.
         jid: FullJid,
-        /// Messages and presence that were not acknowledged when the earlier session was lost, in order: they may have arrived or
-        /// not. A message that is sent again as it stands keeps its origin-id.
+        /// Messages and presence that were unacknowledged when the previous session was lost, in order. They may or may not have arrived.
+        /// A message that is resent unchanged keeps its origin-id.
         unacknowledged: Vec<Envelope>,
-        /// Messages that were not acknowledged, and are sent again already: [`Management::resend`](crate::Management::resend).
+        /// Unacknowledged messages that the client has already resent because of [`Management::resend`](crate::Management::resend).
         resent: Vec<Envelope>,
     },
-    /// The client has ended otherwise than by [`Client::close`](crate::Client::close), or something was left over then. The last
-    /// event.
+    /// The last event. The client has ended without [`Client::close`](crate::Client::close), or was closed with stanzas still
+    /// unacknowledged.
     Ended {
         /// Why.
         reason: Error,
-        /// Messages and presence that were not acknowledged, in order: they may have arrived or not.
+        /// The unacknowledged messages and presence, in order. They may or may not have arrived.
         unacknowledged: Vec<Envelope>,
     },
 }
 
-/// An IQ of type `get` or `set` that waits for its answer.
+/// An incoming IQ of type `get` or `set` that needs a response.
 #[derive(Debug)]
 pub struct IqRequest {
     stanza: Envelope,
@@ -130,11 +131,11 @@ impl Drop for IqRequest {
     }
 }
 
-/// The events of a client, in order. Dropped, the client ends.
+/// A client's events, in order. Dropping this ends the client.
 pub struct Events(pub(crate) mpsc::Receiver<Box<Event>>);
 
 impl Events {
-    /// The next event. `None`: the client has ended. May be dropped and called again without loss.
+    /// Returns the next event, or `None` once the client has ended. Cancel safe.
     pub async fn next(&mut self) -> Option<Event> {
         self.0.recv().await.map(|event| *event)
     }

@@ -30,7 +30,7 @@ const SECURITY_HEADERS: [(&str, &str); 4] = [
     ("cache-control", "no-store"),
 ];
 
-/// What the connections of one listener share.
+/// State shared by the connections of one listener.
 pub(super) struct Dispatcher {
     pub(super) admin: Arc<Admin>,
     pub(super) admission: Admission,
