@@ -1,8 +1,8 @@
-//! For tests: formats as each version wrote them. What lies in a log or comes over a link may be from the version before.
+//! Test support that checks the serialized formats of each version. A log entry or a frame may come from the previous version.
 //!
-//! `FOLDER/VERSION/NAME` holds records of two lines each: the bytes, in hexadecimal digits, and what they mean, indented. The files of the
-//! version under development follow the code. Once it is released, and the workspace has the next version's number, its bytes never
-//! change: they must mean the same for as long as that version may be met.
+//! `FOLDER/VERSION/NAME` holds records of two lines each: the bytes in hexadecimal, and their decoded meaning, indented. The files of the
+//! version under development follow the code. Once that version is released and the workspace has the next version number, its bytes never
+//! change. They must decode to the same meaning for as long as that version may be encountered.
 
 use std::fmt::Write;
 use std::fs;
@@ -10,12 +10,12 @@ use std::path::{Path, PathBuf};
 
 const REMEDY: &str = "if that is meant, run the test with VESTA_UPDATE=1 and look at what it changes";
 
-/// Reads what every version has recorded under `name`, and compares it with its recorded meaning. `written` is what this version
-/// writes; `read` says what records mean, each in one line.
+/// Decodes every version's records under `name` and compares them with their recorded meaning. `written` is this version's encoding.
+/// `read` describes each record in one line.
 ///
 /// # Panics
-/// Something means something else by now, or can't be read, or is written otherwise than recorded. With `VESTA_UPDATE` set the files are
-/// changed instead; the bytes of earlier versions never are.
+/// A record's meaning has changed, a record cannot be decoded, or the encoding differs from the recorded one. With `VESTA_UPDATE` set, the
+/// files are updated instead. The bytes of earlier versions are never changed.
 pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<u8>]) -> Vec<String>) {
     let updates = std::env::var_os("VESTA_UPDATE").is_some();
     let current = Path::new(folder).join(env!("CARGO_PKG_VERSION")).join(name);
@@ -38,7 +38,7 @@ pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<
     }
 }
 
-/// The files of all versions that have recorded something under this name.
+/// Returns the file called `name` of each version that has one.
 fn recorded(folder: &str, name: &str) -> Vec<PathBuf> {
     let versions = fs::read_dir(folder).expect("the folder of formats");
     let files = versions.map(|version| version.expect("it can be listed").path().join(name));

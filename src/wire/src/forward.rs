@@ -1,9 +1,9 @@
-//! What routers say to each other beside Raft: stanzas on their way from the sender's shard to the recipient's.
+//! The forwarding protocol between routers, which carries stanzas from the sender's shard to the recipient's, outside Raft.
 //!
-//! One link per ordered pair of routers; the receiving side answers each frame once, in any order, several with one answer. Order is kept within a
-//! shard: a receiver that has refused one of its frames refuses all that come behind it, also if it leads the shard again
-//! meanwhile, until one [`ToOwner::Stanza::restarts`]. The sender waits for all answers before it sends the shard's
-//! stanzas again, there or elsewhere.
+//! There is one link per ordered pair of routers. The receiver answers each frame once, in any order, and one answer may cover several
+//! frames. Order is preserved within a shard: a receiver that has refused a frame refuses all later frames of that shard until one has
+//! [`ToOwner::Stanza::restarts`] set, even if it leads the shard again in the meantime. The sender waits for all answers before it
+//! retransmits the shard's stanzas, to the same router or another.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -14,16 +14,16 @@ use vesta_xmpp::{Envelope, Jid, StanzaError};
 use crate::attach::Leader;
 use crate::{Epoch, NodeId, Sequence, SessionId, ShardId, Term};
 
-/// Where a stanza came into the cluster: what makes it recognisable when it comes twice (P2).
+/// Identifies where a stanza entered the cluster, so that a retransmission can be deduplicated (P2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct IngressId {
     /// The sender's session.
     pub session: SessionId,
-    /// Its epoch.
+    /// The session's epoch.
     pub epoch: Epoch,
-    /// The inbound frame's place.
+    /// The inbound frame's sequence number.
     pub sequence: Sequence,
-    /// Which of the stanzas that the frame brought forth: 0 for the stanza itself.
+    /// The index among the stanzas that the frame produced: 0 for the original stanza.
     pub part: u32,
 }
 
@@ -39,19 +39,19 @@ pub enum ToOwner {
     },
     /// A stanza for an account (or room, or node) of the shard.
     Stanza {
-        /// Number within the link, only growing.
+        /// The request number, which increases within the link.
         number: u64,
         /// The recipient's shard.
         shard: ShardId,
-        /// Where it came in; `None` for stanzas that a server made itself.
+        /// The ingress id. `None` for stanzas that the server generated.
         ingress: Option<IngressId>,
-        /// The first of the shard since one was refused: everything that was refused is behind it, in order.
+        /// Marks the shard's first frame after a refusal. All refused stanzas follow in order.
         restarts: bool,
         /// The stanza.
         stanza: Arc<Envelope>,
-        /// Whom it goes to where it says nobody itself: full JIDs of the shard's accounts.
+        /// The recipients if the stanza has no `to`: full JIDs of the shard's accounts.
         recipients: Vec<Jid>,
-        /// Where a room says it: the term of the room's leader, the sender. By now there may be another one. Else 0.
+        /// For a stanza from a room, the term of the room's leader that sent it, which may have been replaced since. Otherwise 0.
         term: Term,
         /// The trace of the message that caused this stanza.
         trace: Trace,
@@ -61,23 +61,23 @@ pub enum ToOwner {
 /// The answer to a [`ToOwner::Stanza`].
 #[derive(Clone, Debug)]
 pub enum FromOwner {
-    /// Done with: delivered, stored or answered.
+    /// The stanzas were handled: delivered, stored or answered.
     Done {
-        /// The requests' numbers, of one or several in a row.
+        /// The numbers of one or more consecutive requests.
         numbers: RangeInclusive<u64>,
     },
     /// The receiver does not lead the shard, or has refused an earlier frame of it.
     NotLeader {
         /// The request's number.
         number: u64,
-        /// Whom it takes for the leader.
+        /// The shard's leader, as far as the receiver knows.
         leader: Leader,
     },
-    /// It can't be done: the sender is to be told.
+    /// The stanza cannot be handled, and its sender must get an error.
     Failed {
         /// The request's number.
         number: u64,
-        /// What to answer.
+        /// The error to return to the sender.
         error: StanzaError,
     },
 }

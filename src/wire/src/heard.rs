@@ -1,11 +1,12 @@
-//! What a session has got of what is logged: of its account's log, and of those of the rooms that it is in.
+//! Tracks which stored messages a session has received, from its account's message store and from the rooms that it is in.
 //!
-//! A shard that gets another leader sends once more what the old one may not have delivered, since nobody knows who has got it. Whoever has
-//! is passed over (`Flags::AGAIN`). Ids only grow, and messages of a room come in their order, so that one number for each room is enough.
-//! Those of an account come again from their senders, an older one perhaps behind younger ones: see [`Entries`].
+//! After a leader change, a shard retransmits the messages that the old leader may not have delivered, because it cannot know who received
+//! them. Sessions that already have a message are skipped (`Flags::AGAIN`). Ids only grow and a room's messages arrive in order, so one
+//! high-water mark per room is enough. An account's messages are retransmitted by their senders, so an older one may arrive after newer
+//! ones: see [`Entries`].
 //!
-//! A room's old leader may still be heard behind the new one: its frames were late, or it was cut off. They don't say that they come again
-//! ([`Heard::is_late`]).
+//! Frames from a room's old leader may still arrive after those of the new one, because they were delayed or the old leader was
+//! partitioned. They are not flagged as retransmissions ([`Heard::is_late`]).
 
 use std::collections::VecDeque;
 
@@ -14,43 +15,44 @@ use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
 use crate::postmarks::Postmarks;
 
-/// How many entries of its account's log are remembered of a session one by one, the newest.
+/// How many of the newest message store ids are remembered individually per session.
 const ENTRIES_MAX: usize = 32;
-/// How many that had waited in the log are remembered beside them, those that came last. A leader hands on no more than that before the log
-/// says that they wait no longer: so the next one knows of each that waits still whether it has come.
+/// How many of the most recently received offline messages are remembered in addition. A leader flushes no more than this before the store
+/// records them as delivered. The next leader therefore knows for each remaining offline message whether the session has received it.
 pub const WAITED_MAX: usize = 32;
 
-/// Which entries of its account's log a session has got, and which messages that are in no log. One that has got none takes the space of a pointer.
+/// The messages that a session has received: entries of its account's message store, and messages that are not stored. An empty set takes
+/// the space of one pointer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entries(Option<Box<Got>>);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Got {
-    /// What is not younger than this counts as got.
+    /// All ids up to and including this one count as received.
     up_to: u64,
     /// In ascending order.
     newest: VecDeque<u64>,
-    /// Those that had waited in the log, in the order in which they came: all others may be younger.
+    /// The ids of offline messages, in order of arrival. They are tracked separately because all other ids may be newer.
     waited: VecDeque<u64>,
     unlogged: Postmarks,
 }
 
 impl Entries {
-    /// Everything up to an entry, and some younger ones.
+    /// Creates a set of all ids up to and including `up_to`, plus the newer ids in `younger`.
     pub fn new(up_to: u64, younger: impl IntoIterator<Item = u64>) -> Self {
         let mut entries = Self((up_to > 0).then(|| Box::new(Got { up_to, ..Got::default() })));
         younger.into_iter().for_each(|id| entries.note(id));
         entries
     }
 
-    /// The same with some that had waited in the log, in the order in which they came.
+    /// Adds the ids of offline messages, in order of arrival.
     #[must_use]
     pub fn with_waited(mut self, waited: impl IntoIterator<Item = u64>) -> Self {
         waited.into_iter().for_each(|id| self.note_waited(id));
         self
     }
 
-    /// The same with some messages that are in no log.
+    /// Adds the deduplication keys of messages that are not stored.
     #[must_use]
     pub fn with_unlogged(mut self, unlogged: Postmarks) -> Self {
         if unlogged != Postmarks::NONE {
@@ -59,13 +61,13 @@ impl Entries {
         self
     }
 
-    /// The messages that have come and are in no log.
+    /// The deduplication keys of received messages that are not stored.
     pub fn unlogged(&self) -> &Postmarks {
         static NONE: Postmarks = Postmarks::NONE;
         self.0.as_ref().map_or(&NONE, |got| &got.unlogged)
     }
 
-    /// A stanza has come.
+    /// Records a stanza as received.
     pub fn hear(&mut self, stanza: &Envelope) {
         if let Some(postmark) = stanza.unlogged() {
             return self.0.get_or_insert_default().unlogged.note(postmark);
@@ -93,7 +95,7 @@ impl Entries {
         waited.push_back(id);
     }
 
-    /// An entry has come. 0 is none.
+    /// Records an entry as received. The id 0 means no entry.
     pub fn note(&mut self, id: u64) {
         if id <= self.up_to() {
             return;
@@ -111,39 +113,39 @@ impl Entries {
         }
     }
 
-    /// Whether an entry has come.
+    /// Whether an entry counts as received.
     pub fn has(&self, id: u64) -> bool {
         id <= self.up_to() || self.names(id)
     }
 
-    /// Whether an entry is known by itself to have come. One that waits in the log may be older than many that have.
+    /// Whether an entry is individually recorded as received. An undelivered offline message may be older than many received entries.
     pub fn names(&self, id: u64) -> bool {
         self.0.as_ref().is_some_and(|got| got.newest.binary_search(&id).is_ok() || got.waited.contains(&id))
     }
 
-    /// What is not younger than this counts as got.
+    /// The id up to and including which all entries count as received.
     pub fn up_to(&self) -> u64 {
         self.0.as_ref().map_or(0, |got| got.up_to)
     }
 
-    /// The others that have come, oldest first.
+    /// The received ids above `up_to`, oldest first.
     pub fn younger(&self) -> impl Iterator<Item = u64> {
         self.0.iter().flat_map(|got| got.newest.iter().copied())
     }
 
-    /// Those that are known to have waited in the log, in the order in which they came.
+    /// The ids of received offline messages, in order of arrival.
     pub fn waited(&self) -> impl Iterator<Item = u64> {
         self.0.iter().flat_map(|got| got.waited.iter().copied())
     }
 
-    /// All that has come from here and from there; what is known here came later.
+    /// Merges `others` into this set. This set's entries count as having arrived later.
     pub fn join(&mut self, others: &Self) {
         let joined = Self::new(self.up_to().max(others.up_to()), others.younger().chain(self.younger()));
         let joined = joined.with_waited(others.waited().chain(self.waited()));
         *self = joined.with_unlogged(others.unlogged().clone()).with_unlogged(self.unlogged().clone());
     }
 
-    /// The entries of the log alone, without some of them.
+    /// Returns only the message store entries, excluding the ids in `open`.
     pub fn without(&self, open: &[u64]) -> Self {
         let least = open.iter().min().map_or(u64::MAX, |least| least - 1);
         let is_got = |id: &u64| !open.contains(id);
@@ -151,7 +153,7 @@ impl Entries {
     }
 }
 
-/// How many rooms are remembered of a session (P7), those that were heard last: 16 bytes each.
+/// How many rooms are remembered per session (P7), at 16 bytes each. The most recently active ones are kept.
 const ROOMS_MAX: usize = 256;
 
 /// A broadcast message, by its entry in its source's message store.
@@ -164,7 +166,7 @@ pub struct BroadcastEntry {
 }
 
 impl BroadcastEntry {
-    /// Of a stanza, if it is such a message.
+    /// Returns the entry of a stanza, if it is a stored groupchat message.
     pub fn of(stanza: &Envelope) -> Option<Self> {
         if stanza.logged == 0 || stanza.kind != StanzaType::Message(MessageType::Groupchat) {
             return None;
@@ -174,13 +176,14 @@ impl BroadcastEntry {
     }
 }
 
-/// See the module's documentation. The room that was heard last is the last.
+/// A session's per-room high-water marks. The most recently active room comes last.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Heard(pub Vec<BroadcastEntry>);
 
 impl Heard {
-    /// A stanza has come that is this message. Who enters is told where the room stands ([`Flags::COPY`]), whatever was heard there before:
-    /// one that was made anew may begin with lower ids. Where that may come for the second time, more may have been heard since.
+    /// Records `stanza`, whose entry is `entry`. A joining occupant is told the room's current position ([`Flags::COPY`]), which replaces
+    /// the earlier high-water mark, because a recreated room may start with lower ids. If that stanza may be a retransmission, the mark is
+    /// kept, because more messages may have arrived since.
     pub fn hear(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
         if stanza.flags.has(Flags::COPY) && !stanza.flags.has(Flags::AGAIN) {
             self.0.retain(|it| it.source != entry.source);
@@ -188,7 +191,7 @@ impl Heard {
         self.note(entry);
     }
 
-    /// A message has come.
+    /// Records a room's message as received.
     pub fn note(&mut self, entry: BroadcastEntry) {
         if let Some(last) = self.0.last_mut().filter(|last| last.source == entry.source) {
             last.logged = last.logged.max(entry.logged);
@@ -202,14 +205,14 @@ impl Heard {
         self.0.push(BroadcastEntry { logged, ..entry });
     }
 
-    /// Whether a message that is said once more has come already. Of a room that nothing is known of, it has: its occupants were told where
-    /// it stood when they entered.
+    /// Whether a retransmitted message was already received. True for a room without a high-water mark, because occupants are told the
+    /// room's position when they join.
     pub fn has(&self, entry: BroadcastEntry) -> bool {
         self.0.iter().find(|it| it.source == entry.source).is_none_or(|it| entry.logged <= it.logged)
     }
 
-    /// Whether a message that does not say so comes again, or behind younger ones: the room has another leader by now, which has said it.
-    /// Of a room that nothing is known of, none does; and who enters is told where it stands in any case.
+    /// Whether a message that is not flagged as a retransmission is a duplicate or arrives after newer ones, because the room's new leader
+    /// has already sent it. False for a room without a high-water mark, and for the position that a joining occupant is told.
     pub fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
         let known = self.0.iter().rev().find(|it| it.source == entry.source);
         !stanza.flags.has(Flags::COPY) && known.is_some_and(|it| entry.logged <= it.logged)
@@ -240,7 +243,7 @@ mod tests {
         assert_eq!(joined, Entries::new(8, [9, 10, 110, 120]));
     }
 
-    /// P2: what has waited is older than what came meanwhile, and known all the same.
+    /// P2: offline messages are older than the messages received since, but are still recognized.
     #[test]
     fn entries_that_have_waited_are_known_whatever_came_since() {
         let stanza =

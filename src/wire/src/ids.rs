@@ -1,26 +1,26 @@
-//! The names of things that more than one tier speaks of.
+//! Identifier types shared between the tiers.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// A shard: `hash(bare JID) mod shards`. Shard numbers are also the numbers of the Raft groups, but for `meta`.
+/// A shard: `hash(bare JID) mod shards`. Each shard has its own Raft group. The only other group is `meta`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ShardId(pub u32);
 
-/// A router's Raft id: the index of the `meta` entry that admitted it. Never given twice.
+/// A router's Raft id: the index of the `meta` entry that admitted it. Never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct NodeId(pub u64);
 
-/// The Raft term of a shard's leader: what fences a leader that slept.
+/// The Raft term of a shard's leader. It fences a stale leader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Term(pub u64);
 
-/// A bound session: numbered by its shard, never twice.
+/// Identifies a bound session. Its shard assigns the number and never reuses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct SessionId {
     /// The shard of the session's account.
     pub shard: ShardId,
-    /// Given by the shard's replicated state, only growing.
+    /// A monotonically increasing number, assigned by the shard's replicated state.
     pub number: u64,
 }
 
@@ -28,7 +28,7 @@ pub struct SessionId {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Epoch(pub u32);
 
-/// The place of a frame in its session and direction: 1 for the first, no gaps.
+/// A frame's sequence number within its session and direction. It starts at 1 and has no gaps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Sequence(pub u64);
 
@@ -36,8 +36,8 @@ pub struct Sequence(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct StreamId(pub u64);
 
-/// A connection manager: its configured name and a number drawn at each start. Sessions of an older run of the same name
-/// end as soon as its link does.
+/// Identifies a connection manager by its configured name and a random number chosen at each start. Sessions of an earlier run with the
+/// same name end as soon as its link ends.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ManagerName {
     /// The configured name.
@@ -64,8 +64,8 @@ impl fmt::Display for ManagerName {
     }
 }
 
-/// The shard that owns `bare`, a prepared bare JID. The function is frozen for ever: FNV-1a of 64 bit over the bytes,
-/// folded to 32, modulo the number of shards.
+/// The shard that owns `bare`, a normalized bare JID. The function must never change: 64-bit FNV-1a over the bytes, folded to 32 bits,
+/// modulo the number of shards.
 pub fn shard_of(bare: &str, shards: u32) -> ShardId {
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
     for byte in bare.bytes() {

@@ -1,22 +1,22 @@
-//! The contracts between the tiers: the frames that travel, the links they travel on, and the generated gRPC code behind.
+//! The contracts between the tiers: frames, the links that carry them, and the gRPC code that implements those links.
 //!
-//! The tiers never name each other. Each side talks to a [`link::Link`]; whether it is an in-process channel or a gRPC
-//! stream with mutual TLS is decided where the server is composed. Generated types stay in this crate.
+//! The tiers never depend on each other. Each side uses a [`link::Link`]. The code that composes the server decides whether that is an
+//! in-process channel or a gRPC stream with mutual TLS. Generated types stay in this crate.
 //!
 //! | module | subject |
 //! |---|---|
 //! | [`attach`] | frames between a connection manager and a router |
 //! | [`forward`] | frames between routers |
 //! | [`raft`] | the messages of a Raft group |
-//! | [`cluster`] | who is there, who is to be admitted |
-//! | [`administration`] | what an operator may ask |
-//! | [`heard`] | what a session has got of its account's log and of its rooms |
-//! | [`postmarks`] | and of the messages that are in no log |
+//! | [`cluster`] | cluster membership and admission |
+//! | [`administration`] | an operator's requests |
+//! | [`heard`] | which stored messages of its account and its rooms a session has received |
+//! | [`postmarks`] | which messages that are not stored a session has received |
 //! | [`link`] | bounded, ordered, two-way links of frames |
 //! | [`grpc`] | all of these over HTTP/2 |
-//! | [`tls`] | who a node is, and how it proves it |
-//! | [`metrics`] | counters of what is sent to other nodes |
-//! | `formats` | for tests: what earlier versions have written |
+//! | [`tls`] | node identity and authentication |
+//! | [`metrics`] | counters of traffic sent to other nodes |
+//! | `formats` | for tests: the formats written by earlier versions |
 
 pub mod administration;
 pub mod attach;
@@ -38,7 +38,7 @@ pub mod tls;
 pub use convert::stanza::{stanza_from_bytes, stanza_to_bytes};
 pub use ids::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 
-/// What the build script generates from `proto/`: nobody but [`convert`] and [`grpc`] sees it.
+/// The code that the build script generates from `proto/`. Only [`convert`] and [`grpc`] use it.
 mod proto {
     #![allow(missing_docs, clippy::all, reason = "the words are in the .proto files, the code is the generator's")]
     tonic::include_proto!("vesta.v1");

@@ -7,26 +7,26 @@ use vesta_telemetry::Level;
 use crate::attach::{RouterInfo, ToManager, ToRouter};
 use crate::forward::{FromOwner, ToOwner};
 
-/// How many frames wait in one direction of a link. A sender finds it full: managers wait, routers leave the frames in the
-/// sessions' outboxes until there is room again.
+/// Maximum number of queued frames in one direction of a link. When the queue is full, a manager waits, and a router leaves the frames in
+/// the sessions' outboxes until there is space.
 pub const FRAMES_MAX: usize = 4096;
 
-/// One end of a link: what this side sends, and what it receives. Either channel closed means that the link is gone.
+/// One end of a link. The link has ended once either channel is closed.
 #[derive(Debug)]
 pub struct Link<S, R> {
-    /// To the other side.
+    /// Sends frames to the other side.
     pub sender: mpsc::Sender<S>,
-    /// From the other side.
+    /// Receives frames from the other side.
     pub receiver: mpsc::Receiver<R>,
 }
 
-/// A manager's end.
+/// A manager's end of a link to a router.
 pub type ManagerLink = Link<ToRouter, ToManager>;
 /// A router's end of a link to a manager.
 pub type RouterLink = Link<ToManager, ToRouter>;
-/// The end of a router that forwards.
+/// The sending router's end of a forwarding link.
 pub type ForwardLink = Link<ToOwner, FromOwner>;
-/// The end of a router that is forwarded to.
+/// The receiving router's end of a forwarding link.
 pub type OwnerLink = Link<FromOwner, ToOwner>;
 
 /// How full one direction of a link, or any other channel, is.
@@ -34,56 +34,56 @@ pub fn level<T>(sender: &mpsc::Sender<T>) -> Level {
     Level::of(sender.max_capacity() - sender.capacity(), sender.max_capacity())
 }
 
-/// Two ends within one process.
+/// Creates both ends of an in-process link.
 pub fn pair<A, B>() -> (Link<A, B>, Link<B, A>) {
     let (to_second, from_first) = mpsc::channel(FRAMES_MAX);
     let (to_first, from_second) = mpsc::channel(FRAMES_MAX);
     (Link { sender: to_second, receiver: from_second }, Link { sender: to_first, receiver: from_first })
 }
 
-/// Why a link could not be made.
+/// Why a link could not be opened.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LinkError {
-    /// Nobody answers at the address.
+    /// The address is unreachable.
     #[error("{address} cannot be reached: {reason}")]
     Unreachable {
         /// Where.
         address: String,
-        /// The transport's words.
+        /// The transport's error message.
         reason: String,
     },
-    /// The other side refuses: wrong certificate, wrong role, wrong version.
+    /// The other side refuses the link because of a wrong certificate, role or version.
     #[error("{address} refuses the link: {reason}")]
     Refused {
         /// Where.
         address: String,
-        /// The other side's words.
+        /// The other side's error message.
         reason: String,
     },
 }
 
-/// Makes a manager's links to routers.
+/// Opens a manager's links to routers.
 #[async_trait]
 pub trait AttachDialer: Send + Sync + 'static {
     /// Connects to one router.
     async fn attach(&self, router: &RouterInfo) -> Result<ManagerLink, LinkError>;
 }
 
-/// Takes the links that managers make: the router.
+/// Accepts links from managers. The router implements it.
 pub trait AttachAcceptor: Send + Sync + 'static {
-    /// Serves `link` until it is gone. `peer` is the name in the manager's certificate, where there is one.
+    /// Serves `link` until it ends. `peer` is the name in the manager's certificate, if there is one.
     fn accept(&self, link: RouterLink, peer: Option<String>);
 }
 
-/// Makes a router's links to other routers.
+/// Opens a router's links to other routers.
 #[async_trait]
 pub trait ForwardDialer: Send + Sync + 'static {
     /// Connects to one router.
     async fn forward(&self, router: &RouterInfo) -> Result<ForwardLink, LinkError>;
 }
 
-/// Takes the links that other routers make.
+/// Accepts links from other routers.
 pub trait ForwardAcceptor: Send + Sync + 'static {
-    /// Serves `link` until it is gone. `peer` is the name in the router's certificate, where there is one.
+    /// Serves `link` until it ends. `peer` is the name in the router's certificate, if there is one.
     fn accept(&self, link: OwnerLink, peer: Option<String>);
 }

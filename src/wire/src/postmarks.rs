@@ -1,45 +1,47 @@
-//! What a session has got of the messages that are in no log: there is no archive, or it does not keep them.
+//! Deduplicates messages that are not stored, because there is no archive or the archive does not keep them.
 //!
-//! Such a message is counted when the recipient's connection manager has it (P1). Where a leader dies before it has heard so, the message comes
-//! again from its sender, and only the manager can tell the next leader whether it has come (P2). A sender has no more than [`SPAN`] stanzas that
-//! are not counted, so that one bit for each of its last ones is enough. What is not known to have come is sent: better twice than not at all.
+//! Such a message is acked to its sender once the recipient's connection manager has it (P1). If a leader dies before it learns that, the
+//! sender retransmits the message, and only the manager can tell the next leader whether it has arrived (P2). A sender has at most
+//! [`SPAN`] unacked stanzas, so one bit for each of its latest stanzas is enough. A message that is not known to have arrived is sent,
+//! because a duplicate is better than a loss.
 //!
-//! A client that has lost its session sends the message again from another one. Then it is known by its origin id, if it has one.
+//! A client that has lost its session resends the message from a new session. The message is then recognized by its origin id, if it has
+//! one.
 
 use std::collections::VecDeque;
 
 use vesta_xmpp::Postmark;
 
-/// How many stanzas of a sender are remembered, up to its newest message.
+/// The size of each sender's deduplication window, in stanzas, ending at its newest message.
 pub const SPAN: u64 = 256;
-/// How many senders are remembered of a session (P7), those that were heard last: 48 bytes each.
+/// How many senders are remembered per session (P7), at 48 bytes each. The most recently active ones are kept.
 const SENDERS_MAX: usize = 64;
-/// How many origin ids, the last ones: 8 bytes each.
+/// How many of the latest origin ids are remembered, at 8 bytes each.
 const ORIGINS_MAX: usize = 128;
 
-/// See the module's documentation.
+/// The deduplication keys of the messages that a session has received and that are not stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Postmarks {
-    /// The one that was heard last is the last.
+    /// One window per sender. The most recently active sender comes last.
     pub(crate) senders: Vec<OfSender>,
-    /// Likewise.
+    /// Hashes of origin ids. The most recent comes last.
     pub(crate) origins: VecDeque<u64>,
 }
 
-/// What has come from one session.
+/// The deduplication window for one sending session.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct OfSender {
     pub(crate) sender: u64,
     pub(crate) newest: u64,
-    /// A ring of bits: see [`bit`].
+    /// A ring buffer with one bit per received sequence number. See [`bit`].
     pub(crate) come: [u64; SPAN as usize / 64],
 }
 
 impl Postmarks {
-    /// Nothing has come.
+    /// The empty set.
     pub const NONE: Self = Self { senders: Vec::new(), origins: VecDeque::new() };
 
-    /// A message has come.
+    /// Records a message as received.
     pub fn note(&mut self, Postmark { sender, sequence, origin }: Postmark) {
         let known = self.senders.iter().rposition(|it| it.sender == sender).map(|at| self.senders.remove(at));
         let mut of_sender = known.unwrap_or(OfSender { sender, newest: sequence, ..OfSender::default() });
@@ -51,7 +53,7 @@ impl Postmarks {
         self.note_origin(origin);
     }
 
-    /// One has come of which nothing is known but its [origin](Postmark::origin).
+    /// Records a message of which only the [origin](Postmark::origin) is known.
     pub fn note_origin(&mut self, origin: u64) {
         if origin == 0 || self.origins.contains(&origin) {
             return;
@@ -62,13 +64,13 @@ impl Postmarks {
         self.origins.push_back(origin);
     }
 
-    /// Whether a message is known to have come.
+    /// Whether a message is recorded as received.
     pub fn has(&self, Postmark { sender, sequence, origin }: Postmark) -> bool {
         let of_sender = self.senders.iter().rfind(|it| it.sender == sender);
         of_sender.is_some_and(|it| it.has(sequence)) || (origin != 0 && self.origins.contains(&origin))
     }
 
-    /// A message has not come after all.
+    /// Removes the record of a message that did not arrive after all.
     pub fn forget(&mut self, Postmark { sender, sequence, origin }: Postmark) {
         if let Some(of_sender) = self.senders.iter_mut().find(|it| it.sender == sender && it.spans(sequence)) {
             of_sender.clear(sequence);
@@ -76,7 +78,7 @@ impl Postmarks {
         self.origins.retain(|known| *known != origin);
     }
 
-    /// These have come as well, and later.
+    /// Merges in the messages of `later`, which arrived after those in this set.
     pub fn join(&mut self, later: Self) {
         for it in later.senders {
             let come = (it.newest.saturating_sub(SPAN)..=it.newest).filter(|sequence| it.has(*sequence));
@@ -96,7 +98,7 @@ impl FromIterator<Postmark> for Postmarks {
 
 impl OfSender {
     fn note(&mut self, sequence: u64) {
-        // What lies between went to others; its bits told of older ones.
+        // The skipped sequence numbers went to other recipients. Their bits still describe older stanzas.
         (self.newest..sequence).take(SPAN as usize).for_each(|before| self.clear(before + 1));
         self.newest = self.newest.max(sequence);
         if self.spans(sequence) {
@@ -120,7 +122,7 @@ impl OfSender {
     }
 }
 
-/// The word of the ring, and the bit in it, that stand for a sequence number.
+/// Returns the word index and the bit mask of a sequence number in the ring.
 fn bit(sequence: u64) -> (usize, u64) {
     ((sequence % SPAN / 64) as usize, 1 << (sequence % 64))
 }
@@ -137,7 +139,7 @@ mod tests {
     }
 
     proptest! {
-        /// One that is taken for come and has not would be lost.
+        /// A false positive would lose a message.
         #[test]
         fn exactly_those_are_known_that_came_within_the_span(come in vec(1..4 * SPAN, 1..60)) {
             let of = |some: &[u64]| some.iter().map(|sequence| from(7, *sequence)).collect::<Postmarks>();

@@ -1,5 +1,5 @@
-//! What the members of a Raft group say to each other: the algorithm's messages as our own types, so that neither the contract
-//! nor the log on disk depends on the library that runs it.
+//! The messages between the members of a Raft group. They are Vesta's own types, so that neither the contract nor the log on disk depends
+//! on the Raft library.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -8,8 +8,8 @@ use crate::NodeId;
 use crate::attach::RouterInfo;
 use crate::link::LinkError;
 
-/// The most bytes of a group's state in a snapshot, on a disk and on its way to another node. On the disk lengths have 32 bit, also in the
-/// database, whose values hold a little more than the state.
+/// Maximum size of a group's state in a snapshot, on disk and in transit. Lengths on disk are 32 bits wide, including those in the
+/// database, whose values hold slightly more than the state.
 pub const STATE_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
 
 /// A Raft group: 0 is `meta`, `n + 1` is shard `n`.
@@ -17,16 +17,16 @@ pub const STATE_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
 pub struct GroupId(pub u32);
 
 impl GroupId {
-    /// The group of members, placement and connection managers.
+    /// The group that records cluster members, shard placement and connection managers.
     pub const META: GroupId = GroupId(0);
 }
 
 /// The replica that a request is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Receiver {
-    /// Its group.
+    /// The replica's group.
     pub group: GroupId,
-    /// Its node: at the address that was called there may be another one by now.
+    /// The replica's node. A different node may have taken over the dialed address.
     pub node: NodeId,
 }
 
@@ -41,10 +41,10 @@ pub struct Vote {
     pub committed: bool,
 }
 
-/// The place of an entry.
+/// The position of an entry in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogId {
-    /// The term of the leader that wrote it. There is only one in a term.
+    /// The term of the leader that wrote the entry. A term has only one leader.
     pub term: u64,
     /// The index, from 0.
     pub index: u64,
@@ -59,10 +59,10 @@ pub struct Membership {
     pub members: Vec<RouterInfo>,
 }
 
-/// What an entry holds.
+/// The content of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Payload {
-    /// Nothing: written by a new leader.
+    /// The empty entry that a new leader writes.
     Blank,
     /// A command to the group's state, in that state's own encoding.
     Command(Bytes),
@@ -73,16 +73,16 @@ pub enum Payload {
 /// An entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Its place.
+    /// The entry's term and index.
     pub id: LogId,
-    /// Its content.
+    /// The entry's content.
     pub payload: Payload,
 }
 
 /// AppendEntries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppendRequest {
-    /// Whom this is for.
+    /// The destination replica.
     pub receiver: Receiver,
     /// The sender's vote.
     pub vote: Vote,
@@ -90,32 +90,32 @@ pub struct AppendRequest {
     pub previous: Option<LogId>,
     /// The entries, in order.
     pub entries: Vec<Entry>,
-    /// The last committed entry, as the leader knows.
+    /// The last committed entry known to the leader.
     pub committed: Option<LogId>,
 }
 
 /// The answer to an [`AppendRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AppendReply {
-    /// All are in the log.
+    /// All entries were appended.
     Success,
-    /// Only those up to here are.
+    /// Only the entries up to this one were appended.
     PartialSuccess(Option<LogId>),
-    /// The entry before the first one sent is not the receiver's.
+    /// The receiver's log does not contain the entry before the first one sent.
     Conflict,
     /// The receiver has seen a higher vote.
     HigherVote(Vote),
 }
 
-/// An [`AppendRequest`] on its way over a link that all groups share.
+/// An [`AppendRequest`] sent over the link that all groups share.
 #[derive(Debug)]
 pub(crate) struct NumberedAppend {
-    /// Its number within the link.
+    /// The request's number within the link.
     pub(crate) number: u64,
     pub(crate) request: AppendRequest,
 }
 
-/// What became of it.
+/// The result of a `NumberedAppend`.
 #[derive(Debug)]
 pub(crate) struct AppendOutcome {
     /// The request's number.
@@ -126,7 +126,7 @@ pub(crate) struct AppendOutcome {
 /// RequestVote.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoteRequest {
-    /// Whom this is for.
+    /// The destination replica.
     pub receiver: Receiver,
     /// The vote asked for.
     pub vote: Vote,
@@ -134,7 +134,7 @@ pub struct VoteRequest {
     pub last: Option<LogId>,
     /// Whether this only asks what the answer would be (Pre-Vote).
     pub pre_vote: bool,
-    /// Whether the receiver's lease of the present leader is not to be respected (a leader hands over).
+    /// Whether the receiver must ignore the current leader's lease, because that leader is transferring leadership.
     pub leader_transfer: bool,
 }
 
@@ -149,18 +149,18 @@ pub struct VoteReply {
     pub last: Option<LogId>,
 }
 
-/// InstallSnapshot, whole. Sent as a stream of chunks.
+/// A complete InstallSnapshot request. It is sent as a stream of chunks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotRequest {
-    /// Whom this is for.
+    /// The destination replica.
     pub receiver: Receiver,
     /// The sender's vote.
     pub vote: Vote,
     /// The last entry that the snapshot covers.
     pub last: Option<LogId>,
-    /// Where the membership in force at that entry was written.
+    /// The log position of the membership in force at `last`.
     pub membership_id: Option<LogId>,
-    /// That membership.
+    /// The membership in force at `last`.
     pub membership: Membership,
     /// The snapshot's name.
     pub id: String,
@@ -171,26 +171,26 @@ pub struct SnapshotRequest {
 /// A leader asks a follower to take over (TimeoutNow).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransferRequest {
-    /// Whom this is for.
+    /// The destination replica.
     pub receiver: Receiver,
     /// The leader's vote.
     pub from: Vote,
-    /// Who is to lead.
+    /// The intended new leader.
     pub to: NodeId,
-    /// What it must have in its log for that.
+    /// The entry that the new leader's log must contain before it takes over.
     pub last: Option<LogId>,
 }
 
 /// The receiving node can't serve the call.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RaftRefusal {
-    /// It has no replica of this group.
+    /// The node has no replica of this group.
     #[error("the node has no replica of group {}", .0.0)]
     NoReplica(GroupId),
-    /// It is another node than the request is for.
+    /// The request is addressed to a different node.
     #[error("{0}")]
     OtherNode(String),
-    /// The replica has stopped: a failed disk, a shutdown.
+    /// The replica has stopped, for example after a disk failure or at shutdown.
     #[error("the replica has stopped: {0}")]
     Stopped(String),
 }
@@ -201,7 +201,7 @@ pub enum RaftCallError {
     /// The node can't be reached, or did not answer in time.
     #[error(transparent)]
     Link(#[from] LinkError),
-    /// It was reached and refuses.
+    /// The node was reached and refused the call.
     #[error(transparent)]
     Refused(#[from] RaftRefusal),
 }
@@ -218,8 +218,8 @@ pub trait RaftDialer: Send + Sync + 'static {
     /// TimeoutNow.
     async fn transfer(&self, to: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError>;
 
-    /// Whether the process of a member has certainly ended: its machine answers, and says that nobody listens. `false` where nothing can be
-    /// told.
+    /// Whether a member's process has certainly exited: its machine is reachable but refuses the connection. `false` if that cannot be
+    /// determined.
     async fn has_ended(&self, _: &RouterInfo) -> bool {
         false
     }
@@ -237,6 +237,6 @@ pub trait RaftAcceptor: Send + Sync + 'static {
     /// TimeoutNow.
     async fn transfer(&self, request: TransferRequest) -> Result<(), RaftRefusal>;
 
-    /// The link is broken over which a leader has sent its AppendEntries.
+    /// Reports that the link carrying `leader`'s AppendEntries has broken.
     async fn link_lost(&self, leader: NodeId);
 }

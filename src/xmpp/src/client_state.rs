@@ -1,18 +1,18 @@
-//! XEP-0352: Client State Indication (version 1.0.0): its elements.
+//! The elements of XEP-0352: Client State Indication (version 1.0.0).
 
 use crate::{Element, ns};
 
-/// What a client says of itself.
+/// The state that a client indicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientState {
-    /// Somebody looks at it: everything is wanted at once. Each stream begins so (§4).
+    /// The user is interacting with the client, which wants every stanza immediately. Each stream starts in this state (§4).
     Active,
-    /// Nobody does: what does not matter can wait.
+    /// The user is not interacting with the client, so unimportant stanzas can wait.
     Inactive,
 }
 
 impl ClientState {
-    /// Reads a first-level element; `None` where it is something else.
+    /// Parses a first-level element. Returns `None` if it is not a client state indication.
     pub fn read(element: &Element) -> Option<Self> {
         match (element.namespace(), element.name()) {
             (ns::CLIENT_STATE, "active") => Some(ClientState::Active),

@@ -1,8 +1,8 @@
-//! A stanza in transit (RFC 6120 §8): what routing needs as fields, the content as bytes.
+//! A stanza in transit (RFC 6120 §8), with its routing attributes as fields and its content as bytes.
 //!
-//! The stanza's own start tag is taken apart once, at the edge, and written anew from the fields when it leaves: so `from`
-//! can be stamped and `to` be written for each recipient without touching the content. [`Envelope::content`] is everything
-//! between the start tag and the end tag, as the sender wrote it, already scanned ([`crate::scan`]).
+//! The stanza's start tag is parsed once, at the edge, and serialized from the fields on the way out. `from` can therefore be stamped, and
+//! `to` written for each recipient, without touching the content. [`Envelope::content`] is everything between the start tag and the end
+//! tag, as the sender wrote it, already scanned ([`crate::scan`]).
 
 use bytes::Bytes;
 
@@ -45,15 +45,15 @@ macro_rules! types {
 }
 
 types! {
-    /// RFC 6121 §5.2.2. A value that is not known counts as `normal`.
+    /// The `type` of a message (RFC 6121 §5.2.2). An unknown value counts as `normal`.
     MessageType {
         /// The default; written without attribute.
         Normal = "normal",
         /// One-to-one chat.
         Chat = "chat",
-        /// A room's chat.
+        /// A message in a multi-user chat room.
         Groupchat = "groupchat",
-        /// News to which no reply is expected.
+        /// An alert or notification to which no reply is expected.
         Headline = "headline",
         /// An error that answers a message.
         Error = "error",
@@ -61,7 +61,7 @@ types! {
 }
 
 types! {
-    /// RFC 6121 §4.7.1. No attribute means available.
+    /// The `type` of a presence (RFC 6121 §4.7.1). No attribute means available.
     PresenceType {
         /// No attribute: the sender is available. `""` is never written.
         Available = "",
@@ -83,15 +83,15 @@ types! {
 }
 
 types! {
-    /// RFC 6120 §8.2.3.
+    /// The `type` of an IQ (RFC 6120 §8.2.3).
     IqType {
-        /// A question.
+        /// A request for information.
         Get = "get",
-        /// A change.
+        /// A request for a change.
         Set = "set",
-        /// The answer.
+        /// The response to a successful request.
         Result = "result",
-        /// The error that answers.
+        /// The response to a failed request.
         Error = "error",
     }
 }
@@ -106,7 +106,7 @@ impl StanzaType {
         }
     }
 
-    /// The attribute's value, `None` where it is left out.
+    /// The value of the `type` attribute, or `None` if the attribute is omitted.
     pub fn attribute(self) -> Option<&'static str> {
         match self {
             StanzaType::Message(MessageType::Normal) | StanzaType::Presence(PresenceType::Available) => None,
@@ -116,8 +116,8 @@ impl StanzaType {
         }
     }
 
-    /// The type from an element's name and its attribute `type`. `None`: no stanza, or a `type` that its kind must not
-    /// have (RFC 6120 §8.2.3, RFC 6121 §4.7.1); an unknown message type is `normal` (RFC 6121 §5.2.2).
+    /// Derives the type from an element's name and its `type` attribute. Returns `None` if the element is not a stanza, or if the `type`
+    /// is invalid for its kind (RFC 6120 §8.2.3, RFC 6121 §4.7.1). An unknown message type is `normal` (RFC 6121 §5.2.2).
     pub fn from_names(element: &str, attribute: Option<&str>) -> Option<Self> {
         Some(match element {
             "message" => StanzaType::Message(attribute.and_then(MessageType::from_name).unwrap_or(MessageType::Normal)),
@@ -155,7 +155,7 @@ impl StanzaType {
     }
 }
 
-/// What the scan saw among a stanza's children, so that nobody behind it has to look again.
+/// Records which children the scanner found in a stanza, so that later stages need not parse it again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Flags(pub u32);
 
@@ -186,36 +186,36 @@ impl Flags {
     pub const DELAY: Flags = Flags(1 << 11);
     /// Child elements in other namespaces than those above and the content namespace.
     pub const OTHER: Flags = Flags(1 << 12);
-    /// Children that only a server may assert, whoever did: [`Envelope::take_out_asserted`].
+    /// A child that only a server may assert, regardless of who added it. See [`Envelope::take_out_asserted`].
     pub const ASSERTED: Flags = Flags(1 << 13);
     /// XEP-0359 `<origin-id/>`.
     pub const ORIGIN_ID: Flags = Flags(1 << 14);
-    /// A child that people see the effect of though there need be no `<body/>`: encrypted content (XEP-0373, 0380, 0384), a
-    /// correction (0308), a retraction (0424), reactions (0444), a direct invitation (0249).
+    /// A child with a user-visible effect even without a `<body/>`: encrypted content (XEP-0373, 0380, 0384), a correction (0308), a
+    /// retraction (0424), reactions (0444) or a direct invitation (0249).
     pub const CONTENT: Flags = Flags(1 << 15);
-    /// XEP-0045: what a room or its occupants say to a user.
+    /// XEP-0045: a `muc#user` child, which a room or its occupants send to a user.
     pub const MUC_USER: Flags = Flags(1 << 16);
-    /// An earlier leader of the recipient's shard may have delivered the stanza: a session that has got it is passed over
-    /// ([`Envelope::logged`]). Set by servers, never by a scan.
+    /// An earlier leader of the recipient's shard may have delivered the stanza, so sessions that already have it are skipped
+    /// ([`Envelope::logged`]). Set by servers, never by the scanner.
     pub const AGAIN: Flags = Flags(1 << 17);
-    /// A copy for one session (a carbon, a page of an archive, a room's subject for who enters): where that has gone, nobody needs
-    /// it. Set by servers, never by a scan.
+    /// A copy for one session (a carbon, a page of an archive, a room's subject for a joining occupant). It can be dropped if that session
+    /// has ended. Set by servers, never by the scanner.
     pub const COPY: Flags = Flags(1 << 18);
-    /// An earlier leader may have stored what the stanza changes, and told nobody: that it changes nothing now is no reason to keep silent. Set by
-    /// servers, never by a scan.
+    /// An earlier leader may have stored the stanza's change without sending the notifications, so they must be sent even if nothing
+    /// changes now. Set by servers, never by the scanner.
     pub const REPEATED: Flags = Flags(1 << 19);
-    /// Of what a room tells somebody who enters (XEP-0045 §7.1). A client waits for all of it, in its order: it comes twice, or late, rather than
-    /// in part. Set by servers, never by a scan.
+    /// Part of a room's response to a join (XEP-0045 §7.1). A client waits for the whole response, in order, so duplicate or late delivery
+    /// is preferred to partial delivery. Set by servers, never by the scanner.
     pub const WELCOME: Flags = Flags(1 << 20);
-    /// A leader that was cut off has kept the message, and younger ones of its sender may have come since: it is too late to be delivered. Set by
-    /// servers, never by a scan.
+    /// A partitioned leader held the message, and newer messages from its sender may have arrived since. It is too late to deliver it. Set
+    /// by servers, never by the scanner.
     pub const OVERTAKEN: Flags = Flags(1 << 21);
     /// Set by a server: one of a burst that the client cannot be expected to read at once, such as a large group's presence.
     pub const BULK: Flags = Flags(1 << 22);
     /// Set by a server on a stanza without `to`: it is written with the recipient's bare JID.
     pub const TO_BARE: Flags = Flags(1 << 23);
 
-    /// Whether a message is a chat state and nothing that anybody would miss.
+    /// Whether a message carries a chat state and no other significant content.
     pub fn is_chat_state_alone(self) -> bool {
         const SUBSTANCE: [Flags; 6] =
             [Flags::BODY, Flags::SUBJECT, Flags::RECEIPT, Flags::MARKER, Flags::OTHER, Flags::STORE];
@@ -227,7 +227,7 @@ impl Flags {
         self.0 & flags.0 == flags.0
     }
 
-    /// These but `flags`.
+    /// Returns these flags with `flags` cleared.
     #[must_use]
     pub fn without(self, flags: Flags) -> Flags {
         Flags(self.0 & !flags.0)
@@ -256,30 +256,31 @@ pub struct Name {
 }
 
 impl Name {
-    /// Joins the two.
+    /// Creates a name from a namespace URI and a local name.
     pub fn new(namespace: &str, name: &str) -> Self {
         Self { namespace: namespace.into(), name: name.into() }
     }
 
-    /// Compares with the two.
+    /// Whether the namespace and the local name equal the given ones.
     pub fn is(&self, namespace: &str, name: &str) -> bool {
         *self.namespace == *namespace && *self.name == *name
     }
 }
 
-/// Where a message or a request came into a cluster. It is known by that wherever it goes, also if no log has it.
+/// The deduplication key of a message or a request, assigned where it entered the cluster. It identifies the stanza everywhere, even if
+/// the stanza is not stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Postmark {
-    /// The session that has sent it, by a number that no other one has.
+    /// A number that uniquely identifies the sending session.
     pub sender: u64,
-    /// Its place among all that this session has sent, from 1; 0: the stanza has no postmark.
+    /// The stanza's position among all that the session has sent, from 1. 0 means that the stanza has no deduplication key.
     pub sequence: u64,
-    /// A hash of how its sender calls it (XEP-0359): the same when it is sent again in another session. 0: there is none.
+    /// A hash of the sender's origin id (XEP-0359), which stays the same when the stanza is resent in another session. 0 if there is none.
     pub origin: u64,
 }
 
 impl Postmark {
-    /// Whether both are of the same message.
+    /// Whether both keys identify the same message.
     pub fn matches(self, other: Self) -> bool {
         (self.sender, self.sequence) == (other.sender, other.sequence)
             || (self.origin != 0 && self.origin == other.origin)
@@ -291,7 +292,7 @@ impl Postmark {
 pub struct Envelope {
     /// Kind and type.
     pub kind: StanzaType,
-    /// The sender. At a server's inside always present: the edge stamps it (RFC 6120 §8.1.2.1).
+    /// The sender. Always present inside a server, because the edge stamps it (RFC 6120 §8.1.2.1).
     pub from: Option<Jid>,
     /// The recipient; `None` addresses the sender's own account (RFC 6120 §10.3).
     pub to: Option<Jid>,
@@ -299,19 +300,19 @@ pub struct Envelope {
     pub id: Option<Box<str>>,
     /// The attribute `xml:lang`, the stream's where the stanza has none (RFC 6120 §8.1.5), unescaped.
     pub lang: Option<Box<str>>,
-    /// The IQ's only child; of other kinds the first child in a foreign namespace.
+    /// The name of an IQ's only child. For other kinds, the name of the first child in a foreign namespace.
     pub payload: Option<Name>,
-    /// What else the scan saw.
+    /// The children that the scanner found, and markers set by servers.
     pub flags: Flags,
-    /// The id of the entry that the stanza is in the log of the account whose session gets it, or, of type `groupchat`, in the log of its
-    /// room; 0: it is in none. Ids only grow, and entries come in their order: what a session has got of a log is one number.
+    /// The stanza's id in the message store of the receiving session's account or, for `groupchat`, of its room. 0 if it is not stored.
+    /// Ids only grow and entries arrive in order, so one number describes what a session has received from a store.
     pub logged: u64,
-    /// Set by servers, never by a scan: see [`Envelope::unlogged`].
+    /// The deduplication key. Set by servers, never by the scanner. See [`Envelope::unlogged`].
     pub postmark: Postmark,
     /// Other attributes of the start tag as written, each with a space before it: prefix declarations that the content
     /// needs, attributes in foreign namespaces. Mostly empty.
     pub attributes: Bytes,
-    /// What stands between start tag and end tag. Its default namespace is the stanza's.
+    /// The bytes between the start tag and the end tag. Their default namespace is the stanza's.
     pub content: Bytes,
 }
 
@@ -358,7 +359,7 @@ impl Envelope {
         self
     }
 
-    /// What a message is known by that is in no log, if by anything. A [copy](Flags::COPY) is not taken for the message itself.
+    /// The deduplication key of a message that is not stored, if it has one. A [copy](Flags::COPY) gets a different key from the original.
     pub fn unlogged(&self) -> Option<Postmark> {
         let Postmark { sender, sequence, origin } = self.postmark;
         (self.logged == 0 && sequence > 0).then(|| match self.flags.has(Flags::COPY) {
@@ -367,12 +368,12 @@ impl Envelope {
         })
     }
 
-    /// Whether a session that has got the stanza is known to, should it be sent again.
+    /// Whether a retransmission of the stanza can be deduplicated for a session that already has it.
     pub fn is_recognisable(&self) -> bool {
         self.logged > 0 || self.postmark.sequence > 0
     }
 
-    /// Whether it tells how its sender is just now, and the next of its kind takes its place: presence or a chat state.
+    /// Whether the stanza reports its sender's current state and is superseded by the next of its kind: presence or a chat state.
     pub fn is_fleeting(&self) -> bool {
         match self.kind {
             StanzaType::Presence(kind) => matches!(kind, PresenceType::Available | PresenceType::Unavailable),
@@ -394,8 +395,8 @@ impl Envelope {
         answer
     }
 
-    /// The error that answers this stanza (RFC 6120 §8.3.1), with the offending content where it is small enough to send
-    /// back. `None` for errors and results: they are never answered.
+    /// The error that answers this stanza (RFC 6120 §8.3.1). It includes the offending content if that is small enough. Returns `None` for
+    /// errors and results, which are never answered.
     pub fn error(&self, error: &StanzaError) -> Option<Self> {
         /// Content above this size is left out of the error.
         const ECHO_BYTES_MAX: usize = 4096;
@@ -432,14 +433,13 @@ impl Envelope {
         self.write_start(out, to, None);
     }
 
-    /// Appends the stanza as XML that stands alone: with its namespace declared. For storage and for payloads that carry
-    /// whole stanzas.
+    /// Appends the stanza as standalone XML, with its namespace declared. Used for storage and for payloads that carry whole stanzas.
     pub fn write_alone(&self, out: &mut Vec<u8>) {
         self.write_start(out, None, Some(ns::CLIENT));
     }
 
     fn write_start(&self, out: &mut Vec<u8>, to: Option<&str>, namespace: Option<&str>) {
-        // One allocation in place of the doublings on the way up.
+        // Allocate once instead of growing repeatedly.
         out.reserve(self.weight());
         let element = self.kind.element().as_bytes();
         out.push(b'<');
@@ -482,10 +482,10 @@ impl Envelope {
         out.push(b'>');
     }
 
-    /// Reads the stanza as a tree: for modules that need more than the fields.
+    /// Parses the stanza into a tree, for modules that need more than the fields.
     ///
     /// # Errors
-    /// Only for bytes that no scan has accepted.
+    /// Only for bytes that the scanner has not accepted.
     pub fn to_element(&self) -> Result<Element, ElementError> {
         let mut bytes = Vec::with_capacity(self.content.len() + 256);
         self.write_alone(&mut bytes);
@@ -512,11 +512,11 @@ impl Envelope {
         let mut content = Vec::with_capacity(self.content.len() + 128);
         content.extend_from_slice(&self.content);
         child.write(&mut content, ns::CLIENT);
-        // Bytes of a vector with room to spare need an allocation more.
+        // Converting a vector with spare capacity to `Bytes` would take an extra allocation.
         self.content = content.into_boxed_slice().into();
     }
 
-    /// The id of its entry in the log of the account whose session gets it; 0: it is in none, or in that of a room.
+    /// The stanza's id in the message store of the receiving session's account. 0 if it is not stored, or is stored by a room.
     pub fn logged_by_account(&self) -> u64 {
         if self.kind == StanzaType::Message(MessageType::Groupchat) { 0 } else { self.logged }
     }
@@ -529,7 +529,7 @@ impl Envelope {
             + written_size(self.lang.as_deref())
     }
 
-    /// What the stanza weighs in queues, in bytes.
+    /// The number of bytes that the stanza counts for in queues.
     pub fn weight(&self) -> usize {
         let address = |jid: &Option<Jid>| jid.as_ref().map_or(0, |jid| jid.as_str().len());
         let payload = self.payload.as_ref().map_or(0, |name| name.namespace.len() + name.name.len());

@@ -1,4 +1,4 @@
-//! `administration.proto`: what an operator asks, and the answers.
+//! Conversions for `administration.proto`: an operator's requests and their responses.
 
 use bytes::Bytes;
 use vesta_xmpp::{Element, Secret};
@@ -104,7 +104,7 @@ impl From<Vec<UserRecord>> for proto::UsersReply {
     }
 }
 
-/// The accounts in an answer.
+/// Extracts the accounts from a reply.
 pub(crate) fn user_records(reply: proto::UsersReply) -> Result<Vec<UserRecord>, Malformed> {
     let user = |user: users_reply::User| {
         Ok(UserRecord { account: bare_jid(&user.account, "user.account")?, created_at_ms: user.created_at_ms })
@@ -125,7 +125,7 @@ impl From<Vec<SessionRecord>> for proto::SessionsReply {
     }
 }
 
-/// The sessions in an answer.
+/// Extracts the sessions from a reply.
 pub(crate) fn session_records(reply: proto::SessionsReply) -> Result<Vec<SessionRecord>, Malformed> {
     let session = |session: sessions_reply::Session| {
         let priority = session.priority.map(i8::try_from).transpose().map_err(|_| Malformed("session.priority"))?;

@@ -1,4 +1,4 @@
-//! `attach.proto`: frames between connection managers and routers.
+//! Conversions for `attach.proto`: frames between connection managers and routers.
 
 use bytes::Bytes;
 use prost::Message;
@@ -19,12 +19,12 @@ use crate::proto::{to_manager, to_router};
 use crate::{Epoch, ManagerName, NodeId, Sequence, ShardId, StreamId, Term, proto};
 
 impl ToRouter {
-    /// As it goes over a link, to be kept.
+    /// Encodes the frame in its wire format, for storage.
     pub fn to_bytes(self) -> Bytes {
         proto::ToRouter::from(self).encode_to_vec().into()
     }
 
-    /// From [`ToRouter::to_bytes`]; `None`: it can't be read.
+    /// Decodes the output of [`ToRouter::to_bytes`]. Returns `None` if the bytes are malformed.
     pub fn from_bytes(bytes: Bytes) -> Option<Self> {
         proto::ToRouter::decode(bytes).ok()?.try_into().ok()
     }

@@ -1,4 +1,4 @@
-//! `cluster.proto`: what routers say to each other about the cluster.
+//! Conversions for `cluster.proto`: cluster management messages between routers.
 
 use bytes::Bytes;
 use vesta_xmpp::Secret;

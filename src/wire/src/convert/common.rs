@@ -1,4 +1,4 @@
-//! `common.proto`: sessions, routers, kinds of stanzas, errors.
+//! Conversions for `common.proto`: sessions, routers, stanza types and errors.
 
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::stream_error::StreamCondition;
@@ -46,7 +46,7 @@ impl From<proto::Leader> for Leader {
     }
 }
 
-/// The two enumerations side by side, so that neither direction can miss a type.
+/// Generates both conversions from one list of variants, so that neither direction can miss a type.
 macro_rules! stanza_types {
     ($($here:pat = $value:expr => $there:ident,)*) => {
         pub(super) fn stanza_type_to_proto(kind: StanzaType) -> proto::StanzaType {

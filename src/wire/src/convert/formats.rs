@@ -1,5 +1,5 @@
-//! The frames of each version, as a conversation: Juliet logs in, hears from Romeo, loses her connection, and comes back at another
-//! manager.
+//! Tests the frame formats of each version with one sample conversation. Juliet logs in, gets a message from Romeo, loses her connection,
+//! and resumes on another manager.
 
 use std::fmt::Debug;
 use std::sync::Arc;

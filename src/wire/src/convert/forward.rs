@@ -1,4 +1,4 @@
-//! `forward.proto`: frames between routers.
+//! Conversions for `forward.proto`: frames between routers.
 
 use vesta_xmpp::Jid;
 
@@ -7,7 +7,7 @@ use crate::forward::{FromOwner, IngressId, ToOwner};
 use crate::proto::{from_owner, to_owner};
 use crate::{Epoch, NodeId, Sequence, ShardId, Term, proto};
 
-/// The most requests in one answer.
+/// Maximum number of requests that one `Done` frame acknowledges.
 const DONE_MAX: u32 = 65_536;
 
 impl From<IngressId> for proto::IngressId {

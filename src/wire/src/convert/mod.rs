@@ -1,6 +1,7 @@
-//! Between the contracts' types and the generated ones: total and checked. What a peer garbles is an error, never a panic.
+//! Converts between the contract types and the generated protobuf types. The conversions are total and checked: malformed input from a
+//! peer is an error, never a panic.
 //!
-//! Addresses come prepared from a trusted peer and are not prepared again. Bytes share the buffer that they came in.
+//! JIDs from a trusted peer are already normalized and are not normalized again. Byte fields share the receive buffer.
 
 mod administration;
 mod attach;
@@ -27,13 +28,13 @@ pub(crate) use stanza::WireEnvelope;
 
 use crate::link::LinkError;
 
-/// A message lacks a field, or holds what can't be there. The peer is at fault, and the link ends.
+/// A message lacks a required field or has an invalid value. The peer is at fault, and the link is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a message is malformed at {0}")]
 pub struct Malformed(pub &'static str);
 
 impl Malformed {
-    /// As the failure of a call to `address`, whose answer it was.
+    /// Converts a malformed response from `address` into the error of that call.
     pub(crate) fn into_refusal(self, address: &str) -> LinkError {
         LinkError::Refused { address: address.to_owned(), reason: self.to_string() }
     }
@@ -45,7 +46,7 @@ impl From<Malformed> for Status {
     }
 }
 
-/// A field that must be there.
+/// Converts a required field, and fails if it is missing.
 fn required<P, T>(value: Option<P>, field: &'static str) -> Result<T, Malformed>
 where
     P: TryInto<T>,

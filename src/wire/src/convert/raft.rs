@@ -1,4 +1,4 @@
-//! `raft.proto`: the messages of a Raft group.
+//! Conversions for `raft.proto`: the messages of a Raft group.
 
 use bytes::Bytes;
 
@@ -225,7 +225,7 @@ impl TryFrom<proto::VoteReply> for VoteReply {
     }
 }
 
-/// Parts a snapshot into its header and its state.
+/// Splits a snapshot into its header and its state.
 pub(crate) fn snapshot_header(snapshot: SnapshotRequest) -> (snapshot_part::Header, Bytes) {
     let header = snapshot_part::Header {
         group: snapshot.receiver.group.0,
@@ -240,7 +240,7 @@ pub(crate) fn snapshot_header(snapshot: SnapshotRequest) -> (snapshot_part::Head
     (header, snapshot.state)
 }
 
-/// Joins the two again.
+/// Reassembles a snapshot from its header and its state.
 pub(crate) fn snapshot_from_parts(header: snapshot_part::Header, state: Bytes) -> Result<SnapshotRequest, Malformed> {
     Ok(SnapshotRequest {
         receiver: receiver(header.group, header.receiver),

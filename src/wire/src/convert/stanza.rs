@@ -1,8 +1,8 @@
-//! A stanza on the wire: `Envelope` of `common.proto`, written by hand.
+//! A hand-written protobuf codec for `Envelope` of `common.proto`, the wire form of a stanza.
 //!
-//! The generated type would hold a copy of each address and name, made for every link that a stanza goes over. This one writes an
-//! envelope as it is, and reads one into the place where it stays. So a frame holds no more than a pointer: frames are moved several
-//! times on each link, and all are as large as the largest.
+//! The generated type would copy each address and name for every link that a stanza crosses. This codec encodes straight from an envelope
+//! and decodes into the envelope's final allocation. A frame therefore holds only a pointer. That matters because frames are moved several
+//! times on each link, and every frame is as large as the largest variant.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -17,29 +17,29 @@ use super::Malformed;
 use super::common::{stanza_type_from_proto, stanza_type_to_proto};
 use crate::proto;
 
-/// A stanza as it goes over a link, to be kept.
+/// Encodes a stanza in its wire format, for storage.
 pub fn stanza_to_bytes(stanza: Arc<Envelope>) -> Bytes {
     WireEnvelope::from(stanza).encode_to_vec().into()
 }
 
-/// From [`stanza_to_bytes`]; `None`: it can't be read.
+/// Decodes the output of [`stanza_to_bytes`]. Returns `None` if the bytes are malformed.
 pub fn stanza_from_bytes(bytes: Bytes) -> Option<Arc<Envelope>> {
     WireEnvelope::decode(bytes).ok()?.try_into().ok()
 }
 
-/// See the module's documentation.
+/// A shared envelope that encodes and decodes as a protobuf message without an intermediate copy.
 #[derive(Clone)]
 pub struct WireEnvelope {
     envelope: Arc<Envelope>,
-    /// How many bytes it takes, where it is to be sent: a batch asks for that at each of its levels.
+    /// The cached encoded length of an outgoing stanza. Encoding a batch asks for it at each nesting level.
     length: Option<usize>,
-    /// Whether its kind has come, and is known.
+    /// Whether a known stanza kind was decoded.
     has_kind: bool,
-    /// Whether an address has come that is none.
+    /// Whether an invalid address was decoded.
     has_bad_address: bool,
 }
 
-/// The numbers of the fields.
+/// Protobuf field numbers.
 mod tag {
     pub(super) const KIND: u32 = 1;
     pub(super) const FROM: u32 = 2;
@@ -54,12 +54,12 @@ mod tag {
     pub(super) const SENDER: u32 = 11;
     pub(super) const SEQUENCE: u32 = 12;
     pub(super) const ORIGIN: u32 = 13;
-    /// Of `ElementName`.
+    /// The fields of `ElementName`.
     pub(super) const NAMESPACE: u32 = 1;
     pub(super) const NAME: u32 = 2;
 }
 
-/// What there is to write. Fields without presence are left out where they are empty.
+/// The fields to encode. Fields without explicit presence are omitted when empty.
 #[derive(PartialEq, Hash)]
 struct Fields<'a> {
     kind: i32,
@@ -71,12 +71,12 @@ struct Fields<'a> {
 }
 
 impl WireEnvelope {
-    /// Whether it is without `to`: whoever gets it is named beside it.
+    /// Whether the stanza has no `to`. Its frame then lists the recipients.
     pub(crate) fn is_for_many(&self) -> bool {
         self.envelope.to.is_none()
     }
 
-    /// Whether both are the very same.
+    /// Whether both point to the same envelope.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.envelope, &other.envelope)
     }
@@ -192,7 +192,7 @@ impl PartialEq for WireEnvelope {
     }
 }
 
-// The generated types that hold one ask for these two.
+// The generated types that contain a `WireEnvelope` require `Eq` and `Hash`.
 impl Eq for WireEnvelope {}
 
 impl Hash for WireEnvelope {
@@ -251,7 +251,7 @@ impl Message for WireEnvelope {
     }
 }
 
-/// The value of a field, by one of prost's functions that merge.
+/// Decodes one field's value with one of prost's `merge` functions.
 fn read<T: Default, B: Buf>(
     merge: impl FnOnce(WireType, &mut T, &mut B, DecodeContext) -> Result<(), DecodeError>,
     wire_type: WireType,

@@ -1,4 +1,4 @@
-//! Takes TCP connections and finds out who calls, before a byte of HTTP/2 is read.
+//! Accepts TCP connections and authenticates the peer before any HTTP/2 is read.
 
 use std::io;
 use std::pin::Pin;
@@ -16,10 +16,10 @@ use super::server::Door;
 use super::{CONNECT_TIMEOUT, READ_BYTES};
 use crate::tls::{NodeIdentity, Security};
 
-/// After a failed accept (no file handles left, mostly), the next is tried so much later.
+/// The delay before retrying a failed accept, which usually means that no file descriptors are left.
 pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Takes TCP connections and hands them on once it is known who calls.
+/// Accepts TCP connections and sends each to `accepted` once its peer is identified.
 pub(super) async fn accept(listener: TcpListener, security: Security, accepted: mpsc::Sender<Connection>, door: Door) {
     let stop = door.stop.clone();
     let listen = async {
@@ -47,7 +47,7 @@ pub(super) async fn accept(listener: TcpListener, security: Security, accepted: 
     }
 }
 
-/// Finds out who calls.
+/// Identifies the peer and sends the connection to `accepted`.
 async fn greet(
     stream: TcpStream,
     security: Security,
@@ -70,15 +70,15 @@ async fn greet(
     accepted.send(connection).await.map_err(|_| io::Error::other("the node is stopping"))
 }
 
-/// Bytes both ways.
+/// A bidirectional byte stream.
 trait Duplex: AsyncRead + AsyncWrite + Send {}
 impl<T: AsyncRead + AsyncWrite + Send> Duplex for T {}
 
-/// A connection whose other end is known.
+/// A connection whose peer is identified.
 pub(super) struct Connection {
     stream: Pin<Box<dyn Duplex>>,
     peer: Peer,
-    /// Given back with the connection's end.
+    /// The connection's slot in the listener's limit, released on drop.
     _room: OwnedSemaphorePermit,
 }
 

@@ -4,18 +4,18 @@ use tonic::{Request, Status};
 
 use crate::tls::{NodeIdentity, Role};
 
-/// Who is at the other end of a connection. An extension of each of its requests.
+/// The identity of a connection's peer, attached to each of its requests as an extension.
 #[derive(Clone, Debug)]
 pub(super) enum Peer {
-    /// A node that has shown its certificate.
+    /// A node authenticated by its certificate.
     Node(NodeIdentity),
-    /// Somebody who may open the administration socket.
+    /// A local user with permission to open the administration socket.
     LocalUser,
-    /// Anybody: plain text, for development.
+    /// An unauthenticated peer on a plaintext connection, for development.
     Anybody,
 }
 
-/// The check in front of a service: lets calls of `roles` through.
+/// Returns an interceptor that restricts a service to nodes with one of `roles`.
 pub(super) fn only(roles: &'static [Role]) -> impl Fn(Request<()>) -> Result<Request<()>, Status> + Clone {
     move |request| match request.extensions().get::<Peer>() {
         Some(Peer::Node(node)) if roles.contains(&node.role) => Ok(request),

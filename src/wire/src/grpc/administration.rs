@@ -21,7 +21,7 @@ use crate::proto::administration_client::AdministrationClient as Client;
 use crate::proto::administration_server::Administration as Service;
 use crate::tls::Security;
 
-/// Hands the requests that come in to the router.
+/// Passes incoming administration requests to the router.
 pub(super) struct AdministrationService {
     pub(super) administration: Arc<dyn Administration>,
 }
@@ -62,17 +62,18 @@ impl Service for AdministrationService {
     }
 }
 
-/// Asks a router over its Unix socket, or over mutual TLS.
+/// A client for a router's administration service, over its Unix socket or mutual TLS.
 #[derive(Clone)]
 pub struct AdministrationClient {
     client: Client<Channel>,
 }
 
 impl AdministrationClient {
-    /// Connects to the router at `address`. `security` proves an administrator or a router; it is not used for a socket.
+    /// Connects to the router at `address`. `security` authenticates the caller as an administrator or a router. It is not used for a Unix
+    /// socket.
     ///
     /// # Errors
-    /// Nobody there, or access is refused.
+    /// The router is unreachable, or access is refused.
     pub async fn connect(address: &AdministrationAddress, security: &Security) -> Result<Self, LinkError> {
         let channel = match address {
             AdministrationAddress::Socket(path) => connect_socket(path.clone()).await?,
@@ -153,7 +154,7 @@ impl From<Malformed> for AdministrationError {
     }
 }
 
-/// The router's own answer in a status; `None` where the call did not get so far.
+/// Extracts the router's own error from a status. Returns `None` if the call failed before the router could answer.
 pub(super) fn administration_error(status: &Status) -> Option<AdministrationError> {
     let words = status.message().to_owned();
     match status.code() {

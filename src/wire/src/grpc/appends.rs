@@ -1,8 +1,8 @@
-//! AppendEntries of all groups that this router leads, over one link to each follower's router.
+//! Multiplexes the AppendEntries of all groups that this router leads over one link to each follower's router.
 //!
-//! Most of what routers say to each other is this: each login takes two entries, each entry goes to two followers, and every leader
-//! beats twice a second. As calls of their own they cost more in headers and streams than in their work; here whatever is ready at one
-//! moment shares a message.
+//! AppendEntries is most of the traffic between routers: each login takes two entries, each entry goes to two followers, and every leader
+//! sends two heartbeats a second. As separate calls, their headers and streams would cost more than the work itself. On a link, all
+//! requests that are ready at the same time share one message.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -22,11 +22,11 @@ use crate::raft::{AppendOutcome, AppendReply, AppendRequest, NumberedAppend, Raf
 
 type Outcome = Result<AppendReply, RaftCallError>;
 
-/// The links, by the router at the other end. A link that broke is made again for the next request.
+/// The links, keyed by the remote router. The next request reopens a broken link.
 #[derive(Default)]
 pub(super) struct Appends(Mutex<HashMap<RouterInfo, mpsc::Sender<Waiting>>>);
 
-/// A request, and who waits for its outcome.
+/// A request and the channel for its outcome.
 struct Waiting {
     request: AppendRequest,
     reply: oneshot::Sender<Outcome>,
@@ -41,7 +41,7 @@ pub(super) async fn send(dialer: &GrpcDialer, to: &RouterInfo, request: AppendRe
     outcome.await.unwrap_or_else(|_| Err(broken().into()))
 }
 
-/// The way to the task that has the link to a router.
+/// Returns the channel to the task that owns the link to `to`, and starts that task if necessary.
 fn requests(dialer: &GrpcDialer, to: &RouterInfo) -> mpsc::Sender<Waiting> {
     let mut links = dialer.appends().0.lock();
     if let Some(requests) = links.get(to).filter(|requests| !requests.is_closed()) {
@@ -64,20 +64,20 @@ async fn run(dialer: GrpcDialer, to: RouterInfo, mut waiting: mpsc::Receiver<Wai
         Err(error) => {
             waiting.close();
             while let Some(Waiting { reply, .. }) = waiting.recv().await {
-                // Whoever asked may have given up; so below.
+                // The caller may have given up. The same applies below.
                 let _ = reply.send(Err(error.clone().into()));
             }
         }
     }
 }
 
-/// Whoever still waits when the link breaks learns it by its dropped channel.
+/// Sends requests and dispatches their outcomes. When the link breaks, pending callers see their reply channel dropped.
 async fn carry(mut link: Link<NumberedAppend, AppendOutcome>, mut waiting: mpsc::Receiver<Waiting>) {
     let mut under_way: HashMap<u64, oneshot::Sender<Outcome>> = HashMap::new();
     let mut number = 0;
     loop {
         tokio::select! {
-            // Nobody else sends, so that room stays; where there is none, the next outcome tells that there is some again.
+            // This task is the only sender, so free capacity stays free. If there is none, the next outcome wakes the loop to check again.
             Some(Waiting { request, reply }) = waiting.recv(), if link.sender.capacity() > 0 => {
                 number += 1;
                 under_way.insert(number, reply);
@@ -95,7 +95,7 @@ async fn carry(mut link: Link<NumberedAppend, AppendOutcome>, mut waiting: mpsc:
     }
 }
 
-/// Serves a link while it is up, and says whose it was.
+/// Serves a link until it ends, then reports which leader's link was lost.
 pub(super) async fn serve(link: Link<AppendOutcome, NumberedAppend>, acceptor: Arc<dyn RaftAcceptor>) {
     let mut leader = None;
     hand_on(link, &acceptor, &mut leader).await;
@@ -104,7 +104,7 @@ pub(super) async fn serve(link: Link<AppendOutcome, NumberedAppend>, acceptor: A
     }
 }
 
-/// Hands what comes over a link to the replicas, beside each other: a group that is busy must not keep the others' leaders waiting.
+/// Passes a link's requests to the replicas concurrently, so that a busy group does not delay the other groups' leaders.
 async fn hand_on(
     mut link: Link<AppendOutcome, NumberedAppend>,
     acceptor: &Arc<dyn RaftAcceptor>,

@@ -17,7 +17,7 @@ use crate::proto;
 use crate::proto::attach_client::AttachClient;
 use crate::proto::attach_server::Attach;
 
-/// Hands the links that come in to the router.
+/// Passes incoming links to the router.
 pub(super) struct AttachService {
     pub(super) acceptor: Arc<dyn AttachAcceptor>,
     pub(super) tasks: LinkTasks,

@@ -1,7 +1,7 @@
-//! Batches: what one gRPC message of a link carries, many frames and the credits that go the other way.
+//! Batches frames into gRPC messages. A batch carries many frames, plus credits for the opposite direction.
 //!
-//! A stanza for many is in one frame for each shard of its recipients. Frames of one batch that follow each other with the same stanza carry
-//! it once: it is left out of all but the first.
+//! A fan-out stanza takes one frame per recipient shard. Consecutive frames of a batch that have the same stanza carry it only once, in
+//! the first frame.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ use crate::proto::{self, from_owner, to_manager, to_router};
 
 /// How many frames one batch carries at most.
 pub(super) const BATCH_FRAMES_MAX: usize = 256;
-/// A batch is sent when it has reached this many bytes; it is larger by one frame at most.
+/// A batch is sent once it reaches this many bytes, which it exceeds by at most one frame.
 pub(super) const BATCH_BYTES: usize = 256 * 1024;
 
 /// A generated message of frames and credits.
@@ -20,15 +20,15 @@ pub(super) trait Batch: Send + 'static {
     /// The generated type of a frame.
     type Frame: Message;
 
-    /// Joins the two.
+    /// Builds a batch from frames and credits.
     fn new(frames: Vec<Self::Frame>, credits: u32) -> Self;
-    /// Takes it apart: frames and credits.
+    /// Splits the batch into frames and credits.
     fn into_parts(self) -> (Vec<Self::Frame>, u32);
-    /// A frame's place for a stanza that may be for many.
+    /// Returns the frame's stanza field, if it can hold a fan-out stanza.
     fn stanza(_: &mut Self::Frame) -> Option<&mut Option<WireEnvelope>> {
         None
     }
-    /// Whether a frame does nothing but acknowledge others: it may wait a moment for something to go with.
+    /// Whether a frame only acknowledges other frames. Such a frame may wait briefly to share a batch.
     fn acknowledges(_: &Self::Frame) -> bool {
         false
     }
@@ -70,7 +70,7 @@ batches! {
     AppendOutcomeBatch of AppendOutcome,
 }
 
-/// Takes frames from the front of `outbox` until they are [`BATCH_BYTES`].
+/// Takes frames from the front of `outbox` until their size reaches [`BATCH_BYTES`].
 pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32) -> B {
     let mut frames = Vec::with_capacity(outbox.len());
     let mut bytes = 0;
@@ -93,7 +93,7 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
     B::new(frames, credits)
 }
 
-/// Takes a batch apart, each frame whole again.
+/// Splits a batch and restores the stanzas that were omitted from its frames.
 pub(super) fn open<B: Batch>(batch: B) -> (Vec<B::Frame>, u32) {
     let (mut frames, credits) = batch.into_parts();
     let mut last = None;
@@ -134,7 +134,7 @@ mod tests {
         assert_eq!((batch.frames.len(), outbox.len()), (1, 0));
     }
 
-    /// A room says something to people of three shards; one of them is sent something of their own in between.
+    /// A room sends a message to occupants on three shards, with a stanza for a single recipient in between.
     #[test]
     fn frames_in_a_row_share_a_stanza_for_many() {
         let said = |text: &'static str| {

@@ -20,7 +20,7 @@ use crate::proto;
 use crate::proto::cluster_client::ClusterClient;
 use crate::proto::cluster_server::Cluster;
 
-/// Hands the calls that come in to the router.
+/// Passes incoming cluster calls to the router.
 pub(super) struct ClusterService {
     pub(super) acceptor: Arc<dyn ClusterAcceptor>,
 }
@@ -34,7 +34,7 @@ impl Cluster for ClusterService {
     async fn admit(&self, request: Request<proto::AdmitRequest>) -> Result<Response<proto::Admission>, Status> {
         let peer = peer_name(&request);
         let request = AdmitRequest::from(request.into_inner());
-        // A name belongs to whoever has the certificate for it.
+        // A node may only use the name in its certificate.
         let admission = match peer.filter(|peer| *peer != request.name) {
             Some(peer) => Admission::Refused(format!("it calls itself {:?}, its certificate {peer:?}", request.name)),
             None => self.acceptor.admit(request).await,
@@ -151,7 +151,7 @@ impl ClusterDialer for GrpcDialer {
     }
 }
 
-/// Whether the command was carried out, or else why not; or that the call did not get so far.
+/// Separates the command's result (the inner one) from a failure of the call itself (the outer one).
 fn outcome(
     address: &str,
     reply: Result<proto::Outcome, Status>,

@@ -1,4 +1,4 @@
-//! Makes HTTP/2 connections to nodes, and checks whom they reached.
+//! Opens HTTP/2 connections to nodes and verifies the peer's identity.
 
 use std::future::Future;
 use std::io;
@@ -22,11 +22,11 @@ use super::{
 use crate::link::LinkError;
 use crate::tls::{NodeIdentity, NodeKeys, Role, Security, server_name};
 
-/// Bytes both ways.
+/// A bidirectional byte stream.
 trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// Why there is no connection.
+/// Why a connection attempt failed.
 #[derive(Debug, thiserror::Error)]
 enum ConnectError {
     #[error("{0}")]
@@ -35,30 +35,30 @@ enum ConnectError {
     Refused(String),
 }
 
-/// Where a connection leads, and how.
+/// A connection's destination and transport.
 #[derive(Clone)]
 enum Target {
     /// A router over TCP.
     Router { address: String, name: Option<Arc<str>>, security: Security },
-    /// A router on this machine.
+    /// A router on this machine, over its Unix socket.
     Socket(PathBuf),
 }
 
-/// Connects to a router at `address`, `host:port`. Under TLS it must show a router's certificate, and one of this `name`
-/// where it is given.
+/// Connects to a router at `address` (`host:port`). With TLS, the peer must present a router's certificate, issued for `name` if that is
+/// given.
 ///
 /// # Errors
-/// Nobody there, or somebody else.
+/// The peer is unreachable or has the wrong identity.
 pub(super) async fn connect(address: &str, name: Option<Arc<str>>, security: &Security) -> Result<Channel, LinkError> {
     let target = Target::Router { address: address.to_owned(), name, security: security.clone() };
     let connected = endpoint(address)?.connect_with_connector(Connector(target)).await;
     connected.map_err(|error| link_error(address, &error))
 }
 
-/// Like [`connect`], but the connection is made with the first call, and again with the first call after it broke.
+/// Like [`connect`], but connects on the first call, and reconnects on the first call after a failure.
 ///
 /// # Errors
-/// The address can't be one.
+/// The address is invalid.
 pub(super) fn connect_lazy(address: &str, name: Option<Arc<str>>, security: &Security) -> Result<Channel, LinkError> {
     let target = Target::Router { address: address.to_owned(), name, security: security.clone() };
     Ok(endpoint(address)?.connect_with_connector_lazy(Connector(target)))
@@ -67,7 +67,7 @@ pub(super) fn connect_lazy(address: &str, name: Option<Arc<str>>, security: &Sec
 /// Connects to a router's Unix socket.
 ///
 /// # Errors
-/// Nobody there, or it may not be opened.
+/// No process listens there, or permission is denied.
 pub(super) async fn connect_socket(path: PathBuf) -> Result<Channel, LinkError> {
     let address = path.display().to_string();
     let connected = endpoint("localhost")?.connect_with_connector(Connector(Target::Socket(path))).await;
@@ -75,7 +75,7 @@ pub(super) async fn connect_socket(path: PathBuf) -> Result<Channel, LinkError> 
 }
 
 fn endpoint(address: &str) -> Result<Endpoint, LinkError> {
-    // The scheme only fills `:scheme`; whether there is TLS is the connector's business.
+    // The scheme only fills `:scheme`. The connector decides whether to use TLS.
     let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|_| LinkError::Unreachable {
         address: address.to_owned(),
         reason: "not of the form host:port".into(),
@@ -91,7 +91,7 @@ fn endpoint(address: &str) -> Result<Endpoint, LinkError> {
         .keep_alive_while_idle(true))
 }
 
-/// Makes the bytes' way for tonic's channel.
+/// Opens the byte stream for tonic's channel.
 struct Connector(Target);
 
 impl Service<Uri> for Connector {
@@ -142,7 +142,7 @@ fn is_tls(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>())
 }
 
-/// Finds out from tonic's error whether the node was not there or not the one.
+/// Determines from tonic's error whether the node was unreachable or had the wrong identity.
 fn link_error(address: &str, error: &(dyn std::error::Error + 'static)) -> LinkError {
     let mut cause = error;
     while let Some(next) = cause.source() {
@@ -154,7 +154,7 @@ fn link_error(address: &str, error: &(dyn std::error::Error + 'static)) -> LinkE
     LinkError::Unreachable { address: address.to_owned(), reason: cause.to_string() }
 }
 
-/// What a failed call means for the link to `address`.
+/// Converts the status of a failed call to `address` into a link error.
 pub(super) fn call_error(address: &str, status: &tonic::Status) -> LinkError {
     use tonic::Code;
     match status.code() {

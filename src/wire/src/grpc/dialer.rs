@@ -1,4 +1,4 @@
-//! The dialing side: a node's links and calls to routers.
+//! The gRPC client side: opens a node's links to routers and makes its calls.
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -23,11 +23,11 @@ use crate::convert::Malformed;
 use crate::link::{self, Link, LinkError};
 use crate::tls::Security;
 
-/// How many channels for calls are kept; at the limit all are dropped and made again as they are needed.
+/// Maximum number of cached channels for calls. At the limit, all are dropped and recreated on demand.
 const CHANNELS_MAX: usize = 1024;
 
-/// Dials routers over gRPC. Each link has a connection of its own, so that Raft's heartbeats never wait behind stanzas; all
-/// calls to one router share another one, made with the first of them and again after it broke. A clone is the same dialer.
+/// Dials routers over gRPC. Each link has its own connection, so that Raft heartbeats never wait behind stanzas. All calls to one router
+/// share a further connection, which is opened on first use and reopened after a failure. Clones share their state.
 #[derive(Clone)]
 pub struct GrpcDialer {
     shared: Arc<Shared>,
@@ -41,12 +41,11 @@ struct Shared {
     appends: Appends,
 }
 
-/// An address, and the name of the router that must be there, where it is known.
+/// An address and, if known, the name of the router expected there.
 type Callee = (String, Option<Arc<str>>);
 
 impl GrpcDialer {
-    /// A dialer that proves itself with `security`. The links' tasks run on `tasks`; `stop` ends them, whatever is still
-    /// under way.
+    /// Creates a dialer that authenticates with `security`. The links' tasks run on `tasks`. `stop` ends them, even with frames in flight.
     pub fn new(security: Security, tasks: TaskTracker, stop: CancellationToken) -> Self {
         Self {
             shared: Arc::new(Shared { security, tasks, stop, channels: Mutex::default(), appends: Appends::default() }),
@@ -66,7 +65,7 @@ impl GrpcDialer {
         });
     }
 
-    /// The channel for calls to the router at `address`. Where the router's name is not known, any router will do.
+    /// Returns the channel for calls to the router at `address`. Without a `name`, any router is accepted.
     pub(super) fn channel(&self, address: &str, name: Option<&Arc<str>>) -> Result<Channel, LinkError> {
         let key = (address.to_owned(), name.cloned());
         let mut channels = self.shared.channels.lock();
@@ -113,7 +112,7 @@ impl GrpcDialer {
         Ok(near)
     }
 
-    /// Makes a call to the router at `address`, answered within [`CALL_TIMEOUT`].
+    /// Makes a call to the router at `address`, with a timeout of [`CALL_TIMEOUT`].
     pub(super) async fn call<T>(
         &self,
         address: &str,
@@ -134,7 +133,7 @@ pub(super) async fn within<T>(
     }
 }
 
-/// The name that the router's certificate must show; a router that is only known by its address may be any.
+/// The name required in the router's certificate. `None`, which accepts any router, if only its address is known.
 fn known_name(router: &RouterInfo) -> Option<Arc<str>> {
     Some(router.name.clone()).filter(|name| !name.is_empty())
 }

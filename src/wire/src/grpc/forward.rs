@@ -17,7 +17,7 @@ use crate::proto;
 use crate::proto::forward_client::ForwardClient;
 use crate::proto::forward_server::Forward;
 
-/// Hands the links that come in to the router.
+/// Passes incoming links to the router.
 pub(super) struct ForwardService {
     pub(super) acceptor: Arc<dyn ForwardAcceptor>,
     pub(super) tasks: LinkTasks,

@@ -1,22 +1,21 @@
-//! The contracts over gRPC: what dials, what serves, and the limits of both.
+//! Implements the contracts over gRPC: the client side, the server side, and the limits of both.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `batch` | what a batch of frames is, and how much goes into one |
-//! | `pump` | moves frames between a [`Link`](crate::link::Link) and a stream of batches, by credits |
-//! | `connect` | one HTTP/2 connection to a node that has proved who it is |
-//! | [`dialer`](GrpcDialer) | makes links and calls |
-//! | `accept` | takes connections and finds out who calls |
-//! | [`server`](serve) | serves them |
+//! | `batch` | batches of frames and their size limits |
+//! | `pump` | moves frames between a [`Link`](crate::link::Link) and a stream of batches, with credit-based flow control |
+//! | `connect` | one HTTP/2 connection to an authenticated node |
+//! | [`dialer`](GrpcDialer) | opens links and makes calls |
+//! | `accept` | accepts connections and authenticates the peer |
+//! | [`server`](serve) | serves those connections |
 //! | [`socket`](bind_socket) | administration over a Unix socket |
 //! | `access` | which role may call which service |
 //! | `appends` | the AppendEntries of all Raft groups, over one link |
-//! | `attach`, `forward`, `raft`, `cluster`, `administration` | each service: what serves it, and what calls it |
+//! | `attach`, `forward`, `raft`, `cluster`, `administration` | the server and client of each service |
 //!
-//! A peer that is dead or frozen is noticed within 5 seconds, by pings that it does not answer. What a peer sends is bounded:
-//! messages by [`MESSAGE_BYTES_MAX`], snapshots by [`STATE_BYTES_MAX`](crate::raft::STATE_BYTES_MAX), frames by the credits that it was
-//! granted, streams, headers and windows by HTTP/2's settings. Who passes a limit loses the stream or the connection; other connections
-//! notice nothing.
+//! Unanswered pings detect a dead or frozen peer within 5 seconds. A peer's input is bounded: messages by [`MESSAGE_BYTES_MAX`], snapshots
+//! by [`STATE_BYTES_MAX`](crate::raft::STATE_BYTES_MAX), frames by the granted credits, and streams, headers and windows by the HTTP/2
+//! settings. A peer that exceeds a limit loses the stream or the connection. Other connections are unaffected.
 
 mod accept;
 mod access;
@@ -42,36 +41,37 @@ pub use dialer::GrpcDialer;
 pub use server::{ServeError, Services, serve};
 pub use socket::{bind_socket, serve_socket};
 
-/// The largest message taken from another node, in bytes. Batches are far smaller; entries of Raft come close.
+/// The largest message accepted from another node, in bytes. Batches are far smaller, but Raft entries come close.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// How many connections one listener holds at a time, handshakes included. Further ones wait in the kernel's backlog.
 pub const CONNECTIONS_MAX: usize = 4096;
 
-/// HTTP/2: bytes under way in one stream.
+/// HTTP/2: bytes in flight per stream.
 const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
-/// HTTP/2: bytes under way in one connection.
+/// HTTP/2: bytes in flight per connection.
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
-/// HTTP/2: bytes of one DATA frame that this side takes. Each costs its sender a system call; a full batch would be sixteen of the default size.
+/// HTTP/2: the largest DATA frame that this side accepts. Each frame costs its sender a system call, and a full batch would take sixteen
+/// frames of the default size.
 const FRAME_BYTES: u32 = 64 * 1024;
-/// HTTP/2: calls and links at a time in one connection. All Raft groups of a pair of routers share one.
+/// HTTP/2: concurrent calls and links per connection. All Raft groups of a pair of routers share one connection.
 const STREAMS_MAX: u32 = 1024;
 /// HTTP/2: bytes of one request's headers.
 const HEADER_BYTES_MAX: u32 = 16 * 1024;
 /// HTTP/2: streams that a peer may reset before they were served; more is an attack (CVE-2023-44487).
 const PENDING_RESETS_MAX: usize = 64;
-/// A ping is sent when nothing came for so long …
+/// A ping is sent after this long without incoming data.
 const PING_INTERVAL: Duration = Duration::from_secs(2);
-/// … and the peer is taken for dead when the answer does not come in time.
+/// The peer is considered dead if it does not answer a ping within this time.
 const PING_TIMEOUT: Duration = Duration::from_millis(2500);
-/// Bytes read from a TLS connection at once: TLS itself asks for 4 KiB.
+/// Bytes read from a TLS connection at once. The TLS layer alone would read 4 KiB.
 const READ_BYTES: usize = 64 * 1024;
-/// For making a connection: TCP and TLS together.
+/// Timeout for connecting, covering both TCP and TLS.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// For a call between nodes, and for the opening of a link.
+/// Timeout for a call between nodes, and for opening a link.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long one step of a change of a shard's voters may take: the new ones have to catch up.
+/// Timeout for one step of changing a shard's voters. The new voters have to catch up within it.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
-/// For a whole snapshot.
+/// Timeout for transferring a whole snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(300);
-/// For what an operator asks: it may touch every router, and wait for a leader and for the database.
+/// Timeout for an operator's request, which may involve every router and wait for a leader and for the database.
 const ADMINISTRATION_TIMEOUT: Duration = Duration::from_secs(60);

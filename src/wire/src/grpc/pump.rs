@@ -1,20 +1,20 @@
-//! Moves frames between a [`Link`] and a gRPC stream of batches, both ways, in one task.
+//! Moves frames between a [`Link`] and a gRPC stream of batches, in both directions, in one task.
 //!
-//! Credits: this side lets the other send only what it has room for. Room is a reserved place in the channel to the link's
-//! owner; places are reserved in steps of [`STEP`], and each step is granted to the other side when its places are free. So
-//! an owner that does not read stops the other side after [`FRAMES_MAX`] frames, and nothing in between grows.
+//! Flow control uses credits: the peer may send only as many frames as this side has reserved slots for in the channel to the link's
+//! owner. Slots are reserved in steps of [`STEP`], and each step is granted to the peer once its slots are free. An owner that does not
+//! read therefore stops the peer after [`FRAMES_MAX`] frames, and no buffer in between grows.
 //!
 //! ```text
 //! owner → Link channel (FRAMES_MAX) → outbox (BATCH_FRAMES_MAX) → one batch → HTTP/2 → …   as long as there are credits
 //! owner ← Link channel (FRAMES_MAX) ← … one batch ← HTTP/2                                  as many as were granted
 //! ```
 //!
-//! More than half of all frames only acknowledge others ([`Batch::acknowledges`]), and a batch of their own costs both nodes as much as one
-//! with a stanza. So they wait for something to go with, for [`ACKNOWLEDGE_WITHIN`] at most. Nothing overtakes them.
+//! More than half of all frames are only acks ([`Batch::acknowledges`]), and a batch of acks costs both nodes as much as a batch with a
+//! stanza. Acks therefore wait up to [`ACKNOWLEDGE_WITHIN`] for another frame to share a batch with. Frames are never reordered.
 //!
-//! The link ends when either end goes: the owner drops its half, the stream ends or breaks, the peer breaks the rules. Then
-//! both halves end, and each owner sees it. What an owner has sent before it left still goes out, if the other side takes it
-//! within [`CALL_TIMEOUT`]; when the process stops, nothing does.
+//! The link ends when an owner drops its half, the stream ends or breaks, or the peer violates the protocol. Both halves then close, and
+//! each owner notices. Frames that an owner sent before dropping its half are still delivered if the peer takes them within
+//! [`CALL_TIMEOUT`]. When the process stops, they are discarded.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -35,17 +35,17 @@ use crate::link::{FRAMES_MAX, Link};
 
 /// How many frames are granted at once.
 const STEP: usize = FRAMES_MAX / 4;
-/// How long an acknowledgement waits for something to go with. Timers are coarse: it may be twice as long. A client's `<a/>` depends on three
-/// of them, one after the other (taken, done, accepted), and on a fourth for what is said in a room.
+/// How long an ack waits for another frame to share a batch with. Timers are coarse, so the wait may be twice as long. A client's `<a/>`
+/// depends on three consecutive acks (taken, done, accepted), and on a fourth for a message to a room.
 const ACKNOWLEDGE_WITHIN: Duration = Duration::from_millis(1);
 
-/// Why a link ended otherwise than by the will of one of its owners.
+/// Why a link ended without either owner closing it.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LinkBroken {
     /// The connection broke.
     #[error("{}", .0.message())]
     Stream(#[from] Status),
-    /// The other side sent what this side can't read.
+    /// The peer sent a malformed frame.
     #[error(transparent)]
     Malformed(#[from] Malformed),
     /// The other side sent more frames than it was granted.
@@ -53,11 +53,11 @@ pub(super) enum LinkBroken {
     NoCredit,
 }
 
-/// Runs until the link is gone. `far` is the transport's end of the link: what the owner sends comes out of it. `wire` takes
-/// the batches to send, `incoming` yields those that came.
+/// Runs until the link ends. `far` is the transport's end of the link, which yields the frames that the owner sends. `wire` takes the
+/// outgoing batches, and `incoming` yields the received ones.
 ///
 /// # Errors
-/// Where neither owner has ended the link.
+/// The link ended without either owner closing it.
 pub(super) async fn pump<S, R, Out, In>(
     far: Link<R, S>,
     wire: mpsc::Sender<Out>,
@@ -105,14 +105,14 @@ where
                     if is_first {
                         break;
                     }
-                    // The owner has left: there is nothing to wait for.
+                    // The owner has dropped the link, so no further frame can join the batch.
                     outbox.is_due = true;
                     continue;
                 }
                 credits -= count;
                 taken.drain(..).for_each(|frame| outbox.add(Out::Frame::from(frame)));
                 if outbox.is_due {
-                    // Who is ready to run adds to the batch first: larger batches are most of what a busy cluster saves.
+                    // Let runnable tasks add to the batch first. Larger batches are a busy cluster's main saving.
                     yield_now().await;
                     while credits > 0
                         && outbox.frames.len() < BATCH_FRAMES_MAX
@@ -138,7 +138,7 @@ where
     Ok(())
 }
 
-/// Waits until the other side has seen the end of this one: to reset the stream before would lose what is under way.
+/// Waits until the peer has seen this side's end of stream. Resetting the stream earlier would lose frames in flight.
 async fn part<In>(mut incoming: impl Stream<Item = Result<In, Status>> + Unpin, stop: &CancellationToken) {
     let ended = async { while let Some(Ok(_)) = incoming.next().await {} };
     tokio::select! {
@@ -148,10 +148,10 @@ async fn part<In>(mut incoming: impl Stream<Item = Result<In, Status>> + Unpin, 
     }
 }
 
-/// What is on its way out: [`BATCH_FRAMES_MAX`] frames at most.
+/// The frames waiting to be sent, at most [`BATCH_FRAMES_MAX`].
 struct Outbox<B: Batch> {
     frames: VecDeque<B::Frame>,
-    /// Whether it is to go now. Acknowledgements alone may wait.
+    /// Whether the frames must be sent now. Acks alone may wait.
     is_due: bool,
 }
 
@@ -162,7 +162,7 @@ impl<B: Batch> Default for Outbox<B> {
 }
 
 impl<B: Batch> Outbox<B> {
-    /// How many frames may be added: none to what is to go now, so that it goes.
+    /// How many frames may be added. Zero once the outbox is due, so that nothing delays sending it.
     fn room(&self, credits: usize) -> usize {
         if self.is_due { 0 } else { credits.min(BATCH_FRAMES_MAX - self.frames.len()) }
     }
@@ -173,12 +173,12 @@ impl<B: Batch> Outbox<B> {
         self.is_due |= self.frames.len() == BATCH_FRAMES_MAX;
     }
 
-    /// Whether there is something that waits for something to go with.
+    /// Whether acks are waiting for another frame to share a batch with.
     fn waits(&self) -> bool {
         !self.is_due && !self.frames.is_empty()
     }
 
-    /// Takes a batch out. What it has no room for goes next.
+    /// Takes one batch. Frames that do not fit are due next.
     fn take(&mut self, credits: u32) -> B {
         let batch = next_batch(&mut self.frames, credits);
         self.is_due = !self.frames.is_empty();
@@ -186,10 +186,10 @@ impl<B: Batch> Outbox<B> {
     }
 }
 
-/// Places in the owner's channel that are kept for frames of the other side.
+/// Slots in the owner's channel that are reserved for the peer's frames.
 struct Places<'a, R> {
     reserved: VecDeque<PermitIterator<'a, R>>,
-    /// How many of them the other side has not been told of.
+    /// How many slots have not yet been granted to the peer as credits.
     to_grant: u32,
 }
 
@@ -205,7 +205,7 @@ impl<'a, R> Places<'a, R> {
         self.to_grant += STEP as u32;
     }
 
-    /// Hands frames to the owner, each in a place of its own.
+    /// Passes frames to the owner, using one reserved slot for each.
     fn fill<F>(&mut self, frames: Vec<F>) -> Result<(), LinkBroken>
     where
         R: TryFrom<F, Error = Malformed>,
@@ -233,7 +233,7 @@ mod tests {
     use crate::proto::{self, to_manager};
     use crate::{Epoch, Sequence, SessionId, ShardId};
 
-    /// A manager's link whose other side is played by the test.
+    /// A manager's link whose peer is simulated by the test.
     struct Played {
         owner: ManagerLink,
         sent: mpsc::Receiver<proto::ToRouterBatch>,
@@ -290,14 +290,14 @@ mod tests {
         }
         assert_eq!(sent_for(3, &mut played).await, 3);
         assert_eq!(sent_for(2, &mut played).await, 2);
-        // The owner leaves, and what it has sent waits for credits all the same.
+        // The owner drops the link. Its queued frames still wait for credits.
         let (owner, _) = link::pair();
         drop(std::mem::replace(&mut played.owner, owner));
         assert_eq!(sent_for(100, &mut played).await, 5);
         assert!(played.sent.recv().await.is_none());
     }
 
-    /// How many frames are sent for so many credits, of the ten there are.
+    /// Grants `credits` and returns how many of the ten frames are then sent.
     async fn sent_for(credits: u32, played: &mut Played) -> usize {
         let grant = proto::ToManagerBatch { frames: vec![], credits };
         played.incoming.send(Ok(grant)).await.expect("the pump runs");
@@ -328,7 +328,7 @@ mod tests {
         played.owner.sender.send(delivered(2)).await.expect("the link is up");
         assert_eq!(played.sent.recv().await.expect("a batch").frames.len(), 1);
         assert!(begun.elapsed() >= ACKNOWLEDGE_WITHIN);
-        // The owner leaves: nothing can follow any more.
+        // The owner drops the link, so no further frame can follow.
         let begun = Instant::now();
         played.owner.sender.send(delivered(3)).await.expect("the link is up");
         let (owner, _) = link::pair();

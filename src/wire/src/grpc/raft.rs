@@ -31,7 +31,7 @@ use crate::raft::{
 /// Bytes of a snapshot's state in one message.
 const PIECE_BYTES: usize = 1024 * 1024;
 
-/// Hands the calls that come in to the router.
+/// Passes incoming Raft calls to the router.
 pub(super) struct RaftService {
     pub(super) acceptor: Arc<dyn RaftAcceptor>,
     pub(super) tasks: LinkTasks,
@@ -75,7 +75,7 @@ impl Raft for RaftService {
     }
 }
 
-/// Puts a snapshot together. It must be as long as its header says.
+/// Reassembles a snapshot. Its length must match its header.
 async fn collect(mut parts: Streaming<proto::SnapshotPart>) -> Result<SnapshotRequest, Status> {
     let Some(Part::Header(header)) = parts.message().await?.and_then(|first| first.part) else {
         return Err(Malformed("snapshot.header").into());
@@ -133,7 +133,7 @@ fn raft_client(dialer: &GrpcDialer, to: &RouterInfo) -> Result<RaftClient<Channe
     Ok(RaftClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX))
 }
 
-/// A snapshot as messages: the pieces share its buffer.
+/// Splits a snapshot into messages that share its buffer.
 fn parts(snapshot: SnapshotRequest) -> impl Iterator<Item = proto::SnapshotPart> {
     let (header, mut state) = snapshot_header(snapshot);
     let pieces = std::iter::from_fn(move || {

@@ -1,4 +1,4 @@
-//! The serving side: takes connections, finds out who calls, and hands links and calls to the router.
+//! The gRPC server side: accepts connections, authenticates peers, and passes links and calls to the router.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -39,31 +39,30 @@ use crate::proto::raft_server::RaftServer;
 use crate::raft::RaftAcceptor;
 use crate::tls::{Role, Security};
 
-/// What a router serves. What is `None` is not there.
+/// The services of a router. A service that is `None` is not offered.
 #[derive(Clone, Default)]
 pub struct Services {
-    /// Links of connection managers.
+    /// Accepts links from connection managers.
     pub attach: Option<Arc<dyn AttachAcceptor>>,
-    /// Links of other routers.
+    /// Accepts links from other routers.
     pub forward: Option<Arc<dyn ForwardAcceptor>>,
-    /// Raft calls of other routers.
+    /// Handles Raft calls from other routers.
     pub raft: Option<Arc<dyn RaftAcceptor>>,
-    /// Other calls of other routers.
+    /// Handles the remaining calls from other routers.
     pub cluster: Option<Arc<dyn ClusterAcceptor>>,
-    /// Requests of administrators.
+    /// Handles requests from administrators.
     pub administration: Option<Arc<dyn Administration>>,
 }
 
-/// Serving has ended otherwise than by shutdown.
+/// The server stopped for a reason other than shutdown.
 #[derive(Debug, thiserror::Error)]
 #[error("the node can no longer be called: {0}")]
 pub struct ServeError(#[from] tonic::transport::Error);
 
-/// Serves nodes and administrators until `shutdown`, then ends all links and waits for the calls under way, a few
-/// seconds at most.
+/// Serves nodes and administrators until `shutdown`. Then closes all links and waits up to a few seconds for calls in flight.
 ///
 /// # Errors
-/// Only where the HTTP/2 server fails as a whole; what single connections do wrong ends only them.
+/// Only if the HTTP/2 server fails as a whole. An error on one connection closes only that connection.
 pub async fn serve(
     listener: TcpListener,
     security: Security,
@@ -81,7 +80,7 @@ pub async fn serve(
     door.serve(services, ReceiverStream::new(connections)).await
 }
 
-/// What the connections of one listener share.
+/// State shared by the connections of one listener.
 #[derive(Clone)]
 pub(super) struct Door {
     pub(super) tasks: TaskTracker,
@@ -94,7 +93,7 @@ impl Door {
         Self { tasks: TaskTracker::new(), stop, room: Arc::new(Semaphore::new(CONNECTIONS_MAX)) }
     }
 
-    /// Waits for room for one connection more.
+    /// Waits until the connection limit allows one more connection.
     pub(super) async fn room(&self) -> OwnedSemaphorePermit {
         self.room.clone().acquire_owned().await.expect("the semaphore is never closed")
     }
@@ -123,7 +122,7 @@ impl Door {
     }
 }
 
-/// The limits of each connection.
+/// Builds an HTTP/2 server with the per-connection limits.
 fn http2() -> Server {
     Server::builder()
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
@@ -136,7 +135,7 @@ fn http2() -> Server {
         .http2_keepalive_timeout(Some(PING_TIMEOUT))
 }
 
-/// Each service behind the check of who may call it.
+/// Builds the routes, with each service behind its role check.
 fn routes(services: Services, links: &LinkTasks) -> Routes {
     const MANAGERS: &[Role] = &[Role::ConnectionManager];
     const ROUTERS: &[Role] = &[Role::SessionRouter];
@@ -168,7 +167,7 @@ fn routes(services: Services, links: &LinkTasks) -> Routes {
     routes.routes()
 }
 
-/// Where the tasks of links run.
+/// Spawns and tracks the tasks of links.
 #[derive(Clone)]
 pub(super) struct LinkTasks {
     tasks: TaskTracker,
@@ -176,7 +175,7 @@ pub(super) struct LinkTasks {
 }
 
 impl LinkTasks {
-    /// Makes a link of a stream that came in: the router's end, and the batches to send.
+    /// Turns an incoming stream into a link. Returns the router's end and the stream of outgoing batches.
     pub(super) fn accept<S, R, Out, In>(
         &self,
         incoming: Streaming<In>,
@@ -201,7 +200,7 @@ impl LinkTasks {
         (near, ReceiverStream::new(batches))
     }
 
-    /// Runs what serves a link. The link ends when the node stops, and its server with it.
+    /// Spawns the task that serves a link. When the node stops, the link ends, and so does the task.
     pub(super) fn spawn(&self, server: impl Future<Output = ()> + Send + 'static) {
         self.tasks.spawn(server);
     }

@@ -1,4 +1,4 @@
-//! Administration over a Unix socket: whoever may open the file may administer.
+//! Serves administration over a Unix socket. Any user who can open the socket file has administrator access.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -16,14 +16,13 @@ use super::access::Peer;
 use super::server::{Door, ServeError, Services};
 use crate::administration::Administration;
 
-/// How many connections wait to be accepted.
+/// Maximum number of connections waiting to be accepted.
 const BACKLOG: i32 = 16;
 
-/// Listens on a Unix socket that only the process's own user may open. The file of a process that is gone is replaced.
+/// Listens on a Unix socket that only the process's own user may open. A stale socket file is replaced.
 ///
 /// # Errors
-/// `AddrInUse` where another process listens there; `AlreadyExists` where the file is no socket; and those of the file
-/// system.
+/// `AddrInUse` if another process listens there, `AlreadyExists` if the file is not a socket, and file system errors.
 pub fn bind_socket(path: &Path) -> io::Result<UnixListener> {
     if let Ok(metadata) = fs::symlink_metadata(path) {
         if !metadata.file_type().is_socket() {
@@ -39,7 +38,7 @@ pub fn bind_socket(path: &Path) -> io::Result<UnixListener> {
     }
     let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
     socket.bind(&SockAddr::unix(path)?)?;
-    // Nobody can connect before `listen`: there is no moment in which the file is open to others.
+    // No client can connect before `listen`, so the socket is never open to other users.
     fs::set_permissions(path, Permissions::from_mode(0o600))?;
     socket.listen(BACKLOG)?;
     socket.set_nonblocking(true)?;

@@ -17,7 +17,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 use super::SERVER_NAME;
 
 const SCHEME: &str = "vesta://";
-/// The longest name of a node, as a DNS label's.
+/// Maximum length of a node name, the same as for a DNS label.
 const NAME_BYTES_MAX: usize = 63;
 
 /// What a node may do in the cluster.
@@ -27,7 +27,7 @@ pub enum Role {
     ConnectionManager,
     /// Leads shards; serves everything, may call everything but the attach service.
     SessionRouter,
-    /// A person or a tool; may call the administration service, and nothing else.
+    /// A person or a tool; may call only the administration service.
     Administrator,
 }
 
@@ -35,7 +35,7 @@ impl Role {
     /// Every role.
     pub const ALL: [Role; 3] = [Role::ConnectionManager, Role::SessionRouter, Role::Administrator];
 
-    /// As written in a certificate.
+    /// The role's name as written in a certificate.
     pub fn name(self) -> &'static str {
         match self {
             Role::ConnectionManager => "connection-manager",
@@ -59,13 +59,13 @@ impl fmt::Display for Role {
 /// Role and name of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NodeIdentity {
-    /// What it may do.
+    /// The role, which determines the node's permissions.
     pub role: Role,
     /// Its configured name: 1 to 63 ASCII letters, digits, `.`, `_` and `-`. `None` in a role certificate.
     pub name: Option<String>,
 }
 
-/// Why a certificate or a text names no node.
+/// Why a certificate or a string does not identify a node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
     /// The certificate can't be read.
@@ -77,16 +77,16 @@ pub enum IdentityError {
     /// More than one node or role.
     #[error("the certificate names more than one node or role")]
     Ambiguous,
-    /// A role or a name that can't be.
+    /// The role or the name is invalid.
     #[error("{0} names no node: expected vesta://ROLE/NAME, NAME of letters, digits, '.', '_' and '-'")]
     Malformed(String),
 }
 
 impl NodeIdentity {
-    /// Reads it from a certificate. Whether the certificate can be trusted is not looked at.
+    /// Reads the identity from a certificate, without checking whether the certificate is trusted.
     ///
     /// # Errors
-    /// The issuer of the certificate is at fault.
+    /// The certificate is unreadable or does not state exactly one valid identity. Its issuer must correct it.
     pub fn from_certificate(certificate: &CertificateDer<'_>) -> Result<Self, IdentityError> {
         let (_, certificate) = X509Certificate::from_der(certificate).map_err(|_| IdentityError::Unreadable)?;
         let names = certificate.subject_alternative_name().map_err(|_| IdentityError::Unreadable)?;

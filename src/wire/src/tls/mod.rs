@@ -1,9 +1,8 @@
-//! Mutual TLS between nodes: every side shows a certificate of the cluster's authority that names its role (threat T58).
+//! Mutual TLS between nodes: each side presents a certificate from the cluster's CA that states its role (threat T58).
 //!
-//! TLS 1.3 only. Both sides check the chain to the cluster's authority in the handshake; the dialing side asks for the DNS
-//! name [`SERVER_NAME`], which all nodes share, and reads the role and name from the certificate afterwards
-//! ([`NodeIdentity`]). Sessions are never resumed: each connection proves itself anew. The files are read again when they
-//! have changed, for new connections.
+//! Only TLS 1.3 is allowed. Both sides verify the chain to the cluster's CA during the handshake. The dialing side requests the DNS name
+//! [`SERVER_NAME`], which all nodes share, and then reads the role and name from the certificate ([`NodeIdentity`]). TLS sessions are
+//! never resumed, so each connection authenticates in full. Changed files are reloaded for new connections.
 
 mod identity;
 mod issue;
@@ -28,10 +27,10 @@ pub use issue::{IssueError, Pem, authority, issue};
 /// The DNS name in the certificate of every node.
 pub const SERVER_NAME: &str = "node.vesta";
 
-/// How nodes speak to each other.
+/// The transport security between nodes.
 #[derive(Clone, Debug)]
 pub enum Security {
-    /// In clear, and everybody who reaches the port may do everything. For development on one machine.
+    /// Plaintext: anyone who can reach the port has full control. For development on one machine.
     PlainText,
     /// Mutual TLS.
     MutualTls(NodeTls),
@@ -40,15 +39,15 @@ pub enum Security {
 /// The PEM files of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeTlsFiles {
-    /// The certificates of the authorities that the cluster's nodes are signed by.
+    /// The certificates of the CAs that sign the cluster's nodes.
     pub ca: PathBuf,
-    /// The node's own certificate, intermediate ones behind it.
+    /// The node's own certificate, followed by any intermediate certificates.
     pub certificate: PathBuf,
-    /// Its private key.
+    /// The node's private key.
     pub key: PathBuf,
 }
 
-/// Why the files are of no use. The operator is at fault.
+/// Why the TLS files are unusable. The operator must correct them.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file can't be read.
@@ -59,41 +58,41 @@ pub enum TlsError {
         /// Why.
         reason: io::Error,
     },
-    /// A file does not hold what it must.
+    /// A file lacks the required content.
     #[error("{path} holds no usable {expected} in PEM form")]
     Content {
         /// Which.
         path: PathBuf,
-        /// What was looked for.
+        /// The kind of content that was expected.
         expected: &'static str,
     },
-    /// The node's certificate names no node.
+    /// The node's certificate has no valid node identity.
     #[error("{path}: {reason}")]
     Identity {
-        /// The certificate.
+        /// The certificate's path.
         path: PathBuf,
         /// Why.
         reason: IdentityError,
     },
-    /// The files don't go together.
+    /// The certificate, the key and the CA certificate do not match.
     #[error("the node's certificate, its key and the CA certificate cannot be used together: {0}")]
     Unusable(String),
 }
 
-/// What one node proves itself with, and whom it trusts. A clone is the same.
+/// A node's certificate, key and trusted CAs. Clones share their state.
 #[derive(Clone)]
 pub struct NodeTls {
     files: Arc<NodeTlsFiles>,
     current: Arc<Mutex<Loaded>>,
 }
 
-/// What was made of the files, and how they looked then.
+/// The loaded keys, and the files' modification times and lengths at load time.
 struct Loaded {
     stamps: Option<[Stamp; 3]>,
     keys: Arc<NodeKeys>,
 }
 
-/// The two sides' configuration for rustls.
+/// The rustls client and server configurations.
 pub(crate) struct NodeKeys {
     pub(crate) identity: NodeIdentity,
     expiry: Expiry,
@@ -110,14 +109,14 @@ pub struct Expiry {
     pub ca: Option<i64>,
 }
 
-/// When a file was changed, and its length.
+/// A file's modification time and length.
 type Stamp = (SystemTime, u64);
 
 impl NodeTls {
     /// Reads the files.
     ///
     /// # Errors
-    /// Says which file is to be put right.
+    /// The error names the file to correct.
     pub fn load(files: NodeTlsFiles) -> Result<Self, TlsError> {
         let stamps = stamps(&files);
         let keys = Arc::new(NodeKeys::read(&files)?);
@@ -134,8 +133,8 @@ impl NodeTls {
         self.keys().expiry
     }
 
-    /// What a new connection uses. Files that have changed are read again; where that fails, the old ones stay in use.
-    /// The files are small and local: reading them holds a thread up no longer than a log line does.
+    /// Returns the keys for a new connection. Changed files are reloaded first, and if that fails, the old keys stay in use. The files are
+    /// small and local, so reading them blocks the thread no longer than writing a log line.
     pub(crate) fn keys(&self) -> Arc<NodeKeys> {
         let stamps = stamps(&self.files);
         let mut current = self.current.lock();
@@ -250,7 +249,7 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     std::fs::read(path).map_err(|reason| TlsError::File { path: path.to_owned(), reason })
 }
 
-/// `None` while one of the files is missing: it is being replaced.
+/// Returns each file's modification time and length. `None` while a file is missing because it is being replaced.
 fn stamps(files: &NodeTlsFiles) -> Option<[Stamp; 3]> {
     let stamp = |path: &Path| {
         let metadata = std::fs::metadata(path).ok()?;

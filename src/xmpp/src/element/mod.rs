@@ -1,10 +1,10 @@
-//! A small tree of XML, for payloads that somebody has to read or build.
+//! A small XML tree for reading and building payloads.
 //!
-//! Stanzas that are only passed on never become one. The parser is quick-xml's: lax in places, hence never the
-//! first guard, but only for bytes that [`crate::scan`] has accepted or that this server wrote itself.
+//! Stanzas that are only forwarded are never parsed into a tree. The parser is quick-xml, which is lax in places. It is therefore never
+//! the first check of input, and only reads bytes that [`crate::scan`] has accepted or that this server wrote itself.
 //!
-//! A tree and its written form are proportional to the XML that it was read from: all names in the scope of one declaration share
-//! its namespace, and the writer declares a much-used namespace once.
+//! The size of a tree and of its serialization is proportional to the source XML: all names in the scope of one declaration share its
+//! namespace, and the writer declares a frequently used namespace once.
 
 mod namespace;
 mod parse;
@@ -16,7 +16,7 @@ use bytes::Bytes;
 
 use self::namespace::Namespace;
 
-/// Why bytes are no tree.
+/// Why bytes could not be parsed into a tree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ElementError {
     /// Not well-formed, or more than one root.
@@ -27,10 +27,10 @@ pub enum ElementError {
     TooDeep,
 }
 
-/// How deep a tree may be nested: as deep as a scanned stanza, and what others wrap it in (forwarding, archives).
+/// Maximum nesting depth of a tree. It allows for a scanned stanza plus its wrappers (forwarding, archives).
 pub const DEPTH_MAX: usize = 80;
 
-/// An element with its namespace resolved. Prefixes are gone: what it was called on the wire does not matter.
+/// An element with its namespace resolved. The prefixes used on the wire are not kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Element {
     namespace: Namespace,
@@ -69,7 +69,7 @@ impl Element {
         self
     }
 
-    /// Adds an attribute without namespace where `value` is there.
+    /// Adds an attribute without namespace if `value` is `Some`.
     #[must_use]
     pub fn with_optional(self, name: &str, value: Option<impl AsRef<str>>) -> Self {
         match value {
@@ -129,7 +129,7 @@ impl Element {
         &self.name
     }
 
-    /// Compares namespace and name.
+    /// Whether the element has this namespace and name.
     pub fn is(&self, namespace: &str, name: &str) -> bool {
         *self.namespace == *namespace && *self.name == *name
     }
@@ -167,7 +167,7 @@ impl Element {
         self.children().find(|child| child.is(namespace, name))
     }
 
-    /// Takes the first child with this namespace and name out.
+    /// Removes and returns the first child with this namespace and name.
     pub fn take_child(&mut self, namespace: &str, name: &str) -> Option<Element> {
         let at = self.children.iter().position(|node| matches!(node, Node::Element(it) if it.is(namespace, name)))?;
         match self.children.remove(at) {
@@ -212,10 +212,10 @@ impl Element {
             .collect()
     }
 
-    /// Reads one element that stands alone.
+    /// Parses one standalone element.
     ///
     /// # Errors
-    /// Bytes that no scan has accepted.
+    /// The XML is malformed or nested too deeply. This does not happen for bytes that the scanner has accepted.
     pub fn parse(bytes: &[u8]) -> Result<Self, ElementError> {
         parse::parse(bytes)
     }
@@ -227,7 +227,7 @@ impl Element {
         write::write(self, out, outer);
     }
 
-    /// [`Element::write`] into bytes of its own.
+    /// Like [`Element::write`], but returns a new buffer.
     pub fn to_bytes(&self, outer: &str) -> Bytes {
         let mut out = Vec::with_capacity(128);
         self.write(&mut out, outer);

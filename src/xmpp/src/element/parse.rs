@@ -15,7 +15,7 @@ use crate::ns;
 /// Equal namespaces above this length share their text, so that comparing them is cheap.
 const SHARED_FROM_BYTES: usize = 128;
 
-/// Reads the one element that `bytes` are. Iterative: the depth of the input costs no stack.
+/// Parses `bytes` as a single element. The parser is iterative, so deep input uses no extra stack.
 pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
     let text = std::str::from_utf8(bytes).map_err(malformed)?;
     let mut reader = Reader::from_str(text);
@@ -131,7 +131,7 @@ fn resolve(reference: &BytesRef<'_>) -> Result<String, ElementError> {
         .ok_or_else(|| ElementError::Malformed("an entity that is not predefined".into()))
 }
 
-/// Adds character data to the innermost element, joined with what stands directly before it.
+/// Adds character data to the innermost open element, merging it with directly preceding text.
 fn add_text(open: &mut [Element], text: &str) -> Result<(), ElementError> {
     let Some(parent) = open.last_mut() else {
         let blank = text.bytes().all(|byte| byte.is_ascii_whitespace());
