@@ -1,9 +1,9 @@
-//! The decisions of a server: RFC 6121 routing, presence and rosters, the hooks that XEP modules take part in, and the ports
-//! through which all of it reaches the world.
+//! The server's protocol logic: RFC 6121 routing, presence and rosters, the hooks for XEP modules, and the ports through which all I/O
+//! goes.
 //!
-//! Nothing here opens a socket, asks a clock or draws a random number. The [`Engine`] is handed an event of one account
-//! and that account's cached state, and acts through [`ports::Ports`]. Events of one account come one after the other;
-//! accounts are independent of each other.
+//! This crate never opens a socket, reads a clock or generates randomness. The [`Engine`] receives one account's event together with that
+//! account's cached state, and acts through [`ports::Ports`]. The events of one account are processed sequentially, and accounts are
+//! independent of each other.
 //!
 //! The source has four layers, and each uses only those below it. The public modules are views of them.
 //!
@@ -14,7 +14,7 @@
 //! | `api` | the module API | [`module`], [`hooks`], [`account`], [`service`], [`http`], [`roster`] |
 //! | `data` | data types and ports | [`ports`], [`store`], [`extension`], [`session`], [`host`], [`log`], [`writes`], [`recent`], [`archive_ids`] |
 //!
-//! The feature `testing` adds a world of accounts in memory, and transcripts.
+//! The feature `testing` adds an in-memory test environment and transcript tests.
 
 mod api;
 mod data;

@@ -26,7 +26,7 @@ use crate::data::settings::Settings;
 use crate::data::store::{Change, Store, StoreError};
 use crate::data::time::Timestamp;
 
-/// The surroundings of one event.
+/// The context in which a handler processes one event.
 pub struct Context<'a> {
     pub(crate) ports: &'a dyn Ports,
     pub(crate) deployment: &'a Deployment,
@@ -34,9 +34,9 @@ pub struct Context<'a> {
     pub account: &'a mut Account,
     /// The virtual host.
     pub host: &'a Host,
-    /// The host's hooks, for what modules have said of themselves.
+    /// The host's hooks, including the disco data that modules have registered.
     pub hooks: &'a Hooks,
-    /// The session whose client sent the stanza; `None` for what comes from elsewhere.
+    /// The session whose client sent the stanza; `None` if the stanza has another source.
     pub session: Option<&'a Arc<Session>>,
     /// The engine's settings.
     pub settings: &'a Settings,
@@ -44,9 +44,9 @@ pub struct Context<'a> {
     pub routes: &'a Arc<crate::data::host::RouteTable>,
     /// The services of all virtual hosts, by domain.
     pub(crate) services: &'a BTreeMap<String, Served>,
-    /// The logins that are under way.
+    /// The cache of logins in progress.
     pub(crate) logins: &'a Logins,
-    /// What the session of this event ends with, once it has its answer.
+    /// The stream error that closes this event's session after the response is sent.
     pub(crate) parting: Option<StreamError>,
 }
 
@@ -202,10 +202,10 @@ impl<'a> Context<'a> {
         self.ports.sessions(&self.account.jid)
     }
 
-    /// Whether `entity` may see the account's presence: it is subscribed to it, or is of the account itself.
+    /// Whether `entity` may see the account's presence: it is a subscriber, shares a group with the account, or has the same bare JID.
     ///
     /// # Errors
-    /// The store's, where the roster is not cached yet.
+    /// The roster or the groups are not cached and cannot be read from the store.
     pub async fn presence_is_visible_to(&mut self, entity: &Jid) -> Result<bool, StoreError> {
         if entity.bare_str() == self.account.jid.as_str() {
             return Ok(true);
@@ -213,10 +213,10 @@ impl<'a> Context<'a> {
         Ok(self.account.roster(self.ports).await?.sees_us(entity) || groups::current(self).await?.contains(entity))
     }
 
-    /// Writes changes to the account's durable data, all or none. Roster changes are the engine's alone.
+    /// Writes changes to the account's durable data atomically. Only the engine may change the roster.
     ///
     /// # Errors
-    /// The store's; nothing is changed then.
+    /// The store failed. Nothing is changed.
     pub async fn write(&self, changes: Vec<Change>) -> Result<(), StoreError> {
         self.account.note_keys(&changes);
         self.ports.heed(self.ports.store().write(self.ports.fence(), &self.account.jid, changes).await)

@@ -20,16 +20,16 @@ pub(crate) struct Deployment {
     pub(crate) settings: Settings,
     pub(crate) limits: Limits,
     pub(crate) hosts: HashMap<String, Hooks>,
-    /// What serves the domains beside them.
+    /// The services of all virtual hosts, by domain.
     pub(crate) services: BTreeMap<String, Served>,
-    /// The deployment's secret that unknown accounts' salts come from, once it has been read.
+    /// The deployment secret from which salts for unknown accounts are derived. Set on first read.
     pub(crate) decoy_secret: OnceLock<Secret>,
     pub(crate) routes: Arc<RouteTable>,
     pub(crate) collisions: Vec<Collision>,
     /// Each privileged account, with the hosts at which it has its privileges.
     pub(crate) privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
     pub(crate) has_filters: bool,
-    /// Between SASL's two questions.
+    /// Caches verifiers between the two steps of a SASL exchange.
     pub(crate) logins: Logins,
 }
 
@@ -89,7 +89,7 @@ impl Deployment {
         self.hosts.contains_key(domain).then(|| self.settings.login_policy(domain))
     }
 
-    /// The hooks of the virtual host that a domain is, or whose service it is.
+    /// The hooks of the virtual host `domain`, or of the host that owns the service at `domain`.
     pub(crate) fn governing(&self, domain: &str) -> Option<&Hooks> {
         let of_service = || self.hosts.get(&self.services.get(domain)?.host);
         self.hosts.get(domain).or_else(of_service)
@@ -100,7 +100,7 @@ impl Deployment {
         self.governing(domain).or_else(|| self.hosts.get(self.data_owners().get(domain)?))
     }
 
-    /// The surroundings of an event of `account`; `None` where its domain is not served, which leaves nothing to decide.
+    /// The context for an event of `account`. `None` if its domain is not served, in which case the event is dropped.
     pub(crate) fn context<'a>(
         &'a self,
         account: &'a mut Account,

@@ -1,4 +1,4 @@
-//! What modules say of themselves for service discovery (XEP-0030), as data: the module of XEP-0030 answers with it.
+//! The service discovery data (XEP-0030) that modules register. The XEP-0030 module answers queries from it.
 
 use std::collections::BTreeSet;
 
@@ -10,11 +10,11 @@ use super::hooks::{Context, IqAnswer, IqRequest};
 /// An identity (XEP-0030 §3.1).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Identity {
-    /// Its category: `server`.
+    /// The category, such as `server`.
     pub category: &'static str,
-    /// Its type within the category: `im`.
+    /// The type within the category, such as `im`.
     pub kind: &'static str,
-    /// A name for people.
+    /// A human-readable name.
     pub name: Option<String>,
 }
 
@@ -25,11 +25,11 @@ pub struct DiscoItem {
     pub jid: Jid,
     /// The node at that address.
     pub node: Option<String>,
-    /// A name for people.
+    /// A human-readable name.
     pub name: Option<String>,
 }
 
-/// What one kind of entity (the server, each account) tells of itself.
+/// The identities, features, items and forms that one kind of entity (the server, or each account) advertises.
 #[derive(Clone, Debug, Default)]
 pub struct Disco {
     identities: Vec<Identity>,
@@ -51,7 +51,7 @@ impl Disco {
         self.identity(category, kind, None);
     }
 
-    /// Adds a feature. Adding it twice is the same as once.
+    /// Adds a feature. Idempotent.
     pub fn feature(&mut self, feature: &str) -> &mut Self {
         self.features.insert(feature.into());
         self

@@ -1,4 +1,4 @@
-//! The events that handlers take part in.
+//! The events that the engine passes to hook handlers.
 
 use std::sync::Arc;
 
@@ -13,13 +13,13 @@ use crate::data::session::{Activity, Session};
 /// A message from a session's client: [`Context::session`](super::hooks::Context::session).
 #[derive(Debug)]
 pub struct OutboundMessage {
-    /// The stanza: `from` is the session's full JID, `to` is never empty. May be changed (`Arc::make_mut`), but for `from`.
+    /// The stanza. `from` is the session's full JID and `to` is always set. A handler may change it (`Arc::make_mut`), except for `from`.
     pub stanza: Arc<Envelope>,
-    /// Whether it goes into the sender's archive. Set by whoever keeps one.
+    /// Whether the message is stored in the sender's archive. Set by the archiving module.
     pub archived: bool,
 }
 
-/// A message of the account has been routed, and is in its archive if it belongs there.
+/// A message from the account has been routed, and archived if it qualifies.
 #[derive(Debug)]
 pub struct MessageSent {
     /// The stanza, as the account's other resources may see it.
@@ -29,30 +29,31 @@ pub struct MessageSent {
 /// A message for the account.
 #[derive(Debug)]
 pub struct InboundMessage {
-    /// The stanza. May be changed (`Arc::make_mut`), but for the addresses.
+    /// The stanza. A handler may change it (`Arc::make_mut`), except for the addresses.
     pub stanza: Arc<Envelope>,
-    /// Whether it goes into the account's archive. Set by whoever keeps one. Then it is durable before anybody gets it.
+    /// Whether the message is stored in the account's archive. Set by the archiving module. An archived message is durable before it is
+    /// delivered.
     pub archived: bool,
 }
 
-/// A message has been handed to sessions of the account, or waits for them.
+/// A message has been delivered to sessions of the account, or is pending for them.
 #[derive(Debug)]
 pub struct MessageDelivered {
-    /// The stanza as they get it.
+    /// The stanza as the sessions receive it.
     pub stanza: Arc<Envelope>,
-    /// The sessions: those that have got it, or may be handed it yet.
+    /// The sessions that have received the message or may still receive it.
     pub targets: Sessions,
 }
 
-/// A message (`chat` or `normal`) that no resource takes.
+/// A `chat` or `normal` message that no resource accepts.
 #[derive(Debug)]
 pub struct UndeliverableMessage {
-    /// The stanza. May be changed (`Arc::make_mut`), but for the addresses.
+    /// The stanza. A handler may change it (`Arc::make_mut`), except for the addresses.
     pub stanza: Arc<Envelope>,
-    /// Whether the account exists. Where it does not, a handler keeps nothing but must return the same as if it did, so that
-    /// nobody learns which accounts there are (T14).
+    /// Whether the account exists. If it does not, a handler stores nothing but must return the same result, to prevent account
+    /// enumeration (T14).
     pub account_exists: bool,
-    /// Whether it waits in the account's log for a client that takes it: the engine hands it on then.
+    /// Whether the message is stored as an offline message. The engine delivers it once a client accepts messages.
     pub waits: bool,
 }
 
@@ -86,9 +87,9 @@ pub struct Signal {
 /// A session has broadcast available presence.
 #[derive(Debug)]
 pub struct SessionAvailable {
-    /// The session as it is now.
+    /// The session's current state.
     pub session: Arc<Session>,
-    /// Its priority until now; `None` where it was not available.
+    /// The session's previous priority; `None` if it was unavailable.
     pub previous_priority: Option<i8>,
 }
 
@@ -98,34 +99,34 @@ impl SessionAvailable {
         self.previous_priority.is_none()
     }
 
-    /// Whether the session takes messages to the bare JID from now on and did not until now: the moment for offline messages
-    /// (RFC 6121 §8.5.2.2.1, XEP-0160 §3).
+    /// Whether the session has just started to accept messages to the bare JID. Offline messages are delivered at this point (RFC 6121
+    /// §8.5.2.2.1, XEP-0160 §3).
     pub fn begins_to_take_messages(&self) -> bool {
         let takes = |priority: Option<i8>| priority.is_some_and(|priority| priority >= 0);
         takes(self.session.priority()) && !takes(self.previous_priority)
     }
 }
 
-/// An available session is available no longer.
+/// An available session has become unavailable.
 #[derive(Debug)]
 pub struct SessionUnavailable {
-    /// The session as it was while available.
+    /// The session's state while it was available.
     pub session: Arc<Session>,
-    /// The unavailable presence as broadcast; empty where it is the server that made it.
+    /// The unavailable presence as broadcast. It has no children if the server generated it.
     pub stanza: Arc<Envelope>,
 }
 
 /// A session has ended.
 #[derive(Debug)]
 pub struct SessionEnded {
-    /// The session as it was; it is no longer among the account's sessions.
+    /// The session's last state. It is no longer among the account's sessions.
     pub session: Arc<Session>,
 }
 
 /// See [`Hooks::session_activity`](super::hooks::Hooks::session_activity).
 #[derive(Debug)]
 pub struct SessionActivity {
-    /// The session as it is now.
+    /// The session's current state.
     pub session: Arc<Session>,
     /// What has changed.
     pub activity: Activity,
@@ -167,22 +168,22 @@ pub struct GranteeRemoved {
 pub struct IqRequest<'a> {
     /// The stanza.
     pub stanza: &'a Envelope,
-    /// Who asks: a full JID mostly.
+    /// The requester, usually a full JID.
     pub from: &'a Jid,
     /// Whom.
     pub scope: Scope,
 }
 
 impl IqRequest<'_> {
-    /// Whether this is a `set` (and no `get`).
+    /// Whether the request is a `set` rather than a `get`.
     pub fn is_set(&self) -> bool {
         self.stanza.kind == StanzaType::Iq(IqType::Set)
     }
 
-    /// The payload as a tree.
+    /// Parses the payload into an element tree.
     ///
     /// # Errors
-    /// `bad-request`, where there is none or it can't be read.
+    /// `bad-request` if the payload is missing or cannot be parsed.
     pub fn payload(&self) -> Result<Element, StanzaError> {
         match self.stanza.payload_element() {
             Ok(Some(payload)) => Ok(payload),

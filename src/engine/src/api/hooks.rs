@@ -1,4 +1,4 @@
-//! Where XEP modules take part: every point at which the engine asks them, as methods of [`Hooks`].
+//! The extension points at which the engine calls XEP modules. Modules register through the methods of [`Hooks`].
 //!
 //! ```text
 //! every stanza from or to an account ──► filter                         detached, resumed, (in)active ──► session_activity
@@ -11,8 +11,8 @@
 //!                                                                       new password, lock, revoked device ──► access_ended
 //! ```
 //!
-//! There is one [`Hooks`] for each virtual host, filled once at start-up by the modules that are switched on for it. A point
-//! without handlers costs the test for emptiness and no allocation.
+//! Each virtual host has one [`Hooks`], which its enabled modules fill once at start-up. An extension point without handlers costs one
+//! emptiness check and no allocation.
 
 use std::sync::Arc;
 
@@ -38,31 +38,31 @@ pub use crate::data::errors::AccountError;
 use crate::data::host::Host;
 pub use crate::data::session::Activity;
 
-/// What a handler says about how the event goes on.
+/// A handler's decision on how processing of the event continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Flow {
-    /// The next handler, then the engine's own doing.
+    /// Runs the next handler, and finally the engine's default processing.
     Continue,
-    /// The handler has done all there is to do: nothing more happens, nobody is answered.
+    /// The handler has fully processed the event. Processing stops and the engine sends no reply.
     Handled,
-    /// Nothing more happens, and the sender gets this error (where the stanza may be answered at all).
+    /// Processing stops, and the sender gets this error if the stanza allows an error reply.
     Reject(StanzaError),
 }
 
-/// When a handler runs among those of its point. Within one step: in the order of the list of modules.
+/// The phase in which a handler runs at its extension point. Within a phase, handlers run in the order of the module list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Order {
-    /// Decides whether the stanza goes on at all: blocking, privacy, limits.
+    /// Decides whether the stanza is processed at all: blocking, privacy, limits.
     Filters,
-    /// Changes what goes on: ids, delay stamps. Where nothing else fits, this.
+    /// Modifies the stanza: ids, delay stamps. Also the phase to use when no other fits.
     Changes,
-    /// Keeps what has become final: archive, offline storage.
+    /// Stores the final stanza: archive, offline storage.
     Records,
-    /// Tells others of it: carbons, push.
+    /// Notifies others of the stanza: carbons, push.
     Copies,
 }
 
-/// A handler of events of type `E`. A module implements it once for each kind of event that it wants.
+/// A handler for events of type `E`. A module implements it once for each event type that it handles.
 #[async_trait]
 pub trait Hook<E: Send>: Send + Sync {
     /// Whether to call [`Hook::on`] at all. A handler of frequent events saves an allocation by ruling most of them out here.
@@ -70,7 +70,7 @@ pub trait Hook<E: Send>: Send + Sync {
         true
     }
 
-    /// Takes part in one event. What the handler may change is said at the event's fields.
+    /// Handles one event. The event's fields document what a handler may change.
     async fn on(&self, context: &mut Context<'_>, event: &mut E) -> Flow;
 }
 
@@ -80,7 +80,7 @@ pub type IqAnswer = Result<Option<Element>, StanzaError>;
 /// A handler of IQ requests (type `get` or `set`).
 #[async_trait]
 pub trait IqHandler: Send + Sync {
-    /// Answers the request. Every request gets exactly this answer; the handler sends none itself.
+    /// Answers the request. The engine sends the return value as the only response; the handler must not send one itself.
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer;
 
     /// Whether the handler also answers for accounts that do not exist. Otherwise the engine answers `service-unavailable` for them.
@@ -127,8 +127,8 @@ impl IqHandler for Forbidden {
     }
 }
 
-/// In-band registration before authentication (XEP-0077). The context's account is the one that the request names, or the
-/// host's own bare JID where it names none.
+/// Handles in-band registration before authentication (XEP-0077). The context's account is the one named in the request, or the host's
+/// bare JID if the request names none.
 #[async_trait]
 pub trait RegistrationHandler: Send + Sync {
     /// Answers the request (an IQ of type `get` or `set` in the namespace `jabber:iq:register`).
@@ -140,16 +140,16 @@ pub trait RegistrationHandler: Send + Sync {
     }
 }
 
-/// Whom an IQ request is addressed to.
+/// The addressee of an IQ request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Scope {
-    /// The domain of the virtual host. The context's account is the sender's, if it is of this host, else the domain's
-    /// own bare JID.
+    /// The domain of the virtual host. The context's account is the sender's if the sender belongs to this host, and otherwise the
+    /// domain's bare JID.
     Server,
     /// The sender's own account: no `to`, or its own bare JID.
     OwnAccount,
-    /// The bare JID of an account that exists, asked by somebody else. Answer [`Condition::ServiceUnavailable`] wherever
-    /// the sender may not know: an account that does not exist answers just so (T14, T31).
+    /// The bare JID of an existing account, queried by another entity. Answer [`Condition::ServiceUnavailable`] whenever the sender is not
+    /// authorized, because a missing account gives the same answer (T14, T31).
     ///
     /// [`Condition::ServiceUnavailable`]: vesta_xmpp::stanza_error::Condition::ServiceUnavailable
     OtherAccount,
@@ -191,7 +191,7 @@ impl<E: Send> Point<E> {
         self.handlers.is_empty()
     }
 
-    /// Asks the handlers in turn, until one does not let the event go on.
+    /// Runs the handlers in order until one stops the event.
     pub(crate) async fn run(&self, context: &mut Context<'_>, event: &mut E) -> Flow {
         for (_, handler) in &self.handlers {
             if !handler.applies(event) {
@@ -213,13 +213,13 @@ struct IqEntry {
     handler: Arc<dyn IqHandler>,
 }
 
-/// The extension points of one virtual host, and what its modules have put there.
+/// The extension points of one virtual host, with the handlers and data that its modules have registered.
 #[derive(Default)]
 pub struct Hooks {
     host: Host,
-    /// What disco says of the server (XEP-0030).
+    /// The server's service discovery data (XEP-0030).
     pub server: Disco,
-    /// What disco says of an account.
+    /// The service discovery data of every account.
     pub account: Disco,
     /// What disco says of nodes.
     pub nodes: Vec<Arc<dyn DiscoNodes>>,
@@ -267,7 +267,7 @@ pub struct Hooks {
 }
 
 impl Hooks {
-    /// The points of `host`, without handlers.
+    /// Creates the hooks of `host`, without handlers.
     pub fn new(host: Host) -> Self {
         Self { host, ..Self::default() }
     }
@@ -277,15 +277,15 @@ impl Hooks {
         &self.host
     }
 
-    /// Answers IQs of type `get` whose payload is `name` in `namespace`.
+    /// Registers a handler for IQs of type `get` whose payload is `name` in `namespace`.
     ///
     /// # Panics
-    /// Another handler answers the same: a mistake in the list of modules.
+    /// Another handler is registered for the same request, which is a bug in the module list.
     pub fn iq_get(&mut self, namespace: &'static str, name: &'static str, scope: Scope, handler: Arc<dyn IqHandler>) {
         self.add_iq(namespace, IqEntry { kind: IqType::Get, name, scope, handler });
     }
 
-    /// Answers IQs of type `set` whose payload is `name` in `namespace`.
+    /// Registers a handler for IQs of type `set` whose payload is `name` in `namespace`.
     ///
     /// # Panics
     /// As [`Hooks::iq_get`].
@@ -347,7 +347,7 @@ impl Hooks {
         self.iq.entry(namespace).or_default().push(entry);
     }
 
-    /// Answers registration requests before authentication; the stream then offers it. The last one registered answers.
+    /// Sets the handler for registration requests before authentication, and makes streams offer registration. The last handler set wins.
     pub fn registration(&mut self, handler: Arc<dyn RegistrationHandler>) {
         self.registration = Some(handler);
     }
@@ -380,57 +380,57 @@ impl Hooks {
         self.session_activity.add(order, handler);
     }
 
-    /// A message from a session's client, before it is routed. Nothing has happened yet. Handlers may change the stanza.
+    /// Fires for a message from a session's client, before routing or any other effect. Handlers may change the stanza.
     pub fn outbound_message(&mut self, order: Order, handler: Arc<dyn Hook<OutboundMessage>>) {
         self.outbound_message.add(order, handler);
     }
 
-    /// A message for an account that exists, which RFC 6121 §8 does not send back. Handlers may change the stanza. Who gets it is chosen
-    /// later, when it is durable. Not asked again for what comes back from a session that ended.
+    /// Fires for a message to an existing account, unless RFC 6121 §8 bounces it. Handlers may change the stanza. The target sessions are
+    /// chosen later, once the message is durable. Does not fire again for a message that an ended session returns.
     pub fn inbound_message(&mut self, order: Order, handler: Arc<dyn Hook<InboundMessage>>) {
         self.inbound_message.add(order, handler);
     }
 
-    /// A message of type `chat` or `normal` that no resource takes. Where no handler lets it wait or returns [`Flow::Handled`], and it is
-    /// not archived either, the sender gets `service-unavailable` (RFC 6121 §8.5.2.2.1).
+    /// Fires for a `chat` or `normal` message that no resource accepts. If no handler stores it offline or returns [`Flow::Handled`], and
+    /// it is not archived, the sender gets `service-unavailable` (RFC 6121 §8.5.2.2.1).
     pub fn undeliverable_message(&mut self, order: Order, handler: Arc<dyn Hook<UndeliverableMessage>>) {
         self.undeliverable_message.add(order, handler);
     }
 
-    /// A message of the account has been routed to somebody else, and is durable in the account's archive if it belongs there. Fires in
-    /// the order of sending, and only where the account has other sessions, which may want to know.
+    /// Fires after a message from the account has been routed to another entity and, if it is archived, is durable. Fires in send order,
+    /// and only if the account has other sessions to notify.
     pub fn message_sent(&mut self, order: Order, handler: Arc<dyn Hook<MessageSent>>) {
         self.message_sent.add(order, handler);
     }
 
-    /// A message has been handed to sessions of the account, or waits for them while others decline it (RFC 6121 §8.5.2.1.1).
+    /// Fires after a message has been delivered to sessions of the account, or is pending for them while other sessions decline it (RFC
+    /// 6121 §8.5.2.1.1).
     pub fn message_delivered(&mut self, order: Order, handler: Arc<dyn Hook<MessageDelivered>>) {
         self.message_delivered.add(order, handler);
     }
 
-    /// For how many milliseconds the archives of this host keep messages; without this, for ever.
+    /// Sets how long this host's archives keep messages, in milliseconds. The default is forever.
     pub fn log_retention(&mut self, milliseconds: u64) {
         self.log_retention = Some(milliseconds);
     }
 
-    /// A session has broadcast available presence: it is recorded and the contacts have been told. [`Flow`] is ignored but
-    /// for ending the round.
+    /// Fires after a session's available presence has been recorded and broadcast to its contacts. The returned [`Flow`] only decides
+    /// whether later handlers run.
     pub fn session_available(&mut self, order: Order, handler: Arc<dyn Hook<SessionAvailable>>) {
         self.session_available.add(order, handler);
     }
 
-    /// An available session is available no longer, by its own presence or by its end. The contacts have been told.
+    /// Fires when an available session sends unavailable presence or ends. Its contacts have already been notified.
     pub fn session_unavailable(&mut self, order: Order, handler: Arc<dyn Hook<SessionUnavailable>>) {
         self.session_unavailable.add(order, handler);
     }
 
-    /// A session has ended, in whatever way. Fires after [`Hooks::session_unavailable`], where that fires.
+    /// Fires when a session has ended for any reason. Follows [`Hooks::session_unavailable`] if that fires too.
     pub fn session_ended(&mut self, order: Order, handler: Arc<dyn Hook<SessionEnded>>) {
         self.session_ended.add(order, handler);
     }
 
-    /// The context's account has been removed, with everything that the store kept under its name. Its sessions are being
-    /// closed.
+    /// Fires after the context's account and all its stored data have been removed. Its sessions are being closed.
     pub fn account_removed(&mut self, order: Order, handler: Arc<dyn Hook<AccountRemoved>>) {
         self.account_removed.add(order, handler);
     }

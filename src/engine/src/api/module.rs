@@ -1,47 +1,47 @@
-//! What a XEP module is: specifications that it fulfils, and hooks that it takes part in.
+//! The trait that a XEP module implements to list its specifications and register its hooks.
 //!
-//! A module is one file of the crate `modules`. It is made once for each virtual host that it is switched on for, with
-//! that host's configuration, and registers itself on that host's [`Hooks`]. It reaches the world through the
-//! [`Context`](crate::hooks::Context) that its handlers are given, and through nothing else.
+//! A module is one file of the crate `modules`. It is instantiated once for each virtual host that enables it, with that host's
+//! configuration, and registers itself on that host's [`Hooks`]. All its I/O goes through the [`Context`](crate::hooks::Context) that its
+//! handlers receive.
 
 use std::sync::Arc;
 
 use super::hooks::Hooks;
 
-/// How much of a specification is there.
+/// How much of a specification is implemented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// All that a server has to do.
+    /// Everything that the specification requires of a server.
     Complete,
-    /// Parts of it; [`Spec::note`] says which.
+    /// Only some parts; [`Spec::note`] says which.
     Partial,
 }
 
-/// A specification that a module fulfils: a row of the table of supported XEPs.
+/// A specification that a module implements: one row in the table of supported XEPs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// Its number: 30 for XEP-0030.
+    /// The XEP number, such as 30 for XEP-0030.
     pub number: u16,
-    /// Its title.
+    /// The XEP's title.
     pub title: &'static str,
-    /// The version that was followed.
+    /// The implemented version of the XEP.
     pub version: &'static str,
-    /// How much of it is there.
+    /// How much of the XEP is implemented.
     pub status: Status,
-    /// Vesta's version that had it first.
+    /// The first Vesta version that supported the XEP.
     pub since: &'static str,
-    /// What is worth saying about it in a few words; may be empty.
+    /// A short remark; may be empty.
     pub note: &'static str,
 }
 
 /// A module of one virtual host.
 pub trait Module: Send + Sync + 'static {
-    /// Its name in the configuration and in logs: `last_activity`.
+    /// The module's name in the configuration and in logs, such as `last_activity`.
     fn name(&self) -> &'static str;
 
-    /// The specifications that it fulfils; mostly one.
+    /// The specifications that the module implements; usually one.
     fn specs(&self) -> &'static [Spec];
 
-    /// Puts its handlers and its disco data into the host's hooks. Called once.
+    /// Adds the module's handlers and disco data to the host's hooks. Called once.
     fn register(self: Arc<Self>, hooks: &mut Hooks);
 }

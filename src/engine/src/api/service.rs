@@ -1,12 +1,12 @@
-//! Addresses that belong to no account: rooms, and whatever else a *service* keeps under a domain of its own.
+//! The API for *services*, which serve addresses that are not accounts, such as rooms, under their own domain.
 //!
-//! What lives there is an *entity*. To the shards it is what an account is: its bare JID says where it lives, its events come one after the
-//! other, the store keeps its data and its log under its name, and the leader caches it in an [`Account`](crate::Account). It has no
-//! password and no sessions. In their place it has *records*: values by name that the shard's replicas hold, so that they outlive the
-//! leader. The occupants of a room are such.
+//! Each such address is an *entity*. Shards treat an entity like an account: its bare JID determines its shard, its events are processed
+//! sequentially, the store keeps its data and messages under its JID, and the leader caches it in an [`Account`](crate::Account). An
+//! entity has no password and no sessions. Instead it has *records*: named values that the shard's replicas hold, so that they survive a
+//! leader change. A room's occupants are records, for example.
 //!
-//! What an entity says goes out in the order in which it was decided, whatever of it has to become durable first: everybody hears the same
-//! in the same order.
+//! An entity's stanzas are sent in the order in which it produced them, even if some must become durable first. All recipients therefore
+//! see the same order.
 
 use std::sync::Arc;
 
@@ -20,17 +20,17 @@ pub use crate::data::entity::{Outgoing, RecordChange};
 use crate::data::ports::Undecided;
 use crate::data::store::{Credentials, StoreError};
 
-/// The name of the value by which an entity says that it is to end when it has no records left. Where these are lost with the whole
-/// cluster, the shard's leader finds the entity by it and asks for its presence, so that it looks at itself.
+/// The name of the stored value that marks an entity for removal once it has no records. If the records are lost with the whole cluster,
+/// the shard's leader finds the entity by this value and probes its presence, so that the entity checks whether it is empty.
 pub const UNTIL_EMPTY: &str = "until-empty";
 
-/// What serves a domain beside that of its virtual host.
+/// Serves an additional domain of a virtual host.
 #[async_trait]
 pub trait Service: Send + Sync + 'static {
-    /// A stanza for an entity, or for the service where the context's account is the domain itself. Whoever sent it is in `from`.
+    /// Handles a stanza to an entity, or to the service itself if the context's account is the domain. `from` identifies the sender.
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>);
 
-    /// An IQ to an entity or to the service, in the service's own name: an administrator asks, who may do everything.
+    /// Handles an administrator's IQ to an entity or to the service. The request is made in the service's name and has full privileges.
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer;
 
     /// A connection manager's own request to an entity or to the service. No client can send one. It may be repeated when the
@@ -53,25 +53,25 @@ pub trait Service: Send + Sync + 'static {
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError>;
 }
 
-/// Entities.
+/// Operations on entities.
 impl Context<'_> {
-    /// The entity's records, in the order of their names.
+    /// The entity's records, sorted by name.
     pub fn records(&self) -> Vec<(String, Bytes)> {
         self.ports.records(&self.account.jid)
     }
 
-    /// Changes records of the entity: a few all at once, very many piece by piece. Done when it returns.
+    /// Changes records of the entity and returns once the changes are applied. A small batch is atomic; a very large one is split.
     ///
     /// # Errors
-    /// The shard has another leader by now: the event is for that one, and nothing that was cached holds any more.
+    /// The shard has a new leader, which will handle the event. All cached state is invalid.
     pub async fn change_records(&self, changes: Vec<RecordChange>) -> Result<(), Undecided> {
         self.ports.change_records(&self.account.jid, changes).await
     }
 
-    /// Makes the entity durable: from now on it can have data and a log. `false`: it was already.
+    /// Creates the entity in the store, so that it can have data and stored messages. Returns `false` if it already existed.
     ///
     /// # Errors
-    /// The store's.
+    /// The store failed.
     pub async fn create_entity(&mut self) -> Result<bool, StoreError> {
         let nobody = Credentials { verifiers: std::collections::BTreeMap::new() };
         let (ports, entity) = (self.ports, self.account.jid.clone());
@@ -80,10 +80,10 @@ impl Context<'_> {
         made
     }
 
-    /// Removes the entity's data and its log.
+    /// Removes the entity's data and stored messages.
     ///
     /// # Errors
-    /// The store's.
+    /// The store failed.
     pub async fn remove_entity(&mut self) -> Result<(), StoreError> {
         let removed = self.ports.heed(self.ports.store().remove_account(self.ports.fence(), &self.account.jid).await);
         self.account.reset(removed.is_ok().then_some(false));
@@ -91,7 +91,7 @@ impl Context<'_> {
     }
 }
 
-/// A domain that a service owns, and the virtual host that it belongs to.
+/// A service and the virtual host that it belongs to.
 pub(crate) struct Served {
     pub(crate) host: String,
     pub(crate) service: Arc<dyn Service>,

@@ -66,10 +66,10 @@ impl fmt::Debug for ArchiveIds {
 }
 
 impl dyn Ports + '_ {
-    /// The deployment's codec. The first call in a process reads its key from the store.
+    /// The deployment's archive id codec. The first call in a process reads the key from the store.
     ///
     /// # Errors
-    /// The store's.
+    /// The key cannot be read from the store.
     pub async fn load_archive_ids(&self) -> Result<ArchiveIds, StoreError> {
         if let Some(ids) = self.archive_ids_cache().get() {
             return Ok(*ids);

@@ -8,9 +8,9 @@ use vesta_xmpp::{Envelope, Jid};
 /// A change to one record of an entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordChange {
-    /// Its name, unique within the entity.
+    /// The record's name, unique within the entity.
     pub name: String,
-    /// Its value from now on; `None`: there is no such record any more.
+    /// The new value; `None` deletes the record.
     pub value: Option<Bytes>,
 }
 
@@ -19,12 +19,12 @@ pub struct RecordChange {
 pub struct Outgoing {
     /// The stanza, without `to`.
     pub stanza: Arc<Envelope>,
-    /// To whom: each gets it once.
+    /// The recipients. Each gets one copy.
     pub to: Vec<Jid>,
 }
 
 impl Outgoing {
-    /// A stanza to one.
+    /// A stanza to a single recipient.
     pub fn to(to: impl Into<Jid>, stanza: Envelope) -> Self {
         Self { stanza: Arc::new(stanza), to: vec![to.into()] }
     }

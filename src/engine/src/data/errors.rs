@@ -7,10 +7,10 @@ use super::ports::Undecided;
 use super::store::StoreError;
 
 impl From<StoreError> for StanzaError {
-    /// `wait / resource-constraint` while the database or the shard is away, `cancel / internal-server-error` for a bug.
+    /// `wait / resource-constraint` while the database or the shard is unavailable, `cancel / internal-server-error` for a bug.
     fn from(error: StoreError) -> Self {
         match error {
-            // Nobody gets this answer: see `Ports::yield_to_next`.
+            // This error is never sent: see `Ports::yield_to_next`.
             StoreError::Fenced => tracing::debug!(%error, "leadership lost; the next leader handles the stanza"),
             _ => tracing::warn!(%error, "cannot process a stanza; its sender gets an error. Check the database"),
         }
@@ -25,7 +25,7 @@ impl From<StoreError> for StanzaError {
 impl From<Undecided> for StanzaError {
     /// `wait / resource-constraint`.
     fn from(error: Undecided) -> Self {
-        // A router gives up only when its leadership is over, and has said why.
+        // A router fails only when it has lost leadership, and it has already logged the reason.
         tracing::debug!(%error, "leadership lost; the next leader handles the stanza");
         StanzaError::new(Condition::ResourceConstraint)
             .with_type(ErrorType::Wait)
@@ -34,8 +34,8 @@ impl From<Undecided> for StanzaError {
 }
 
 impl From<AccountError> for StanzaError {
-    /// `conflict` for a name that is taken, `not-acceptable` for a password that can't be used (XEP-0077 §3.1),
-    /// `registration-required` where there is no account.
+    /// `conflict` for a name that is taken, `not-acceptable` for an unusable password (XEP-0077 §3.1), `registration-required` if the
+    /// account does not exist.
     fn from(error: AccountError) -> Self {
         match error {
             AccountError::Exists => Condition::Conflict.into(),
@@ -47,22 +47,22 @@ impl From<AccountError> for StanzaError {
     }
 }
 
-/// Why an account was not made, changed or removed.
+/// Why an account could not be created, changed or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccountError {
-    /// It exists.
+    /// The account already exists.
     #[error("the account exists already")]
     Exists,
-    /// It does not exist.
+    /// The account does not exist.
     #[error("there is no such account")]
     NotFound,
-    /// The password can't be used: what is wrong with it.
+    /// The password is unusable, for the given reason.
     #[error("the password can't be used: {0}")]
     Password(String),
-    /// Durable data can't be reached.
+    /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The work could not be done just now.
+    /// The operation could not be completed for now.
     #[error(transparent)]
     Undecided(#[from] Undecided),
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// One virtual host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Host {
-    /// Its domainpart, prepared.
+    /// The host's normalized domainpart.
     pub domain: String,
 }
 

@@ -1,8 +1,8 @@
-//! The message log of an account: what its archive shows (XEP-0313) and what waits for a client that takes it (XEP-0160) are entries
-//! of one log, so that no message is kept twice.
+//! The types of an account's message store. Archived messages (XEP-0313) and offline messages (XEP-0160) are entries of the same store, so
+//! no message is stored twice.
 //!
-//! An entry's id is the time at which it came, made unique and growing: pages by time and pages by id are the same thing, and no
-//! clock that goes back makes an entry appear before one that was read already.
+//! An entry's id is its arrival time, made unique and increasing. Paging by time is therefore the same as paging by id, and a clock that
+//! goes backwards cannot place a new entry before one that was already read.
 
 use std::fmt;
 
@@ -17,17 +17,17 @@ use super::archive_ids::ArchiveIds;
 use super::settings::Limits;
 use super::time::Timestamp;
 
-/// Bits of an id below its milliseconds.
+/// The number of low bits of an id that hold the counter. The higher bits hold the milliseconds.
 const COUNTER_BITS: u32 = 20;
 /// The counter's highest bit, which no count reaches, marks an entry whose archive id is opaque.
 const OPAQUE: u64 = 1 << (COUNTER_BITS - 1);
 
-/// The id of an entry: only grows within an account.
+/// The id of an entry. Strictly increasing within an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct LogId(pub u64);
 
 impl LogId {
-    /// The id of an entry that comes `now`, behind `last`.
+    /// The id of an entry that arrives `now`. Always greater than `last`.
     pub fn next(last: LogId, now: Timestamp) -> Self {
         Self::first_of(now).max(Self(last.0 + 1))
     }
@@ -43,17 +43,18 @@ impl LogId {
         self.0 & OPAQUE != 0
     }
 
-    /// The least id of an entry that came at `time` or later.
+    /// The smallest possible id of an entry that arrived at `time` or later.
     pub fn first_of(time: Timestamp) -> Self {
         Self(time.0.saturating_mul(1 << COUNTER_BITS))
     }
 
-    /// When the entry came.
+    /// The entry's arrival time.
     pub fn at(self) -> Timestamp {
         Timestamp(self.0 >> COUNTER_BITS)
     }
 
-    /// Says in the entry's message, which comes late to `owner`, when it came (XEP-0203). One that has come late before says so already.
+    /// Adds the entry's arrival time (XEP-0203) to a message that is delivered late to `owner`, unless it already has a delay stamp from
+    /// the owner's domain.
     pub fn stamp(self, stanza: &mut Envelope, owner: &BareJid, reason: Option<&str>) {
         let domain: Jid = owner.to_domain().into();
         let delays = |element: Element| {
@@ -75,13 +76,13 @@ impl fmt::Display for LogId {
     }
 }
 
-/// What an entry is recognised by when its message comes again: a hash of 128 bits.
+/// A deduplication key: a 128-bit hash that identifies a retransmitted message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Mark(pub u128);
 
 impl Mark {
-    /// The mark of a stanza that a client's frame brought forth: the `part`th one of the frame with this number, of that session.
-    /// `life` tells the lives of a cluster apart, since in each of them sessions are numbered anew.
+    /// The deduplication key of the `part`th stanza that resulted from frame `sequence` of a client's session. `life` distinguishes the
+    /// cluster's incarnations, because each one numbers its sessions from the start.
     pub fn ingress(life: u64, shard: u32, session: u64, sequence: u64, part: u32) -> Self {
         let numbers = [life, u64::from(shard), session, sequence, u64::from(part)].map(u64::to_be_bytes);
         Self(digest128(&[b"ingress", numbers.as_flattened()]))
@@ -110,78 +111,78 @@ impl Mark {
     }
 }
 
-/// A message in an account's log.
+/// A message in an account's message store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry {
     /// Its id.
     pub id: LogId,
-    /// The other side of the conversation, as the stanza has it: a bare or a full JID.
+    /// The other party of the conversation, as given in the stanza: a bare or a full JID.
     pub peer: Jid,
-    /// What the message is recognised by when it comes again: where it came into the cluster.
+    /// The deduplication key derived from the message's ingress id.
     pub ingress: Option<Mark>,
     /// Likewise: see [`Mark::origin`].
     pub origin: Option<Mark>,
-    /// Whether the archive shows it. An entry that is not shown is forgotten when it waits no longer.
+    /// Whether the entry is in the archive. An entry that is not is deleted once it stops being an offline message.
     pub archived: bool,
-    /// Whether it waits for a client that takes it.
+    /// Whether the entry is an offline message that awaits delivery.
     pub waiting: bool,
-    /// The stanza as XML that stands alone ([`vesta_xmpp::Envelope::write_alone`]).
+    /// The stanza as standalone XML ([`vesta_xmpp::Envelope::write_alone`]).
     pub stanza: Bytes,
 }
 
-/// What a shard's new leader has to know of an account's log before it appends.
+/// The state of an account's message store that a new shard leader needs before it appends.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogState {
-    /// The last id ever given.
+    /// The last id ever assigned.
     pub last: LogId,
-    /// How many entries wait.
+    /// The number of offline messages.
     pub waiting: u64,
-    /// The marks of the newest entries, newest first.
+    /// The ids and deduplication keys of the newest entries, newest first.
     pub recent: Vec<(LogId, Option<Mark>, Option<Mark>)>,
 }
 
-/// Which entries of a log.
+/// A subset of a message store's entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum View {
-    /// Those that the archive shows.
+    /// Archived messages.
     Archived,
-    /// Those that wait for a client.
+    /// Offline messages.
     Waiting,
 }
 
-/// A question about a log. All conditions hold together.
+/// A query of a message store. An entry must match all conditions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogQuery {
-    /// Which entries.
+    /// The subset to search.
     pub view: View,
-    /// Only those with this other side: a bare JID means all of its resources.
+    /// Only entries with this peer. A bare JID matches all its resources.
     pub peer: Option<Jid>,
-    /// Only those with a greater id.
+    /// Only entries with a greater id.
     pub after: Option<LogId>,
-    /// Only those with a lesser id.
+    /// Only entries with a smaller id.
     pub before: Option<LogId>,
-    /// Only these.
+    /// Only entries with these ids.
     pub ids: Option<Vec<LogId>>,
-    /// At most so many: the first ones, or with [`LogQuery::backwards`] the last ones. Always in the order of their ids.
+    /// The maximum number of entries: the first matches, or the last with [`LogQuery::backwards`]. Results are always in id order.
     pub limit: u32,
-    /// Whether the last ones are meant.
+    /// Whether to return the last matches instead of the first.
     pub backwards: bool,
 }
 
-/// An entry as it is read.
+/// An entry as a query returns it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoggedMessage {
     /// Its id.
     pub id: LogId,
-    /// Whether the archive shows it.
+    /// Whether the entry is in the archive.
     pub archived: bool,
-    /// The stanza as XML that stands alone.
+    /// The stanza as standalone XML.
     pub stanza: Bytes,
 }
 
 impl LoggedMessage {
-    /// The stanza as its owner may see it: one that the archive shows bears its id there (XEP-0313 §3.2). `None`: the store holds
-    /// something that is no stanza.
+    /// The stanza as its owner may see it, with its archive id if it is archived (XEP-0313 §3.2). `None` if the stored bytes are not a
+    /// stanza.
     pub fn read(&self, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {
         let mut stanza = Envelope::read_alone(&self.stanza).ok()?;
         bear_id(&mut stanza, owner, ids, self.id, self.archived);
@@ -207,7 +208,8 @@ impl LoggedMessage {
     }
 }
 
-/// The owner's copy of a message names its entry, to clients where the archive shows it (XEP-0313 §3.2, XEP-0359). Others never see that.
+/// Tags the owner's copy of a message with its entry id. An archived message also gets a stanza id for clients (XEP-0313 §3.2, XEP-0359).
+/// Other entities never see the id.
 pub(crate) fn bear_id(stanza: &mut Envelope, owner: &BareJid, ids: ArchiveIds, id: LogId, archived: bool) {
     if archived {
         stanza.append(&StanzaId { id: ids.format(owner, id), by: owner.clone().into() }.to_element());

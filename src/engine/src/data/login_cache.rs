@@ -1,8 +1,9 @@
-//! Logins between SASL's two questions: the verifier that was read for the salt is kept until the proof comes, so that a login
-//! reads the database once. The generation of an accepted login is kept likewise, until its stream asks for a session.
+//! Caches a login's verifier between the two steps of SASL, so that a login reads the database only once. The verifier is read for the
+//! salt and kept until the proof arrives. The credential generation of an accepted login is likewise kept until its stream requests a
+//! session.
 //!
-//! What is kept is for one fence: another leader may have changed the password meanwhile. The engine's own changes make it
-//! forget, and a read that was under way during one is not kept.
+//! An entry is valid for one fence only, because another leader may have changed the password since. The engine's own changes invalidate
+//! the cache, and a read that overlapped such a change is not cached.
 
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -13,11 +14,11 @@ use vesta_xmpp::{BareJid, Secret};
 use super::access::Generation;
 use super::store::{Fence, Verifier};
 
-/// How many logins are kept at least; at twice as many the older half is forgotten, and those read again (P7: some 250 bytes
-/// each).
+/// The minimum number of cached logins. At twice this number the older half is evicted, and those logins read the store again (P7: about
+/// 250 bytes each).
 const KEPT: usize = 2_048;
 
-/// A verifier, and whether anything may be accepted with it.
+/// A verifier, and whether a login may succeed with it.
 #[derive(Clone, Debug)]
 pub(crate) struct Found {
     pub(crate) verifier: Verifier,
@@ -31,7 +32,7 @@ impl Found {
     }
 }
 
-/// See the module's documentation.
+/// The cache of logins in progress.
 #[derive(Debug, Default)]
 pub(crate) struct Logins {
     state: Mutex<State>,
@@ -50,7 +51,7 @@ struct State {
 
 type Key = (BareJid, Hash);
 
-/// A moment; what is read after it and before a change is not kept.
+/// A snapshot of the change counter, taken before a read. The result is not cached if the counter has advanced since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Moment(u64);
 
@@ -60,7 +61,7 @@ impl Logins {
         Moment(self.state().changes)
     }
 
-    /// Keeps what was read after `moment`.
+    /// Caches `found`, unless a change has occurred since `moment`.
     pub(crate) fn keep(&self, moment: Moment, fence: Fence, account: &BareJid, hash: Hash, found: Found) {
         let mut state = self.state();
         if state.changes != moment.0 {
@@ -72,7 +73,7 @@ impl Logins {
         state.young.insert((account.clone(), hash), (fence, found));
     }
 
-    /// What was kept, if it was for this fence. It is there once.
+    /// Removes the cached verifier, and returns it if it was cached under this fence.
     pub(crate) fn take(&self, fence: Fence, account: &BareJid, hash: Hash) -> Option<Found> {
         let key = (account.clone(), hash);
         let mut state = self.state();
@@ -110,7 +111,7 @@ impl Logins {
         }
     }
 
-    /// A panic can't leave a map of independent entries wrong.
+    /// Ignores lock poisoning: a panic cannot leave a map of independent entries inconsistent.
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -150,7 +150,7 @@ pub trait OfflinePorts {
     fn flush_offline_later(&self, account: &BareJid, handed: Vec<Vec<SessionKey>>);
 }
 
-/// Durable data.
+/// Access to durable data.
 #[async_trait]
 pub trait StorePorts {
     /// The store.

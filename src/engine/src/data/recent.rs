@@ -1,21 +1,21 @@
-//! What has come before (P2). Stanzas come again when a link broke before they were answered, when a shard got another leader, and when a
-//! client that begins a new session sends again what was not acknowledged in the old one.
+//! Deduplicates retransmitted stanzas (P2). A stanza is retransmitted when a link breaks before it is acked, when a shard changes leader,
+//! and when a client starts a new session and resends the stanzas that were unacked in the old one.
 //!
-//! One memory for all accounts of a shard, held by its leader, so that an account at rest takes none of it:
+//! The shard's leader holds one table for all accounts of the shard, so an idle account uses no memory:
 //!
-//! | what | is known by | who asks |
+//! | item | key | checked by |
 //! |---|---|---|
-//! | messages | their account and one of their marks | the engine, on the way into the log |
-//! | all other stanzas | their account and where they came into the cluster | the router, before it hands them to the engine |
-//! | what an earlier leader may have sent to a session | the session and the entry of the log | the router, before it sends |
+//! | messages | the account and one of the message's deduplication keys | the engine, before it stores them |
+//! | all other stanzas | the account and the ingress id | the router, before it passes them to the engine |
+//! | messages that an earlier leader may have sent to a session | the session and the message store entry | the router, before it sends them |
 //!
-//! **The window**: whatever came within the last [`TURN_EVERY`], and up to twice as long ago. More than [`YOUNG_MAX`] names within that
-//! time (some hundred messages per second and shard) shorten it. How much an account sends and receives itself makes no difference.
+//! **The deduplication window** covers at least the last [`TURN_EVERY`], and at most twice that. More than [`YOUNG_MAX`] keys in that time
+//! (a few hundred messages per second and shard) shorten it. The window does not depend on an account's own traffic.
 //!
-//! What a new leader has read of the log is *inherited*: it was stored, and whether it was delivered as well only the leader before
-//! knew. When such a message comes again, it goes once more to the sessions that have not got it ([`vesta_xmpp::Flags::AGAIN`]), once.
-//! Messages that are in no log, and requests to clients, are known to the sessions that have got them ([`vesta_xmpp::Postmark`]);
-//! all else only to the leader that saw them.
+//! Keys that a new leader loads from the message store are *inherited*: the message was stored, but only the previous leader knew whether
+//! it was delivered. The first retransmission of such a message is delivered to the sessions that lack it ([`vesta_xmpp::Flags::AGAIN`]).
+//! Unstored messages and requests to clients are deduplicated by the sessions that received them ([`vesta_xmpp::Postmark`]). All other
+//! stanzas are known only to the leader that processed them.
 
 use std::hash::{BuildHasher, Hash};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -27,31 +27,31 @@ use vesta_xmpp::hash::{HashMap, RandomState};
 use super::log::{LogId, Mark};
 use super::time::Timestamp;
 
-/// How often [`Recent::turn`] is to be called: as long as a session waits for its client by default, who then sends again what it had not
-/// seen acknowledged.
+/// The interval at which to call [`Recent::turn`]. It equals the default resumption timeout, after which a client resends its unacked
+/// stanzas.
 pub const TURN_EVERY: Duration = Duration::from_secs(300);
-/// How many names are kept of the time since the last turn (P7), in 17 bytes each; of the time before that as many.
+/// The maximum number of keys kept since the last rotation (P7), at 17 bytes each. The previous period holds as many again.
 pub const YOUNG_MAX: usize = 114_688;
 
-/// See the module's documentation.
+/// The deduplication table of one shard.
 #[derive(Debug, Default)]
 pub struct Recent {
     hasher: RandomState,
     names: Mutex<Names>,
 }
 
-/// What something is known by: a hash that nobody outside can foresee.
+/// A key of the table: a hash that outsiders cannot predict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Name(u64);
 
-/// By name: the entry of the log, a number that was noted, or 0. [`INHERITED`] may be set in it.
+/// Maps each key to a message store id, a recorded number, or 0. The value may have [`INHERITED`] set.
 #[derive(Debug, Default)]
 struct Names {
     young: HashMap<u64, u64>,
     old: HashMap<u64, u64>,
 }
 
-/// The bit of an entry that says so: milliseconds leave it free for some hundred years.
+/// The bit that marks a value as inherited. The milliseconds in an id will not reach it for more than a hundred years.
 const INHERITED: u64 = 1 << 63;
 
 impl Names {
@@ -81,52 +81,52 @@ impl Recent {
         self.names.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The name of something.
+    /// Hashes a value into a key.
     pub fn name(&self, of: impl Hash) -> Name {
         Name(self.hasher.hash_one(of))
     }
 
-    /// Whether it has come before.
+    /// Whether the key is in the deduplication window.
     pub fn contains(&self, name: Name) -> bool {
         self.names().get(name).is_some()
     }
 
-    /// It has come.
+    /// Records the key as seen.
     pub fn insert(&self, name: Name) {
         self.note(name, 0);
     }
 
-    /// Of several that have one name, that with this number has come.
+    /// Records `number` as the latest seen of a series of items that share one key.
     pub fn note(&self, name: Name, number: u64) {
         self.names().insert(name, number);
     }
 
-    /// The number that was noted last.
+    /// The number last recorded for the key.
     pub fn newest(&self, name: Name) -> Option<u64> {
         self.names().get(name)
     }
 
-    /// Forgets what came before the last call.
+    /// Rotates the window: drops the keys recorded before the previous call.
     pub fn turn(&self) {
         self.names().turn();
     }
 
-    /// The messages of one account.
+    /// A view of the table for the messages of one account.
     pub(crate) fn messages<'a>(&'a self, account: &'a BareJid) -> Messages<'a> {
         Messages { recent: self, account }
     }
 }
 
-/// What a message is recognised by.
+/// The deduplication keys of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Marks {
-    /// Where it came into the cluster.
+    /// The key derived from the ingress id.
     pub(crate) ingress: Option<Mark>,
-    /// How its sender calls it.
+    /// The key derived from the sender's origin id.
     pub(crate) origin: Option<Mark>,
 }
 
-/// The messages of one account.
+/// A view of the deduplication table for the messages of one account.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Messages<'a> {
     recent: &'a Recent,
@@ -144,7 +144,7 @@ impl Messages<'_> {
         logged.iter().all(|(id, ..)| *id >= LogId::first_of(since))
     }
 
-    /// What a new leader has read of the log. What is known already is newer.
+    /// Adds the keys that a new leader has loaded from the message store. Keys already in the table are newer and stay unchanged.
     pub(crate) fn inherit(self, logged: &[(LogId, Option<Mark>, Option<Mark>)], since: Timestamp) {
         for (id, ingress, origin) in logged.iter().filter(|(id, ..)| *id >= LogId::first_of(since)) {
             for name in self.names_of(Marks { ingress: *ingress, origin: *origin }) {
@@ -156,12 +156,12 @@ impl Messages<'_> {
         }
     }
 
-    /// Whether a message with one of these marks has come before, and its id; 0 where it is not in the log.
+    /// The id of an earlier message with one of these keys, if there is one. The id is 0 if that message was not stored.
     pub(crate) fn find(self, marks: Marks) -> Option<LogId> {
         self.names_of(marks).find_map(|name| self.recent.names().get(name)).map(|entry| LogId(entry & !INHERITED))
     }
 
-    /// Whether the message is inherited. From now on it is not: whoever asks sees to it.
+    /// Returns whether the message is inherited, and clears that flag. The caller becomes responsible for delivery.
     pub(crate) fn claim(self, marks: Marks) -> bool {
         let mut is_inherited = false;
         for name in self.names_of(marks) {
@@ -174,12 +174,12 @@ impl Messages<'_> {
         is_inherited
     }
 
-    /// A message has come. Without a mark it could not be recognised.
+    /// Records a message as seen. A message without keys cannot be deduplicated.
     pub(crate) fn insert(self, id: LogId, marks: Marks) {
         self.names_of(marks).for_each(|name| self.recent.names().insert(name, id.0));
     }
 
-    /// The message was refused, or its entry did not become one.
+    /// Removes the keys of a message that was rejected or could not be stored.
     pub(crate) fn forget(self, id: LogId, marks: Marks) {
         for name in self.names_of(marks) {
             let mut names = self.recent.names();
@@ -190,7 +190,7 @@ impl Messages<'_> {
     }
 }
 
-/// Where the window begins if the clock has always been right.
+/// The start of the deduplication window, assuming that the clock has always been correct.
 pub fn before_a_turn(now: Timestamp) -> Timestamp {
     Timestamp(now.0.saturating_sub(TURN_EVERY.as_millis() as u64))
 }
@@ -242,7 +242,7 @@ mod tests {
         assert_eq!(messages.find(marks(5, 0)), None, "too long ago");
     }
 
-    /// P2: a busy account does not forget sooner than one at rest, and what was idle for long takes no memory.
+    /// P2: a busy account has the same window as an idle one, and a long-idle account uses no memory.
     #[test]
     fn the_window_is_a_time_and_a_number_that_all_accounts_share() {
         let recent = Recent::default();

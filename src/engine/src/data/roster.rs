@@ -9,15 +9,15 @@ use vesta_xmpp::payload::roster as payload;
 use super::store::StoredRoster;
 use super::subscription_state::State;
 
-/// Who sees whose presence (RFC 6121 §2.1.2.5).
+/// The direction of a presence subscription (RFC 6121 §2.1.2.5).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Subscription {
     /// Neither.
     #[default]
     None,
-    /// The user sees the contact.
+    /// The user is subscribed to the contact's presence.
     To,
-    /// The contact sees the user.
+    /// The contact is subscribed to the user's presence.
     From,
     /// Both.
     Both,
@@ -26,22 +26,22 @@ pub enum Subscription {
 /// One contact of an account, in one of the nine states of RFC 6121 §A.1 (pending parts included).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RosterItem {
-    /// The contact; a bare JID nearly always.
+    /// The contact, almost always a bare JID.
     pub contact: Jid,
-    /// The name that the user gave.
+    /// The name that the user assigned.
     pub name: Option<String>,
-    /// The groups that the user gave, in order, without doubles.
+    /// The groups that the user assigned, in order and without duplicates.
     pub groups: Vec<String>,
-    /// Who sees whom.
+    /// The direction of the subscription.
     pub subscription: Subscription,
-    /// The user's own request is not answered yet: `Pending Out`, `ask='subscribe'`.
+    /// The user's subscription request is unanswered: `Pending Out`, `ask='subscribe'`.
     pub pending_out: bool,
-    /// The contact's request is not answered yet: `Pending In`. The stanza, to be shown again at each login.
+    /// The contact's unanswered subscription request (`Pending In`). The stanza is delivered again at each login.
     pub pending_in: Option<Bytes>,
-    /// The user has approved the contact beforehand (RFC 6121 §3.4).
+    /// The user has pre-approved the contact (RFC 6121 §3.4).
     pub approved: bool,
-    /// Whether the user has put the contact into the roster. An item that is only there for `Pending In` or `approved` without
-    /// having been added is not shown (RFC 6121 §3.1.3).
+    /// Whether the user has added the contact to the roster. An item that exists only for `Pending In` or `approved` is hidden from
+    /// clients (RFC 6121 §3.1.3).
     pub listed: bool,
 }
 
@@ -60,7 +60,7 @@ impl RosterItem {
         }
     }
 
-    /// Takes the item to another state. `request` is the contact's stanza, kept where the state is one of `Pending In`.
+    /// Moves the item to `state`. `request` yields the contact's stanza, which is kept in the `Pending In` states.
     pub(crate) fn enter(&mut self, state: State, request: impl FnOnce() -> Bytes) {
         self.subscription = state.subscription();
         self.pending_out = state.pending_out();
@@ -71,12 +71,12 @@ impl RosterItem {
         };
     }
 
-    /// Whether there is nothing to remember.
+    /// Whether the item holds no state worth storing.
     pub(crate) fn is_blank(&self) -> bool {
         !self.listed && !self.approved && State::of(self) == State::None
     }
 
-    /// The item as a client sees it; `None` where it does not.
+    /// The item as a client sees it; `None` if it is hidden.
     pub(crate) fn shown(&self) -> Option<payload::Item> {
         self.listed.then(|| payload::Item {
             name: self.name.clone(),
@@ -129,7 +129,7 @@ impl Roster {
         self.items.values().filter(|item| sees_contact(item)).map(|item| &item.contact)
     }
 
-    /// All items, those that are not shown included.
+    /// All items, including hidden ones.
     pub fn items(&self) -> impl Iterator<Item = &RosterItem> {
         self.items.values()
     }
@@ -139,12 +139,12 @@ impl Roster {
         self.items.get(contact)
     }
 
-    /// A contact's item, or a blank one to fill.
+    /// A copy of a contact's item, or a new blank item.
     pub(crate) fn item(&self, contact: &Jid) -> RosterItem {
         self.get(contact).cloned().unwrap_or_else(|| RosterItem::new(contact.clone()))
     }
 
-    /// How many items are listed, or not.
+    /// The number of items whose `listed` flag equals the argument.
     pub(crate) fn count(&self, listed: bool) -> usize {
         self.items.values().filter(|item| item.listed == listed).count()
     }

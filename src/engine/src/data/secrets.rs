@@ -15,12 +15,12 @@ pub(crate) async fn deployment_secret(ports: &dyn Ports, name: &str) -> Result<S
     ports.store().deployment_secret(name, fresh).await
 }
 
-/// HMAC-SHA-256: what RFC 5802 calls ServerSignature is just that.
+/// HMAC-SHA-256, computed as the ServerSignature of RFC 5802, which is the same function.
 pub(crate) fn hmac(key: &Secret, message: &[u8]) -> Vec<u8> {
     scram::server_signature(Hash::Sha256, key, message)
 }
 
-/// [`Ports::run_blocking`] for work with a result. Fails where the work was not run: the process is going down.
+/// [`Ports::run_blocking`] for work that returns a value. Fails if the work did not run because the process is shutting down.
 pub(crate) async fn run_blocking<T: Send + 'static>(
     ports: &dyn Ports,
     work: impl FnOnce() -> T + Send + 'static,

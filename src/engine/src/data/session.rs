@@ -1,4 +1,4 @@
-//! A bound session as the cluster knows it: replicated, so that it outlives the router that leads its shard (P5).
+//! The cluster's record of a bound session. It is replicated, so that it survives the loss of its shard's leader (P5).
 
 use std::collections::BTreeSet;
 
@@ -21,12 +21,12 @@ pub enum Activity {
     Active,
 }
 
-/// A session and its epoch. A key with an old epoch names a stream that has been replaced.
+/// Identifies a session and its epoch. A key with an old epoch refers to a stream that has been replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct SessionKey {
     /// The session's number within the shard of its account.
     pub number: u64,
-    /// How often another stream has taken it over.
+    /// The number of times that another stream has taken over the session.
     pub epoch: u32,
 }
 
@@ -34,26 +34,27 @@ pub struct SessionKey {
 /// [`Session::interested`] an *interested resource*.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Session {
-    /// Number and epoch.
+    /// The session's number and epoch.
     pub key: SessionKey,
-    /// Its address.
+    /// The session's full JID.
     pub jid: FullJid,
-    /// When it was bound.
+    /// When the session was bound.
     pub bound_at: Timestamp,
     /// The latest available presence, if there is one.
     pub available: Option<Available>,
-    /// Whether it has asked for the roster and so gets roster pushes (RFC 6121 §2.2).
+    /// Whether the session has requested the roster and therefore gets roster pushes (RFC 6121 §2.2).
     pub interested: bool,
     /// What modules keep with the session.
     pub slots: Slots,
-    /// The newest entry when its client has read the archive, if it has: it needs no offline messages (XEP-0160) that it finds there.
+    /// The newest entry at the time the client read the archive, if it has. Offline messages (XEP-0160) that it can find there are not
+    /// sent to it.
     pub reads_archive: Option<LogId>,
-    /// Whom it has sent available presence to beside the roster (RFC 6121 §4.6): they are told when it ends. Bounded by
-    /// [`DIRECTED_MAX`].
+    /// The entities outside the roster that got directed presence (RFC 6121 §4.6). They get unavailable presence when the session ends.
+    /// Bounded by [`DIRECTED_MAX`].
     pub directed: BTreeSet<Jid>,
 }
 
-/// How many entities one session may keep directed presence with.
+/// The maximum number of directed presence recipients per session.
 pub const DIRECTED_MAX: usize = 1000;
 
 /// An available presence.
@@ -63,20 +64,20 @@ pub struct Available {
     pub priority: i8,
     /// The stanza as broadcast: `from` is the full JID, `to` is empty.
     pub stanza: std::sync::Arc<Envelope>,
-    /// When it came.
+    /// When the presence arrived.
     pub since: Timestamp,
 }
 
-/// A change to a session's replicated record. Each may be applied twice without harm.
+/// A change to a session's replicated record. Every change is idempotent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SessionChange {
-    /// A new available presence, or none: then the directed presence is over as well (RFC 6121 §4.6.3).
+    /// Sets the available presence. `None` also clears the directed presence (RFC 6121 §4.6.3).
     Presence(Option<Available>),
     /// The session has asked for its roster.
     Interested,
     /// Sets or clears a module's slot.
     Slot(Slot, Option<Bytes>),
-    /// Its client has read the archive, up to this entry.
+    /// The client has read the archive up to this entry.
     ReadsArchive(LogId),
     /// Directed presence went to this entity.
     AddDirected(Jid),
@@ -127,7 +128,7 @@ impl Session {
         Self { key, jid, bound_at, available: None, interested: false, slots, reads_archive: None, directed }
     }
 
-    /// Applies a change: the one place where it is defined, for the replicated state and for tests.
+    /// Applies a change. The replicated state and the tests share this one implementation.
     pub fn apply(&mut self, change: SessionChange) {
         match change {
             SessionChange::Presence(available) => {
@@ -150,12 +151,12 @@ impl Session {
         }
     }
 
-    /// Whether it takes messages to the bare JID: available, with a priority that is not negative (RFC 6121 §8.5.2.1.1).
+    /// Whether the session accepts messages to the bare JID: it is available with a non-negative priority (RFC 6121 §8.5.2.1.1).
     pub fn takes_messages(&self) -> bool {
         self.priority().is_some_and(|priority| priority >= 0)
     }
 
-    /// Whether it is available and takes none of those: its priority is negative.
+    /// Whether the session is available with a negative priority, and so declines messages to the bare JID.
     pub fn declines_messages(&self) -> bool {
         self.priority().is_some_and(|priority| priority < 0)
     }

@@ -8,15 +8,15 @@ use vesta_xmpp::{Envelope, Secret, StanzaError};
 
 use super::provider::Policy;
 
-/// What an operator may set.
+/// The engine's operator settings.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// How many contacts a roster may hold; as many more may wait for an answer to their request. An entry costs some
-    /// hundred bytes of the router's memory while its account is cached. Beyond: `policy-violation` for the client, silence for
-    /// requests. Default 3,000.
+    /// The maximum number of contacts in a roster, and separately of pending subscription requests. An item uses a few hundred bytes of
+    /// router memory while its account is cached. Over the limit, a client gets `policy-violation` and requests are dropped silently.
+    /// Default 3,000.
     pub roster_items_max: usize,
-    /// The SCRAM iterations of passwords set from now on. Each login costs the client that much, and the server with PLAIN
-    /// (about 5 ms for 10,000). At least [`SCRAM_ITERATIONS_MIN`], which is the default.
+    /// The SCRAM iteration count for new passwords. The client pays this cost at each login, and with PLAIN the server does (about 5 ms
+    /// for 10,000). At least [`SCRAM_ITERATIONS_MIN`], which is the default.
     pub scram_iterations: u32,
     /// Other servers and components.
     pub peers: PeerSettings,
@@ -48,7 +48,7 @@ pub struct PeerSettings {
     pub queue_messages: u64,
 }
 
-/// Fewer iterations than this are never used (T17, XEP-0438).
+/// The minimum SCRAM iteration count (T17, XEP-0438).
 pub const SCRAM_ITERATIONS_MIN: u32 = 10_000;
 
 impl Default for Settings {

@@ -1,4 +1,4 @@
-//! Durable data, as ports. Implemented on SQL by the crate `storage`, in memory for tests.
+//! The port for durable data. The crate `storage` implements it on SQL, and tests use an in-memory version.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -14,41 +14,40 @@ use super::log::{LogEntry, LogId, LogQuery, LogState, LoggedMessage};
 use super::roster::RosterItem;
 use super::time::Timestamp;
 
-/// What stands before every write of a shard's leader: a write fails when a newer generation or term has written for the shard
-/// (`reliability`: a leader that slept must do no harm when it wakes).
+/// The fencing token that accompanies every write of a shard's leader. A write fails if a newer generation or term has written for the
+/// shard (`reliability`: a paused leader must do no harm when it resumes).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fence {
     /// The shard.
     pub shard: u32,
-    /// Counts the lives of the shard's Raft group: terms start anew in each.
+    /// The incarnation of the shard's Raft group. Terms restart in each generation.
     pub generation: u64,
     /// The Raft term of the leader.
     pub term: u64,
 }
 
-/// Why the store did not do it.
+/// Why a store operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
-    /// The database is away or too slow. Nothing is known to have been written; later it may do:
-    /// `wait / resource-constraint`.
+    /// The database is unavailable or too slow. No write is known to have happened, and a retry may succeed: `wait / resource-constraint`.
     #[error("the database does not answer: {0}")]
     Unavailable(String),
-    /// A newer leader has written for the shard: this one must step down and writes no more.
+    /// A newer leader has written for the shard. This leader must stop writing and step down.
     #[error("a newer leader owns the shard")]
     Fenced,
-    /// A bug, or a database that is not as we left it: `internal-server-error`.
+    /// A bug, or unexpected database contents: `internal-server-error`.
     #[error("the database refuses: {0}")]
     Broken(String),
 }
 
-/// The SCRAM verifiers of an account. No password is kept in any form but these.
+/// The SCRAM verifiers of an account. Passwords are stored in no other form.
 #[derive(Clone, Debug)]
 pub struct Credentials {
-    /// By hash function.
+    /// One verifier per hash function.
     pub verifiers: BTreeMap<Hash, Verifier>,
 }
 
-/// RFC 5802 §3.
+/// A SCRAM verifier (RFC 5802 §3).
 #[derive(Clone, Debug)]
 pub struct Verifier {
     /// The salt.
@@ -96,63 +95,63 @@ pub struct Grant {
 pub struct AccountRecord {
     /// The account.
     pub account: BareJid,
-    /// When it was made.
+    /// When the account was created.
     pub created_at: Timestamp,
 }
 
 /// A roster as stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StoredRoster {
-    /// Only grows, by one with each change that a client can see (RFC 6121 §2.6).
+    /// The roster version. Increases by one with each change that is visible to clients (RFC 6121 §2.6).
     pub version: u64,
-    /// In no order.
+    /// The items, unordered.
     pub items: Vec<RosterItem>,
 }
 
 /// One change to an account's durable data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Adds or replaces a roster item and takes the roster to `version`.
+    /// Adds or replaces a roster item and sets the roster version.
     RosterPut {
-        /// The roster's version from now on.
+        /// The new roster version.
         version: u64,
         /// The item.
         item: RosterItem,
     },
-    /// Takes a roster item away and the roster to `version`.
+    /// Removes a roster item and sets the roster version.
     RosterRemove {
-        /// The roster's version from now on.
+        /// The new roster version.
         version: u64,
         /// The contact.
         contact: Jid,
     },
-    /// Appends to the account's log. The id must be greater than any before of the account, but for an entry that the archive does not
-    /// show and that was forgotten: that one may come back. An entry that is there stays as it is.
+    /// Appends to the account's message store. The id must be greater than all earlier ids of the account, except that a deleted
+    /// unarchived entry may be inserted again. An existing entry stays unchanged.
     Log(LogEntry),
-    /// The entry holds another stanza from now on. Where there is no entry nothing happens.
+    /// Replaces the entry's stanza. Does nothing if the entry does not exist.
     LogReplace {
         /// The entry.
         id: LogId,
         /// As [`LogEntry::stanza`].
         stanza: Bytes,
     },
-    /// The entry waits for a client from now on.
+    /// Marks the entry as an offline message.
     LogWait(LogId),
-    /// The entries from `from` to `up_to`, both included, wait no longer: those that the archive does not show are forgotten.
+    /// Clears the offline flag of the entries from `from` to `up_to` inclusive, and deletes those that are not archived.
     LogSettle {
-        /// The first one.
+        /// The first id of the range.
         from: LogId,
-        /// The last one: an id that was given already, so that a repetition settles nothing that comes behind.
+        /// The last id of the range. It must already be assigned, so that a retry cannot affect later entries.
         up_to: LogId,
     },
     /// Sets a value of a module: private XML, a vCard, the last activity.
     DataPut {
-        /// Which module, and what within it: `vcard`, `private:{namespace}#{name}`.
+        /// The module and the item within it, such as `vcard` or `private:{namespace}#{name}`.
         key: String,
         /// The value, opaque to the store.
         value: Bytes,
     },
-    /// Takes a value of a module away.
+    /// Removes a module's value.
     DataRemove {
         /// As in [`Change::DataPut`].
         key: String,
@@ -191,11 +190,11 @@ pub struct ItemEntry {
 /// Every position of a collection.
 pub const ALL_POSITIONS: RangeInclusive<u64> = 0..=i64::MAX as u64;
 
-/// Durable data. Reads may run at any time; whoever leads the account's shard keeps what it has read as a cache, being the only
-/// writer.
+/// The durable data store. Reads may run at any time. The leader of an account's shard is the only writer, so it caches the data that it
+/// reads.
 #[async_trait]
 pub trait Store: Send + Sync + 'static {
-    /// The verifier of an account for a hash function; `None` where it has none, or where there is no such account.
+    /// An account's verifier for a hash function; `None` if the verifier or the account does not exist.
     async fn verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError>;
 
     /// The verifier that a login may use, with the account's generation at the time of the read. `None` also if the account is locked
@@ -234,7 +233,7 @@ pub trait Store: Send + Sync + 'static {
         Ok(false)
     }
 
-    /// Makes an account. `false`: it exists, nothing was changed.
+    /// Creates an account. Returns `false`, and changes nothing, if it already exists.
     async fn create_account(
         &self,
         fence: Fence,
@@ -267,28 +266,28 @@ pub trait Store: Send + Sync + 'static {
     /// At most `limit` accounts whose removal is pending, in the order of their JIDs, starting after `after`.
     async fn pending_removals(&self, after: Option<&BareJid>, limit: u32) -> Result<Vec<BareJid>, StoreError>;
 
-    /// At most `limit` accounts of a host in the order of their JIDs, those behind `after`.
+    /// At most `limit` accounts of a host, in JID order, starting after `after`.
     async fn accounts(&self, host: &str, after: Option<&BareJid>, limit: u32)
     -> Result<Vec<AccountRecord>, StoreError>;
 
-    /// The account's roster, empty where there is none.
+    /// The account's roster; empty if none is stored.
     async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError>;
 
-    /// What has to be known of an account's log before anything is appended to it, with the marks of its newest `recent` entries.
-    /// Reads behind every write of an older leader: none of those comes later.
+    /// The state that a leader needs before it appends to an account's message store, with the deduplication keys of the newest `recent`
+    /// entries. The read is fenced: no write of an older leader can commit after it.
     async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<LogState, StoreError>;
 
-    /// The entries that a question is about, in the order of their ids. Costs the same wherever they lie in the log.
+    /// The entries that match `query`, in id order. The cost does not depend on their position in the message store.
     async fn log_page(&self, account: &BareJid, query: &LogQuery) -> Result<Vec<LoggedMessage>, StoreError>;
 
-    /// How many entries a question is about, whatever its limit. Costs as much as there are.
+    /// The number of entries that match `query`, ignoring its limit. The cost is proportional to that number.
     async fn log_count(&self, account: &BareJid, query: &LogQuery) -> Result<u64, StoreError>;
 
-    /// Those of these accounts for which entries wait.
+    /// The subset of `accounts` that have offline messages.
     async fn log_waits(&self, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError>;
 
-    /// Takes away at most `limit` of a host's entries that are older than `before` and wait for nobody, and what is left of the logs
-    /// of accounts that are gone. Returns how many it took: fewer than `limit` means that there are no more.
+    /// Deletes at most `limit` of a host's entries: those older than `before` that are not offline messages, and those left by removed
+    /// accounts. Returns the number deleted; fewer than `limit` means that none remain.
     async fn log_prune(&self, host: &str, before: LogId, limit: u32) -> Result<u64, StoreError>;
 
     /// The ids of the archived messages that contain all words of `text`, within the bounds, peer, direction and limit of `query`.
@@ -300,11 +299,11 @@ pub trait Store: Send + Sync + 'static {
     /// A module's value.
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError>;
 
-    /// All values of modules that an account has, in the order of their keys.
+    /// All module values of an account, in key order.
     async fn all_data(&self, account: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError>;
 
-    /// What the accounts of a host have under one key: at most `limit` of those that have something, in the order of their JIDs, behind
-    /// `after`.
+    /// The values that a host's accounts have under `key`: at most `limit`, in JID order, starting after `after`. Accounts without a value
+    /// are skipped.
     async fn data_by_account(
         &self,
         host: &str,
@@ -337,12 +336,12 @@ pub trait Store: Send + Sync + 'static {
     /// The total size of the items in all collections of an account. Each counts with its key and its collection's name.
     async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError>;
 
-    /// Writes all changes or none. Durable when it returns.
+    /// Writes the changes atomically. They are durable on return.
     async fn write(&self, fence: Fence, account: &BareJid, changes: Vec<Change>) -> Result<(), StoreError>;
 
-    /// As [`Store::write`], without waiting: `done` is told when the changes are durable, or that they can't be. Writes of one
-    /// account are done in the order of the calls; `done` is called in that order too, on any thread, and must not block. A write
-    /// for which there is no room has failed before this returns.
+    /// Like [`Store::write`], but returns at once and calls `done` when the changes are durable or have failed. One account's writes are
+    /// applied in call order. `done` is called in that order too, on any thread, and must not block. If the queue is full, the write fails
+    /// before this returns.
     fn submit(
         &self,
         fence: Fence,
@@ -351,17 +350,16 @@ pub trait Store: Send + Sync + 'static {
         done: Box<dyn FnOnce(Result<(), StoreError>) + Send>,
     );
 
-    /// Whether the database answers, for readiness.
+    /// Checks that the database responds, for the readiness probe.
     async fn ping(&self) -> Result<(), StoreError>;
 
-    /// Whether the database did not answer when it was last asked anything. Whoever can do without it then need not wait for it.
+    /// Whether the database failed to respond to the most recent request. Callers that can do without it can then avoid waiting.
     fn is_away(&self) -> bool;
 
-    /// A number greater than any that this call has returned before on this database: the generation of Raft groups whose log is
-    /// in memory.
+    /// Returns a number greater than any that this call has returned before on this database. It is the generation for Raft groups whose
+    /// log is in memory.
     async fn next_generation(&self) -> Result<u64, StoreError>;
 
-    /// A secret of this deployment, made on first use and the same for all nodes: 32 random bytes under `name`.
-    /// `fresh` is what to keep where there is none yet.
+    /// The deployment's 32-byte random secret under `name`, which is the same on all nodes. The first call stores `fresh` as its value.
     async fn deployment_secret(&self, name: &str, fresh: [u8; 32]) -> Result<Secret, StoreError>;
 }

@@ -1,30 +1,30 @@
-//! RFC 6121 appendix A: the states of a subscription, and what each subscription stanza does in each of them, as tables.
+//! The subscription states of RFC 6121 appendix A, and their transitions for each subscription stanza, as tables.
 //!
-//! The tables follow the appendix row by row. What happens beside (pre-approval, presence that is shown or taken back, pushes)
-//! is in [`super::subscribing`].
+//! The tables follow the appendix row by row. The side effects (pre-approval, sending or withdrawing presence, roster pushes) are in
+//! [`super::subscribing`].
 
 use super::roster::{RosterItem, Subscription};
 
 /// The nine states (§A.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    /// Neither sees the other.
+    /// No subscription in either direction.
     None,
-    /// The user has asked.
+    /// The user's request is pending.
     NonePendingOut,
-    /// The contact has asked.
+    /// The contact's request is pending.
     NonePendingIn,
-    /// Both have asked.
+    /// Both requests are pending.
     NonePendingOutIn,
-    /// The user sees the contact.
+    /// The user is subscribed to the contact.
     To,
-    /// The user sees the contact, who has asked.
+    /// The user is subscribed to the contact, whose request is pending.
     ToPendingIn,
-    /// The contact sees the user.
+    /// The contact is subscribed to the user.
     From,
-    /// The contact sees the user, who has asked.
+    /// The contact is subscribed to the user, whose request is pending.
     FromPendingOut,
-    /// Each sees the other.
+    /// Each is subscribed to the other.
     Both,
 }
 use State::{Both, From, FromPendingOut, None, NonePendingIn, NonePendingOut, NonePendingOutIn, To, ToPendingIn};
@@ -32,18 +32,18 @@ use State::{Both, From, FromPendingOut, None, NonePendingIn, NonePendingOut, Non
 /// The four stanzas that change a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Request {
-    /// Asks to see the other.
+    /// Requests a subscription to the recipient's presence.
     Subscribe,
-    /// Wants to see the other no longer.
+    /// Ends the sender's subscription to the recipient's presence.
     Unsubscribe,
-    /// Lets the other see.
+    /// Approves the recipient's subscription.
     Subscribed,
-    /// Lets the other see no longer.
+    /// Denies or cancels the recipient's subscription.
     Unsubscribed,
 }
 use Request::{Subscribe, Subscribed, Unsubscribe, Unsubscribed};
 
-/// Whether the stanza goes on: outbound, to the contact; inbound, to the user's resources.
+/// Whether the stanza is forwarded: to the contact if outbound, to the user's resources if inbound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pass {
     /// The appendix's MUST.
@@ -81,7 +81,7 @@ const UNSUBSCRIBE_OUT: Table = [
     (Both, Yes, From),
 ];
 
-/// §A.2.3; where the stanza must not pass it is a pre-approval in the states without `From` (§3.4).
+/// §A.2.3. In the states without `From`, a stanza that is not forwarded is a pre-approval (§3.4).
 const SUBSCRIBED_OUT: Table = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
@@ -94,7 +94,7 @@ const SUBSCRIBED_OUT: Table = [
     (Both, No, Both),
 ];
 
-/// §A.2.4; where the stanza must not pass it takes a pre-approval back (§3.4).
+/// §A.2.4. A stanza that is not forwarded cancels a pre-approval (§3.4).
 const UNSUBSCRIBED_OUT: Table = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
@@ -107,7 +107,7 @@ const UNSUBSCRIBED_OUT: Table = [
     (Both, Yes, To),
 ];
 
-/// §A.3.1; where `From` holds already, the server answers `subscribed` itself.
+/// §A.3.1. If the contact is already subscribed (`From`), the server answers `subscribed` itself.
 const SUBSCRIBE_IN: Table = [
     (None, Yes, NonePendingIn),
     (NonePendingOut, Yes, NonePendingOutIn),
@@ -195,12 +195,12 @@ impl State {
         matches!(self, NonePendingIn | NonePendingOutIn | ToPendingIn)
     }
 
-    /// Whether the contact sees the user.
+    /// Whether the contact is subscribed to the user's presence.
     pub(crate) fn contact_sees_us(self) -> bool {
         matches!(self, From | FromPendingOut | Both)
     }
 
-    /// What the user's stanza does (§A.2).
+    /// The transition for a stanza from the user (§A.2).
     pub(crate) fn outbound(self, request: Request) -> (Pass, State) {
         look_up(
             self,
@@ -213,7 +213,7 @@ impl State {
         )
     }
 
-    /// What the contact's stanza does (§A.3).
+    /// The transition for a stanza from the contact (§A.3).
     pub(crate) fn inbound(self, request: Request) -> (Pass, State) {
         look_up(
             self,
@@ -227,7 +227,7 @@ impl State {
     }
 }
 
-/// The tables' rows stand in the order of the states.
+/// Relies on each table's rows being in the order of the `State` variants.
 fn look_up(state: State, table: &Table) -> (Pass, State) {
     let (_, pass, next) = table[state as usize];
     (pass, next)
@@ -257,7 +257,8 @@ mod tests {
         }
     }
 
-    /// The appendix in words: each stanza concerns one direction, and changes nothing but that direction's two parts.
+    /// The appendix restated as rules: each stanza concerns one direction, and changes only that direction's subscription and pending
+    /// flags.
     fn outbound_in_words(before: Parts, request: Request) -> (Pass, Parts) {
         match request {
             Subscribe => (Yes, Parts { asked: !before.sees, ..before }),

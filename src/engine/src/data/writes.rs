@@ -32,7 +32,7 @@ pub(crate) const NEWEST_MAX: u32 = 8_192;
 /// The continuation of a write, which comes back through [`Engine::logged`](crate::Engine::logged).
 #[derive(Debug)]
 pub struct Logged {
-    /// Of [`AccountLog::begin`].
+    /// The write's number from [`AccountLog::begin`].
     pub(crate) number: u64,
     pub(crate) step: Step,
 }
@@ -134,7 +134,7 @@ struct UnderWay {
     number: u64,
     /// The sender and the direction.
     from: Option<(Jid, Way)>,
-    /// 0 where there is no entry.
+    /// The id of the stored entry, or 0 if there is none.
     id: LogId,
     wait: Wait,
 }
@@ -154,7 +154,7 @@ pub(crate) enum Wait {
     Flushed,
 }
 
-/// Which way a message goes.
+/// The direction of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Way {
     /// To the account.
@@ -290,7 +290,7 @@ impl AccountLog {
 
     /// The write has completed or failed.
     pub(crate) fn end(&mut self, number: u64) -> Wait {
-        // Nearly always the first.
+        // The write that ends is almost always the first in the queue.
         let at = self.under_way.iter().position(|it| it.number == number);
         at.and_then(|at| self.under_way.remove(at)).map_or(Wait::No, |it| it.wait)
     }

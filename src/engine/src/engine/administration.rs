@@ -14,17 +14,17 @@ use crate::data::store::Store;
 use crate::data::store::StoreError;
 use crate::rfc6121::accounts::lifecycle;
 
-/// What an administrator asks of an account. Runs among the account's other events.
+/// An administrator's command for an account. It is serialized with the account's other events.
 #[derive(Clone, Debug)]
 pub enum AdminCommand {
-    /// Makes the account.
+    /// Creates the account.
     Create {
-        /// Its password, as typed.
+        /// The password, not yet normalized.
         password: Secret,
     },
     /// Replaces the password and ends all sessions (T20).
     SetPassword {
-        /// The new password, as typed.
+        /// The new password, not yet normalized.
         password: Secret,
     },
     /// Removes the account, its data and its sessions.
@@ -38,9 +38,9 @@ pub enum AdminCommand {
     },
     /// Asks something that a service keeps, a room for instance, in the service's own name ([`Service::administer`](crate::service::Service::administer)).
     Ask {
-        /// Whether something is to change.
+        /// Whether the request is a `set` rather than a `get`.
         is_set: bool,
-        /// What would stand in an IQ.
+        /// The request's payload, as in an IQ.
         payload: Element,
     },
 }
@@ -60,13 +60,13 @@ pub enum AdminError {
     /// The password can't be used.
     #[error("the password can't be used: {0}")]
     Password(String),
-    /// What was asked has refused.
+    /// The handler rejected the request with this error.
     #[error("{}", refusal(.0))]
     Refused(StanzaError),
-    /// Durable data can't be reached.
+    /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The cluster can't agree just now.
+    /// The cluster cannot commit the change for now.
     #[error(transparent)]
     Undecided(#[from] crate::data::ports::Undecided),
 }
@@ -89,7 +89,7 @@ impl From<AccountError> for AdminError {
 }
 
 impl Engine {
-    /// What an administrator asks, and the answer where there is more to say than that it is done.
+    /// Runs an administrator's command, and returns its result payload if it has one.
     ///
     /// # Errors
     /// See [`AdminError`].

@@ -1,4 +1,4 @@
-//! The events of an account.
+//! The engine's entry points, one for each kind of account event.
 
 mod administration;
 
@@ -33,17 +33,17 @@ use crate::rfc6121::accounts::verification::{Verification, Verified};
 use crate::rfc6121::accounts::{access_checks, admission, internal, verification};
 use crate::rfc6121::{dispatch, presence, roster, routing};
 
-/// Everything the server decides. One for a process, shared by all shards.
+/// The server's protocol logic. A process has one engine, which all shards share.
 pub struct Engine {
     deployment: Deployment,
 }
 
-/// What the client of a session that has ended never took.
+/// A stanza that was still unacked when its session ended.
 #[derive(Clone, Debug)]
 pub struct Undelivered {
     /// The stanza.
     pub stanza: Arc<Envelope>,
-    /// Whether it had been handed to no other session but such as have ended without having got it.
+    /// Whether every other session that the stanza was sent to has also ended without receiving it.
     pub is_only: bool,
 }
 
@@ -66,7 +66,7 @@ impl Engine {
         self.deployment.limits
     }
 
-    /// The hooks of a virtual host, for what its modules have said of themselves.
+    /// The hooks of a virtual host, including the data that its modules have registered.
     pub fn hooks(&self, domain: &str) -> Option<&Hooks> {
         self.deployment.hosts.get(domain)
     }
@@ -108,8 +108,8 @@ impl Engine {
         Some(&self.deployment.governing(domain)?.host().domain)
     }
 
-    /// The stream features that a virtual host advertises after authentication, beside those of the stream itself, as written
-    /// XML. Empty where the host is not served.
+    /// The serialized stream features that a virtual host advertises after authentication, in addition to the stream's own. Empty if the
+    /// host is not served.
     pub fn stream_features(&self, domain: &str) -> Bytes {
         let mut out = Vec::new();
         for feature in self.hooks(domain).map(Hooks::stream_features).unwrap_or_default() {
@@ -157,7 +157,7 @@ impl Engine {
         Some(to.is_domain().then(entity).flatten().unwrap_or_else(|| to.clone()))
     }
 
-    /// A stanza from a session's client. `from` is the session's full JID.
+    /// Processes a stanza from a session's client. `from` is the session's full JID.
     pub async fn outbound(
         &self,
         account: &mut Account,
@@ -173,8 +173,8 @@ impl Engine {
         }
     }
 
-    /// A stanza for the account, from anywhere. Where it is for a virtual host itself, the account is the host's bare JID. What is for a
-    /// service's domain is the service's.
+    /// Processes a stanza to the account from any source. For a stanza to a virtual host itself, the account is the host's bare JID. A
+    /// stanza to a service's domain goes to that service.
     pub async fn inbound(&self, account: &mut Account, stanza: Arc<Envelope>, ports: &dyn Ports) {
         let service = self.deployment.services.get(account.jid.domain());
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
@@ -201,18 +201,18 @@ impl Engine {
         }
     }
 
-    /// Takes away at most `limit` messages of a host or a service that are older than the host's archives keep them, and what accounts that
-    /// are gone have left. Returns how many it took: fewer than `limit` means that there are no more for now. For a timer.
+    /// Deletes at most `limit` messages of a host or a service: those past the host's archive retention, and those left by removed
+    /// accounts. Returns the number deleted; fewer than `limit` means that none remain for now. Call it periodically.
     ///
     /// # Errors
-    /// The store's: to be tried again later.
+    /// The store failed. Retry later.
     pub async fn prune(&self, domain: &str, store: &dyn Store, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
         let retention = self.deployment.governing(domain).and_then(|hooks| hooks.log_retention);
         let before = retention.map_or(0, |milliseconds| now.0.saturating_sub(milliseconds));
         store.log_prune(domain, LogId::first_of(Timestamp(before)), limit).await
     }
 
-    /// A session has ended, in whatever way. `session` is its record as it was; it is no longer among the account's sessions.
+    /// Processes the end of a session, for any reason. `session` is its last record, and is no longer among the account's sessions.
     pub async fn ended(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
@@ -257,34 +257,34 @@ impl Engine {
         }
     }
 
-    /// A session's client may have missed presence: it is told anew, as with its initial presence (RFC 6121 §4.2.2).
+    /// Resends presence to a client that may have missed some, as after its initial presence (RFC 6121 §4.2.2).
     pub async fn refresh(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
         presence::refresh(&mut context, session).await;
     }
 
-    /// A stanza that a session's client never took: RFC 6121 §8 again, without that session. They come in order.
+    /// Routes a stanza that a client never acked by RFC 6121 §8 again, excluding that session. Such stanzas arrive in order.
     pub async fn undelivered(&self, account: &mut Account, undelivered: Undelivered, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         dispatch::undelivered(&mut context, undelivered.stanza, undelivered.is_only).await;
     }
 
-    /// Continues to flush offline messages, now that the sessions have room for them.
+    /// Continues to flush offline messages, now that the sessions have capacity for them.
     ///
     /// # Errors
-    /// The store's: to be tried again later.
+    /// The store failed. Retry later.
     pub async fn flush_offline(&self, account: &mut Account, ports: &dyn Ports) -> Result<(), StoreError> {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return Ok(()) };
         routing::filter::try_load(&mut context).await;
         routing::offline::resume_flush(&mut context).await
     }
 
-    /// Sends a session entries of the log that were for it, in their order: an earlier leader may not have handed them to anybody.
-    /// Those that it has got are passed over ([`vesta_xmpp::Flags::AGAIN`]).
+    /// Resends stored messages to their target session, in order, because an earlier leader may not have delivered them. Messages that the
+    /// session already has are skipped ([`vesta_xmpp::Flags::AGAIN`]).
     ///
     /// # Errors
-    /// The store's: to be tried again later.
+    /// The store failed. Retry later.
     pub async fn send_again(
         &self,
         account: &mut Account,
@@ -359,9 +359,9 @@ impl Engine {
         self.deployment.login_policy(domain)
     }
 
-    /// In-band registration before authentication (XEP-0077): the IQ's answer. The account is the one that the request
-    /// names, or the host's own bare JID where it names none. If it is in a service's domain, the IQ is a connection manager's own
-    /// request ([`Service::call`](crate::service::Service::call)).
+    /// Answers an in-band registration IQ before authentication (XEP-0077). The account is the one named in the request, or the host's
+    /// bare JID if the request names none. If the account is in a service's domain, the IQ is a connection manager's own request
+    /// ([`Service::call`](crate::service::Service::call)).
     pub async fn register(
         &self,
         account: &mut Account,
@@ -391,7 +391,7 @@ impl Engine {
     }
 }
 
-/// The engine's own handlers first, then the modules'.
+/// Builds a host's hooks: the engine's own handlers first, then those of the modules.
 fn hooks_of(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
     let mut hooks = Hooks::new(host);
     roster::register(&mut hooks);

@@ -1,7 +1,7 @@
-//! SASL's questions (RFC 4616, RFC 5802), answered from the verifiers.
+//! Answers SASL requests (RFC 4616, RFC 5802) from the stored verifiers.
 //!
-//! An account that does not exist has a decoy: verifiers that come out of a secret of the deployment, the same at each try, and that
-//! no password fits. All that follows is the same work for both, and so is the answer (T14).
+//! An account that does not exist gets a decoy: verifiers derived from a deployment secret, which are the same on every attempt and match
+//! no password. Real and missing accounts then take the same work and give the same answer (T14).
 
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
@@ -133,7 +133,7 @@ async fn find_any(deployment: &Deployment, account: &BareJid, ports: &dyn Ports)
 }
 
 async fn find(deployment: &Deployment, account: &BareJid, hash: Hash, ports: &dyn Ports) -> Result<Found, StoreError> {
-    // Made for every account, so that it takes its time for every account.
+    // Compute the decoy for existing accounts too, so that timing does not reveal which accounts exist.
     let decoy = decoy(&secret(deployment, ports).await?, account, hash, deployment.settings.scram_iterations);
     let verifier = ports.store().login_verifier(account, hash).await?;
     let served = deployment.hosts.contains_key(account.domain());
@@ -234,7 +234,7 @@ mod tests {
         assert!(is_denied(&log_in_by_plain(&world, account, "5um-caf\u{e9}")));
     }
 
-    /// T14: the same shapes, the same at each try, the same conditions, the same work.
+    /// T14: answers have the same format and error conditions, are stable across attempts, and take the same work.
     #[test]
     fn an_unknown_account_is_answered_like_a_known_one() {
         let world = world();
@@ -257,7 +257,7 @@ mod tests {
         assert_eq!(salts.len(), 9, "each account and hash function has a salt of its own");
     }
 
-    /// What a failed login by PLAIN costs: derivations, and questions to the store.
+    /// The cost of a failed PLAIN login: key derivations and store queries.
     fn work(world: &World, account: &str) -> (u64, Vec<&'static str>) {
         let before = world.derivations();
         world.store().take_asked();

@@ -1,6 +1,6 @@
-//! Accounts are made, get a new password, and are removed: for the administrator and for modules alike.
+//! Creates and removes accounts and changes their passwords, for both administrators and modules.
 //!
-//! A password is kept as SCRAM verifiers only (T17), one for each hash function, and whatever it opened ends with it (T20).
+//! A password is stored only as SCRAM verifiers (T17), one per hash function. Replacing it ends the access that it granted (T20).
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use crate::data::secrets::{hmac, run_blocking};
 use crate::data::store::{AccessChange, Change, Credentials};
 use crate::rfc6121::roster::subscribing;
 
-/// Bytes of a salt. Those of unknown accounts are as long.
+/// The salt length in bytes, also for the decoy salts of unknown accounts.
 pub(crate) const SALT_BYTES: usize = 16;
 
 pub(crate) async fn create(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
@@ -77,7 +77,7 @@ pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -
 
 pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError> {
     let ports = context.ports;
-    // Read before it is gone, told after: the contacts learn of nothing that has not happened.
+    // Read the roster before the removal, but notify the contacts only once the removal has succeeded.
     let contacts: Vec<_> = context.account.roster(ports).await?.items().cloned().collect();
     context.account.reset(None);
     let removed = ports.heed(ports.store().begin_removal(ports.fence(), &context.account.jid).await);
@@ -142,7 +142,7 @@ pub(crate) async fn close(context: &Context<'_>, resource: Option<&str>) -> bool
     found
 }
 
-/// Ends the account's sessions but that of this event, if it has one.
+/// Ends all sessions of the account except this event's own.
 pub(crate) async fn end_other_sessions(context: &Context<'_>, error: impl Fn() -> StreamError) {
     let own = context.session.map(|session| session.key);
     for session in context.sessions().iter().filter(|session| Some(session.key) != own) {
@@ -150,7 +150,7 @@ pub(crate) async fn end_other_sessions(context: &Context<'_>, error: impl Fn() -
     }
 }
 
-/// The verifiers of a password as typed.
+/// Derives the verifiers of a password that is not yet normalized.
 pub(crate) async fn credentials(context: &Context<'_>, password: &Secret) -> Result<Credentials, AccountError> {
     let policy = context.login_policy();
     if !policy.has(INTERNAL) {
@@ -165,7 +165,7 @@ pub(crate) async fn credentials(context: &Context<'_>, password: &Secret) -> Res
     Ok(run_blocking(context.ports, move || forms.derive(salts, iterations)).await?)
 }
 
-/// 128 random bits, spread evenly over the bytes of a salt.
+/// Derives a salt from 128 random bits, which are spread evenly over its bytes.
 pub(crate) fn salt(ports: &dyn Ports) -> Vec<u8> {
     let mut salt = hmac(&Secret::from(ports.random_id().as_str()), b"salt");
     salt.truncate(SALT_BYTES);
@@ -173,7 +173,7 @@ pub(crate) fn salt(ports: &dyn Ports) -> Vec<u8> {
 }
 
 impl Context<'_> {
-    /// Makes the account for a user who has chosen its name. `password` as typed.
+    /// Creates the account for a user who has chosen its name. `password` is not yet normalized.
     ///
     /// # Errors
     /// See [`AccountError`].
@@ -181,7 +181,7 @@ impl Context<'_> {
         register(self, password).await
     }
 
-    /// Replaces the account's password and ends its sessions but the one of this event (T20). `password` as typed.
+    /// Replaces the account's password and ends all its sessions except this event's own (T20). `password` is not yet normalized.
     ///
     /// # Errors
     /// See [`AccountError`].
@@ -189,8 +189,8 @@ impl Context<'_> {
         set_password(self, password).await
     }
 
-    /// Removes the account and its data, cancels its subscriptions and ends its sessions; that of this event when it has its
-    /// answer.
+    /// Removes the account and its data, cancels its subscriptions and ends its sessions. This event's session ends after it gets its
+    /// response.
     ///
     /// # Errors
     /// See [`AccountError`].

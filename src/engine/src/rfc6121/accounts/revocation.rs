@@ -62,7 +62,7 @@ pub(crate) async fn raise(context: &mut Context<'_>, cause: Cause, change: Acces
     let ports = context.ports;
     context.account.note_keys(&change.values);
     let raised = ports.heed(ports.store().raise_generation(ports.fence(), &context.account.jid, change).await);
-    // Also after an error: it may have happened.
+    // Invalidate the cache even after an error, because the write may have committed.
     context.forget_access();
     if !raised? {
         return Err(AccountError::NotFound);

@@ -1,5 +1,5 @@
-//! Directed presence (RFC 6121 §4.6): presence with `to`. Whom it went to is remembered with the session, so that they are told
-//! when it ends, in whatever way.
+//! Directed presence (RFC 6121 §4.6), which is presence with `to`. The session records the recipients, so that they get unavailable
+//! presence however the session ends.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::rfc6121::routing::{Destination, destination};
 /// The bytes of the addresses that one session has sent presence to. They are replicated.
 const ADDRESS_BYTES_MAX: usize = 128 << 10;
 
-/// Available presence to one entity.
+/// Sends available presence to one entity.
 pub(super) async fn available(
     context: &mut Context<'_>,
     session: &Arc<Session>,
@@ -29,7 +29,7 @@ pub(super) async fn available(
                 StanzaError::new(Condition::PolicyViolation).with_text("too many entities with directed presence")
             );
         }
-        // First remembered, then shown: whoever sees it will be told of its end.
+        // Record the recipient before sending, so that every recipient later gets unavailable presence.
         let change = SessionChange::AddDirected(to.clone());
         context.ports.change(&context.account.jid, session.key, change).await?;
     }
@@ -37,7 +37,7 @@ pub(super) async fn available(
     Ok(())
 }
 
-/// Unavailable presence to one entity.
+/// Sends unavailable presence to one entity.
 pub(super) async fn unavailable(
     context: &mut Context<'_>,
     session: &Arc<Session>,
@@ -48,13 +48,13 @@ pub(super) async fn unavailable(
     forget(context, session, to).await
 }
 
-/// An entity that answers directed presence with an error is not there: it need not be told of the end.
+/// Removes the record of an entity that answers directed presence with an error. It needs no unavailable presence later.
 pub(crate) async fn notice_error(context: &mut Context<'_>, stanza: &Envelope, targets: &Sessions) {
     if stanza.kind != StanzaType::Presence(PresenceType::Error) {
         return;
     }
     let ([session], Some(from)) = (targets.as_slice(), &stanza.from) else { return };
-    // Refused for now, as by a room where somebody is already (§7.14): that is no absence.
+    // Keep the record after a temporary error: a room sends one to a user who may already be an occupant (§7.14).
     let is_passing = |stanza: Element| {
         stanza.child(ns::CLIENT, "error").is_some_and(|error| error.attribute("type") == Some("wait"))
     };
@@ -74,7 +74,7 @@ async fn forget(context: &Context<'_>, session: &Session, entity: &Jid) -> Resul
     Ok(())
 }
 
-/// Not for those whom the broadcast tells of the end anyway, nor for those who can't be reached.
+/// Whether to record `to` as a recipient. Entities that get the unavailable broadcast anyway, and unreachable ones, need no record.
 async fn needs_remembering(context: &mut Context<'_>, session: &Session, to: &Jid) -> bool {
     if session.directed.contains(to) || destination(context, Some(to)) != Destination::Elsewhere {
         return false;

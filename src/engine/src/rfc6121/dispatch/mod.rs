@@ -1,11 +1,11 @@
-//! Takes a stanza to the logic for its kind, by RFC 6121 §8 and RFC 6120 §10.
+//! Dispatches a stanza to the logic for its kind, following RFC 6121 §8 and RFC 6120 §10.
 //!
-//! A stanza passes the engine twice: [`outbound`] in its sender's account, and [`inbound`] in its recipient's. Between
-//! the two it is routed, unless it is for the sender's own account or server. [`written`] continues where it has waited for the store.
+//! A stanza passes through the engine twice: [`outbound`] in its sender's account, and [`inbound`] in its recipient's. It is routed in
+//! between, unless it is addressed to the sender's own account or server. [`written`] resumes processing after a store write.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `outbound_presence` | a presence stanza from a client: which of the rules it falls under |
+//! | `outbound_presence` | selects the rule for a presence stanza from a client |
 //! | `directed` | presence with `to` (§4.6) |
 
 mod directed;
@@ -30,7 +30,7 @@ use crate::data::writes::{Step, Wait};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, IqType, Jid, StanzaType};
 
-/// A stanza from a session's client.
+/// Dispatches a stanza from a session's client.
 pub(crate) async fn outbound(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
     if !filter::passes(context, Direction::Outbound, &stanza).await {
         return;
@@ -94,7 +94,7 @@ async fn is_intercepted(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     false
 }
 
-/// RFC 6121 §8.5: a stanza for the account.
+/// Dispatches a stanza addressed to the account (RFC 6121 §8.5).
 async fn at_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let sessions = context.sessions();
     let (situation, targets) = situation(&stanza, &sessions);

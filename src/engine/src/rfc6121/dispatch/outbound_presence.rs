@@ -12,10 +12,10 @@ use crate::rfc6121::presence::broadcast;
 use crate::rfc6121::roster::subscribing;
 use crate::rfc6121::routing::bounce;
 
-/// How much a presence may weigh: it is kept for as long as it holds, by every router of the shard, and in every room.
+/// The maximum size of a presence. Every router of the shard and every joined room keeps a copy for as long as it is current.
 const BYTES_MAX: usize = 16 * 1024;
 
-/// A presence stanza from a session's client.
+/// Handles a presence stanza from a session's client.
 pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mut stanza: Arc<Envelope>) {
     let StanzaType::Presence(kind) = stanza.kind else { return };
     let point = &context.hooks.outbound_presence;
@@ -43,7 +43,7 @@ pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mu
             PresenceType::Subscribe | PresenceType::Subscribed | PresenceType::Unsubscribe | PresenceType::Unsubscribed,
             Some(to),
         ) => subscribing::outbound(context, to, &stanza).await,
-        // An account is implicitly subscribed to itself (§4.2.2): nothing to ask, nobody to answer.
+        // An account is implicitly subscribed to itself (§4.2.2), so the stanza needs no action or reply.
         (_, None) => Ok(()),
     };
     if let Err(error) = outcome {

@@ -1,5 +1,5 @@
-//! Presence without `to` (RFC 6121 §4.2, §4.4, §4.5): told to everybody who is subscribed, and to the account's own available
-//! resources, the sending one included.
+//! Broadcasts presence without `to` (RFC 6121 §4.2, §4.4, §4.5) to all subscribers and to the account's available resources, including the
+//! sender.
 
 use std::sync::Arc;
 
@@ -23,13 +23,13 @@ pub(crate) async fn available(
 ) -> Result<(), StanzaError> {
     let ports = context.ports;
     let priority = priority::of(&stanza)?;
-    // Loaded before anything is shown: where it can't be, nothing has happened.
+    // Load the contacts first, so that a failure has no side effects.
     load_contacts(context).await?;
     let presence = Available { priority, stanza: stanza.clone(), since: ports.now() };
     let change = SessionChange::Presence(Some(presence));
     let Some(session_now) = ports.change(&context.account.jid, session.key, change).await? else { return Ok(()) };
     tell_contacts(context, &stanza);
-    // An earlier leader may have made it available, and come no further.
+    // An earlier leader may have marked the session available and then failed before the remaining steps.
     let may_be_initial = session.available.is_none() || stanza.flags.has(Flags::REPEATED);
     deliver(context, &available_sessions(context), stanza);
     if may_be_initial {
@@ -46,8 +46,8 @@ pub(crate) async fn available(
     Ok(())
 }
 
-/// What a resource learns when it becomes available (§4.2.2, §3.1.3): the presence of the account's other resources and of the
-/// contacts, and the requests that wait for an answer.
+/// Sends a newly available resource the presence of the account's other resources and of its contacts, and the pending subscription
+/// requests (§4.2.2, §3.1.3).
 async fn introduce(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
     tell_presence(context, session).await?;
     let roster = context.account.roster(context.ports).await?;
@@ -58,7 +58,7 @@ async fn introduce(context: &mut Context<'_>, session: &Arc<Session>) -> Result<
     Ok(())
 }
 
-/// An available resource may have missed presence: it learns it anew.
+/// Resends presence to an available resource that may have missed some.
 pub(crate) async fn refresh(context: &mut Context<'_>, session: &Arc<Session>) {
     if session.available.is_some()
         && let Err(error) = tell_presence(context, session).await
@@ -75,7 +75,7 @@ async fn tell_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
     }
     load_contacts(context).await?;
     for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscriptions) {
-        // From the full JID, so that the answers reach the resource that needs them and no other.
+        // Probe from the full JID, so that only this resource gets the answers.
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(session.jid.clone());
         send(context, probe.with_to(contact.clone()));
     }
@@ -86,7 +86,7 @@ async fn tell_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
     Ok(())
 }
 
-/// The resource is available no longer, and says so (§4.5.2). Its directed presence ends as well.
+/// Handles unavailable presence from a resource (§4.5.2), which also ends its directed presence.
 pub(crate) async fn unavailable(
     context: &mut Context<'_>,
     session: &Arc<Session>,
@@ -94,7 +94,7 @@ pub(crate) async fn unavailable(
 ) -> Result<(), StanzaError> {
     let ports = context.ports;
     load_contacts(context).await?;
-    // First: once the shard has agreed, no other leader knows who they are.
+    // Notify the directed presence recipients first. Once the change is committed, a new leader would not know them.
     tell_directed(context, session, &stanza);
     ports.change(&context.account.jid, session.key, SessionChange::Presence(None)).await?;
     if session.available.is_some() || stanza.flags.has(Flags::REPEATED) {
@@ -103,7 +103,7 @@ pub(crate) async fn unavailable(
     Ok(())
 }
 
-/// The session has ended, in whatever way: the server says for it what it can say no longer (§4.5.2).
+/// Sends unavailable presence on behalf of a session that has ended for any reason (§4.5.2).
 pub(crate) async fn ended(context: &mut Context<'_>, session: &Arc<Session>) {
     if session.available.is_none() && session.directed.is_empty() {
         return;
@@ -118,7 +118,7 @@ pub(crate) async fn ended(context: &mut Context<'_>, session: &Arc<Session>) {
     }
 }
 
-/// Tells those who have its directed presence, and are not told as contacts.
+/// Sends `stanza` to the session's directed presence recipients, except those that get it as subscribers.
 fn tell_directed(context: &Context<'_>, session: &Session, stanza: &Envelope) {
     let roster = context.account.last_known_roster().filter(|_| session.available.is_some());
     for entity in session.directed.iter().filter(|entity| !roster.is_some_and(|roster| roster.sees_us(entity))) {
@@ -126,7 +126,7 @@ fn tell_directed(context: &Context<'_>, session: &Session, stanza: &Envelope) {
     }
 }
 
-/// Tells the contacts, the account's resources and the modules that a resource is available no longer.
+/// Notifies the contacts, the account's resources and the modules that a resource has become unavailable.
 async fn farewell(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
     tell_contacts(context, &stanza);
     let heard = context.sessions().into_iter().filter(|it| it.available.is_some() || it.key == session.key);
@@ -138,8 +138,8 @@ async fn farewell(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc
     }
 }
 
-/// Sends the presence of every available resource to one entity: it has just been subscribed (§3.1.5), or has asked (§4.3.2).
-/// Returns whether there was any.
+/// Sends the presence of every available resource to a new subscriber (§3.1.5) or to the sender of a probe (§4.3.2). Returns whether any
+/// resource was available.
 pub(crate) fn show_to(context: &Context<'_>, entity: &Jid) -> bool {
     let sessions = available_sessions(context);
     for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
@@ -148,7 +148,7 @@ pub(crate) fn show_to(context: &Context<'_>, entity: &Jid) -> bool {
     !sessions.is_empty()
 }
 
-/// Sends unavailable presence of every available resource to an entity that may see them no longer (§3.2.2, §3.3.3).
+/// Sends unavailable presence from every available resource to an entity whose subscription has ended (§3.2.2, §3.3.3).
 pub(crate) fn withdraw_from(context: &Context<'_>, entity: &Jid) {
     for session in available_sessions(context) {
         let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());

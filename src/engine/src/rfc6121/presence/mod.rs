@@ -1,11 +1,11 @@
-//! Presence (RFC 6121 §4): what an account's sessions tell, and to whom.
+//! Distributes the presence of an account's sessions (RFC 6121 §4).
 //!
 //! | file | subject |
 //! |---|---|
 //! | `broadcast` | presence without `to`: to the contacts and the account's other resources (§4.2, §4.4, §4.5) |
 //! | `filtered` | presence after a change of the account's filters |
 //! | `pending` | the subscription requests that come with initial presence |
-//! | `probe` | questions for presence (§4.3) |
+//! | `probe` | presence probes (§4.3) |
 //! | `priority` | `<priority/>` (§4.7.2.3) |
 
 pub(crate) mod broadcast;

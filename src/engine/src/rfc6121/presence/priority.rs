@@ -1,14 +1,14 @@
-//! RFC 6121 §4.7.2.3: `<priority/>`.
+//! Parses the `<priority/>` of a presence (RFC 6121 §4.7.2.3).
 
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError, ns};
 
-/// The priority of a presence; 0 where it says none.
+/// The priority of a presence; 0 if it has none.
 ///
 /// # Errors
-/// `bad-request` for more than one, or one that is no integer from −128 to 127.
+/// `bad-request` if there is more than one priority, or if it is not an integer from −128 to 127.
 pub(super) fn of(presence: &Envelope) -> Result<i8, StanzaError> {
-    // Most presence says none, and is not taken apart.
+    // Most presence has no priority and need not be parsed.
     if !presence.content.windows(b"priority".len()).any(|bytes| bytes == b"priority") {
         return Ok(0);
     }

@@ -1,4 +1,4 @@
-//! Presence probes (RFC 6121 §4.3.2): a contact's server asks.
+//! Answers presence probes from a contact's server (RFC 6121 §4.3.2).
 
 use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaType};
 
@@ -6,8 +6,8 @@ use super::broadcast::{send, show_to};
 use crate::api::hooks::Context;
 use crate::data::ports::Sessions;
 
-/// Answers a probe: with the last presence of each available resource to those who may see it. All others learn nothing, not
-/// even whether the account exists (T14, T31).
+/// Answers an authorized probe with the last presence of each available resource. Other senders learn nothing, not even whether the
+/// account exists (T14, T31).
 pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions: &Sessions) {
     let Some(from) = &probe.from else { return };
     let account = context.account.jid.clone();
@@ -18,7 +18,7 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
             return;
         }
     };
-    // One that comes late says nothing of what its sender believes by now, and the denial would end a request that was made since.
+    // A retransmitted probe may be stale, and a denial would cancel a subscription request that its sender has made since.
     if !visible && probe.flags.has(Flags::REPEATED) {
         return;
     }
