@@ -182,10 +182,11 @@ impl Exchange {
         }
     }
 
-    /// Takes `<success/>` with its additional data, decoded.
+    /// Takes the decoded additional data of `<success/>`.
     ///
     /// # Errors
-    /// [`ClientError::NotAuthentic`] also for a success that comes too early. Close the stream.
+    /// [`ClientError::NotAuthentic`] if the signature is wrong or the success is premature. Unexpected data is also an error. Close the
+    /// stream.
     pub fn success(&mut self, data: &[u8]) -> Result<(), ClientError> {
         match std::mem::replace(&mut self.state, State::Failed) {
             State::Plain | State::Verified if data.is_empty() => Ok(()),
@@ -196,13 +197,13 @@ impl Exchange {
     }
 }
 
-/// `server-first-message`, taken apart.
+/// The parsed `server-first-message`.
 struct ServerFirst<'m> {
     message: &'m str,
     nonce: &'m str,
     salt: Vec<u8>,
     iterations: u32,
-    /// XEP-0474; older servers send none.
+    /// The hash of the server's offer (XEP-0474). Older servers send none.
     offer_hash: Option<&'m str>,
 }
 

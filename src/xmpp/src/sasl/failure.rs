@@ -1,4 +1,4 @@
-//! RFC 6120 §6.5: SASL errors. The stream goes on, the peer may try again.
+//! RFC 6120 §6.5: SASL errors. The stream stays open, and the peer may try again.
 
 use crate::stream_error::conditions;
 use crate::{Element, ns};
@@ -6,27 +6,27 @@ use crate::{Element, ns};
 conditions! {
     /// The defined conditions of RFC 6120 §6.5.
     SaslCondition {
-        /// §6.5.1: the peer gave up.
+        /// §6.5.1: the peer aborted the exchange.
         Aborted = "aborted",
-        /// §6.5.2: the account is switched off.
+        /// §6.5.2: the account is disabled.
         AccountDisabled = "account-disabled",
-        /// §6.5.3: the credentials are right but too old.
+        /// §6.5.3: the credentials are correct but have expired.
         CredentialsExpired = "credentials-expired",
-        /// §6.5.4: only inside TLS.
+        /// §6.5.4: the mechanism requires TLS.
         EncryptionRequired = "encryption-required",
-        /// §6.5.5: not base64.
+        /// §6.5.5: the data is not valid base64.
         IncorrectEncoding = "incorrect-encoding",
         /// §6.5.6: an authorization identity that is not the account's own.
         InvalidAuthzid = "invalid-authzid",
         /// §6.5.7: a mechanism that is not offered.
         InvalidMechanism = "invalid-mechanism",
-        /// §6.5.8: not of the mechanism's form.
+        /// §6.5.8: the message is malformed for the mechanism.
         MalformedRequest = "malformed-request",
-        /// §6.5.9: a mechanism weaker than the policy for the account.
+        /// §6.5.9: the mechanism is weaker than the account's policy permits.
         MechanismTooWeak = "mechanism-too-weak",
-        /// §6.5.10: wrong credentials; says no more than that.
+        /// §6.5.10: the credentials are wrong. No further detail is given.
         NotAuthorized = "not-authorized",
-        /// §6.5.11: this server can't tell just now.
+        /// §6.5.11: the server temporarily cannot verify the credentials.
         TemporaryAuthFailure = "temporary-auth-failure",
     }
 }
@@ -37,7 +37,7 @@ conditions! {
 pub struct SaslFailure {
     /// The defined condition.
     pub condition: SaslCondition,
-    /// A short English text that gives nothing away about the account.
+    /// A short English text that reveals nothing about the account.
     pub text: Option<String>,
 }
 

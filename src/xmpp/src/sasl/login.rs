@@ -62,7 +62,7 @@ pub enum Credential {
     Upgrade {
         /// What the server has asked for.
         task: Upgrade,
-        /// SaltedPassword.
+        /// The SaltedPassword that the client derived for the upgrade.
         salted_password: Secret,
     },
 }
@@ -140,14 +140,14 @@ impl Grant {
 pub enum Verdict {
     /// The answer to [`Question::Salt`].
     Salt {
-        /// The salt.
+        /// The salt for deriving SaltedPassword.
         salt: Vec<u8>,
         /// The iteration count.
         iterations: u32,
     },
     /// The client is authenticated.
     Granted(Grant),
-    /// It is not.
+    /// The credential is rejected.
     Denied(SaslCondition),
     /// The credential is this account's. The attempt must be repeated with that account.
     Redirect(BareJid),

@@ -1,4 +1,4 @@
-//! What the messages of PLAIN and SCRAM are made of: base64, names, attributes, the GS2 header (RFC 5801 §4, RFC 5802 §5.1).
+//! The building blocks of PLAIN and SCRAM messages: base64, names, attributes and the GS2 header (RFC 5801 §4, RFC 5802 §5.1).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,8 +9,8 @@ use super::{ChannelBindingType, SaslCondition};
 use crate::Secret;
 use crate::jid::is_cheap;
 
-/// Decodes the text of `<auth/>`, `<challenge/>`, `<response/>` or `<success/>`. A single `=` is data of no length
-/// (RFC 6120 §6.4.2). Strict as RFC 6120 §13.9.1 has it: no white space, padding where it belongs and nowhere else.
+/// Decodes the text of `<auth/>`, `<challenge/>`, `<response/>` or `<success/>`. A single `=` is empty data (RFC 6120 §6.4.2). Decoding is
+/// strict, as RFC 6120 §13.9.1 requires: no whitespace, and only canonical padding.
 ///
 /// # Errors
 /// [`SaslCondition::IncorrectEncoding`].
@@ -21,15 +21,15 @@ pub fn decode_base64(text: &str) -> Result<Vec<u8>, SaslCondition> {
     }
 }
 
-/// Encodes data for a SASL element: data of no length is written `=`.
+/// Encodes data for a SASL element. Empty data is written as `=`.
 pub fn encode_base64(data: &[u8]) -> String {
     if data.is_empty() { "=".into() } else { STANDARD.encode(data) }
 }
 
-/// Prepares a password as typed: OpaqueString (RFC 8265 §4.2).
+/// Prepares a typed password with the OpaqueString profile (RFC 8265 §4.2).
 ///
-/// `None` for an empty password, one with a character that the profile forbids, one that is not UTF-8, and one longer than
-/// [`PASSWORD_BYTES_MAX`] or with so many contextual characters that reading it would keep a server busy.
+/// Returns `None` if the password is empty, is not UTF-8, contains a character that the profile forbids, is longer than
+/// [`PASSWORD_BYTES_MAX`], or has so many contextual characters that preparing it would be expensive for a server.
 pub fn prepare_password(password: &Secret) -> Option<Secret> {
     let text = std::str::from_utf8(password.expose()).ok()?;
     if text.len() > PASSWORD_BYTES_MAX || !is_cheap(text) {
@@ -39,7 +39,7 @@ pub fn prepare_password(password: &Secret) -> Option<Secret> {
     Some(Secret::from(&*prepared))
 }
 
-/// The longest password, in bytes as typed.
+/// The maximum length of a password in bytes, before preparation.
 pub const PASSWORD_BYTES_MAX: usize = 1024;
 
 /// Writes a `saslname`: `,` and `=` are escaped (RFC 5802 §5.1).
@@ -47,7 +47,7 @@ pub(super) fn escape_name(name: &str) -> String {
     name.replace('=', "=3D").replace(',', "=2C")
 }
 
-/// Reads a `saslname`. `None`: an `=` that starts neither `=2C` nor `=3D`, or no name at all.
+/// Reads a `saslname`. Returns `None` if the name is empty or has an `=` that starts neither `=2C` nor `=3D`.
 pub(super) fn unescape_name(text: &str) -> Option<String> {
     let mut pieces = text.split('=');
     let mut name = String::from(pieces.next()?);
@@ -63,7 +63,7 @@ pub(super) fn unescape_name(text: &str) -> Option<String> {
     (!name.is_empty()).then_some(name)
 }
 
-/// What a client says of channel binding: the first field of the GS2 header.
+/// The client's channel binding flag: the first field of the GS2 header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BindingFlag {
     /// `n`: the client can't bind, or has no type in common with the server.
@@ -75,7 +75,7 @@ pub(super) enum BindingFlag {
 }
 
 impl BindingFlag {
-    /// Reads the field; `None` also for a type that is not known.
+    /// Reads the field. Returns `None` if it is malformed or names an unknown binding type.
     pub(super) fn parse(text: &str) -> Option<Self> {
         match text {
             "n" => Some(BindingFlag::Unsupported),
@@ -107,7 +107,7 @@ pub(super) fn is_nonce(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic() && byte != b',')
 }
 
-/// RFC 5802 §5.1: further attributes are ignored, but must look like such.
+/// RFC 5802 §5.1: extension attributes are ignored, but must be well-formed.
 pub(super) fn are_extensions(text: &str) -> bool {
     text.is_empty()
         || text.split(',').all(|attribute| {
@@ -116,8 +116,8 @@ pub(super) fn are_extensions(text: &str) -> bool {
         })
 }
 
-/// XEP-0474 §6.1: what a server had to offer, as text to be hashed; each side makes it of the lists that it has sent or seen.
-/// `binding_types` is empty where no list of them was sent.
+/// XEP-0474 §6.1: the server's offer as the text to hash. Each side builds it from the lists that it sent or received. `binding_types` is
+/// empty if the server sent no such list.
 pub(super) fn offered_text<'o>(
     mechanisms: impl Iterator<Item = &'o str>,
     binding_types: impl Iterator<Item = &'o str>,

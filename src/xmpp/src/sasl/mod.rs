@@ -1,8 +1,8 @@
-//! SASL (RFC 6120 §6): PLAIN (RFC 4616) and SCRAM (RFC 5802, 7677) with channel binding, both sides, as state machines.
+//! SASL (RFC 6120 §6): client and server state machines for PLAIN (RFC 4616) and SCRAM (RFC 5802, 7677) with channel binding.
 //!
-//! The server side never holds a verifier. It asks [`Question`]s of whoever does, the session-routing tier, and goes on
-//! with the [`Answer`]s: the connection manager, which faces the Internet, learns neither StoredKey nor ServerKey.
-//! [`login`] extends those questions to [`bearer`] tokens, [`fast`] tokens, certificates and guests.
+//! The server side never holds a verifier. It sends [`Question`]s to the session-routing tier, which holds them, and continues with the
+//! [`Answer`]s. The connection manager, which faces the Internet, therefore learns neither StoredKey nor ServerKey. [`login`] extends
+//! those questions to [`bearer`] tokens, [`fast`] tokens, certificates and guests.
 
 pub mod bearer;
 pub mod client;
@@ -30,7 +30,7 @@ pub enum Hash {
     Sha512,
 }
 
-/// A mechanism.
+/// A password-based SASL mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mechanism {
     /// RFC 4616. Only ever offered inside TLS.
@@ -45,8 +45,7 @@ pub enum Mechanism {
 }
 
 impl Mechanism {
-    /// Every mechanism, the strongest first: with the channel bound before unbound, the longer hash before the shorter,
-    /// PLAIN last.
+    /// Every mechanism, strongest first: channel-bound before unbound, longer hashes before shorter ones, and PLAIN last.
     pub const ALL: &[Mechanism] = &[
         Mechanism::Scram { hash: Hash::Sha512, plus: true },
         Mechanism::Scram { hash: Hash::Sha256, plus: true },
@@ -57,7 +56,7 @@ impl Mechanism {
         Mechanism::Plain,
     ];
 
-    /// Those that never show the password to the server: all but PLAIN.
+    /// The mechanisms that never reveal the password to the server: all but PLAIN.
     pub const WITHOUT_PASSWORD: &[Mechanism] = Self::ALL.split_at(6).0;
 
     /// The registered name.
@@ -93,7 +92,7 @@ pub enum ChannelBindingType {
     TlsServerEndPoint,
 }
 
-/// What one TLS connection can be bound by. Empty outside TLS.
+/// The channel binding data of one TLS connection. Empty without TLS.
 #[derive(Clone, Debug, Default)]
 pub struct ChannelBindings {
     /// 32 bytes of keying material (RFC 9266 §2).
@@ -121,7 +120,7 @@ impl ChannelBindingType {
 }
 
 impl ChannelBindings {
-    /// The data of one type.
+    /// The channel binding data of the given type.
     pub fn data(&self, kind: ChannelBindingType) -> Option<&[u8]> {
         match kind {
             ChannelBindingType::TlsExporter => self.tls_exporter.as_deref(),
@@ -129,7 +128,7 @@ impl ChannelBindings {
         }
     }
 
-    /// The types there is data of, the stronger first.
+    /// The types for which data is available, strongest first.
     pub fn types(&self) -> impl Iterator<Item = ChannelBindingType> + '_ {
         ChannelBindingType::ALL.iter().copied().filter(|&kind| self.data(kind).is_some())
     }
@@ -140,28 +139,28 @@ impl ChannelBindings {
     }
 }
 
-/// What the server side must be told by the holder of the verifiers. The account is prepared.
+/// A request from the server side to the holder of the verifiers. The account's JID is already prepared.
 #[derive(Clone, Debug)]
 pub enum Question {
-    /// Salt and iteration count for a SCRAM exchange. An unknown account is answered like a known one (T14).
+    /// Requests the salt and iteration count for a SCRAM exchange. An unknown account is answered like a known one (T14).
     Salt {
         /// The account that wants to authenticate.
         account: BareJid,
         /// The mechanism's hash function.
         hash: Hash,
     },
-    /// Whether a SCRAM proof is right (RFC 5802 §3).
+    /// Asks whether a SCRAM proof is valid (RFC 5802 §3).
     Proof {
         /// The account that wants to authenticate.
         account: BareJid,
         /// The mechanism's hash function.
         hash: Hash,
-        /// AuthMessage.
+        /// SCRAM's AuthMessage, which the proof signs.
         auth_message: Vec<u8>,
-        /// ClientProof.
+        /// SCRAM's ClientProof.
         proof: Secret,
     },
-    /// Whether a password is right.
+    /// Asks whether a password is correct.
     Password {
         /// The account that wants to authenticate.
         account: BareJid,
@@ -171,7 +170,7 @@ pub enum Question {
 }
 
 impl Question {
-    /// What is asked, in a word.
+    /// A one-word name for the kind of question.
     pub fn name(&self) -> &'static str {
         match self {
             Question::Salt { .. } => "salt",
@@ -193,18 +192,18 @@ impl Question {
 /// The answer to a [`Question`].
 #[derive(Clone, Debug)]
 pub enum Answer {
-    /// To [`Question::Salt`].
+    /// The answer to [`Question::Salt`].
     Salt {
-        /// The salt.
+        /// The account's salt.
         salt: Vec<u8>,
         /// The iteration count.
         iterations: u32,
     },
-    /// To [`Question::Proof`] and [`Question::Password`]: right.
+    /// The answer to [`Question::Proof`] or [`Question::Password`] if the credentials are correct.
     Accepted {
         /// ServerSignature, empty for PLAIN.
         server_signature: Vec<u8>,
     },
-    /// Wrong credentials, an account that is switched off, a store that is away.
+    /// The credentials are wrong, the account is disabled, or the store is unavailable.
     Denied(SaslCondition),
 }

@@ -1,4 +1,4 @@
-//! The arithmetic of SCRAM (RFC 5802 §3), as pure functions on aws-lc-rs.
+//! The key derivation and signatures of SCRAM (RFC 5802 §3), as pure functions on aws-lc-rs.
 //!
 //! ```text
 //! SaltedPassword = Hi(password, salt, i)                ClientSignature = HMAC(StoredKey, AuthMessage)
@@ -7,8 +7,8 @@
 //! ServerKey      = HMAC(SaltedPassword, "Server Key")
 //! ```
 //!
-//! The messages around it are those of [`super::server`] and [`super::client`]. [`salted_password`] is slow on purpose
-//! (milliseconds): a server runs it off its async threads, and only when a password is set or comes in by PLAIN.
+//! [`super::server`] and [`super::client`] handle the messages. [`salted_password`] is deliberately slow (milliseconds), so a server runs
+//! it off its async threads, and only when a password is set or arrives through PLAIN.
 
 use std::num::NonZeroU32;
 
@@ -17,7 +17,7 @@ use aws_lc_rs::{constant_time, digest, hmac, pbkdf2};
 use super::Hash;
 use crate::Secret;
 
-/// What a server keeps of a password beside salt and iteration count. Neither key lets its holder log in.
+/// The keys that a server stores for a password, along with the salt and iteration count. Neither key lets its holder log in.
 #[derive(Clone, Debug)]
 pub struct Keys {
     /// StoredKey: verifies the client's proof.
@@ -27,14 +27,14 @@ pub struct Keys {
 }
 
 impl Keys {
-    /// Derives both from a password that [`super::prepare_password`] has prepared.
+    /// Derives both keys from a password that [`super::prepare_password`] has prepared.
     ///
-    /// `salt` is the caller's, random and at least 16 bytes; `iterations` should be 10,000 or more (0 counts as 1).
+    /// The caller supplies `salt`, which must be random and at least 16 bytes. `iterations` should be 10,000 or more (0 counts as 1).
     pub fn derive(hash: Hash, password: &Secret, salt: &[u8], iterations: u32) -> Self {
         Self::from_salted_password(hash, &salted_password(hash, password, salt, iterations))
     }
 
-    /// Derives both from SaltedPassword.
+    /// Derives both keys from SaltedPassword.
     pub fn from_salted_password(hash: Hash, salted_password: &Secret) -> Self {
         let client_key = client_key(hash, salted_password);
         Self {
@@ -43,7 +43,7 @@ impl Keys {
         }
     }
 
-    /// Verifies ClientProof. Returns ServerSignature if it is right; takes the same time whether it is or not.
+    /// Verifies ClientProof in constant time, and returns ServerSignature if it is valid.
     pub fn verify_proof(&self, hash: Hash, auth_message: &[u8], proof: &Secret) -> Option<Vec<u8>> {
         let client_signature = sign(hash, self.stored_key.expose(), auth_message);
         let client_key = xor(proof.expose(), client_signature.as_ref());
@@ -53,14 +53,14 @@ impl Keys {
         right.then_some(server_signature)
     }
 
-    /// Verifies a prepared password, as PLAIN brings it.
+    /// Verifies a prepared password that arrived through PLAIN.
     pub fn verify_password(&self, hash: Hash, password: &Secret, salt: &[u8], iterations: u32) -> bool {
         let derived = Self::derive(hash, password, salt, iterations);
         self.stored_key.matches(derived.stored_key.expose())
     }
 }
 
-/// SaltedPassword, and what it was derived with. A client may keep it, to have no more work at its next login (RFC 5802 §5.1).
+/// SaltedPassword and its derivation parameters. A client may cache it to skip PBKDF2 at its next login (RFC 5802 §5.1).
 #[derive(Clone, Debug)]
 pub struct Salted {
     /// The mechanism's hash function.
@@ -69,18 +69,18 @@ pub struct Salted {
     pub salt: Vec<u8>,
     /// The server's iteration count.
     pub iterations: u32,
-    /// SaltedPassword.
+    /// The derived SaltedPassword.
     pub password: Secret,
 }
 
 impl Salted {
-    /// Derives it from a prepared password, as [`salted_password`].
+    /// Derives SaltedPassword from a prepared password with [`salted_password`].
     pub fn derive(hash: Hash, password: &Secret, salt: Vec<u8>, iterations: u32) -> Self {
         let password = salted_password(hash, password, &salt, iterations);
         Self { hash, salt, iterations, password }
     }
 
-    /// Whether it was derived with just this.
+    /// Whether the salted password was derived with exactly these parameters.
     pub fn is_for(&self, hash: Hash, salt: &[u8], iterations: u32) -> bool {
         (self.hash, &*self.salt, self.iterations) == (hash, salt, iterations)
     }
@@ -122,13 +122,13 @@ fn sign(hash: Hash, key: &[u8], message: &[u8]) -> hmac::Tag {
     hmac::sign(&hmac::Key::new(hash.hmac(), key), message)
 }
 
-/// Stops at the shorter of the two; a proof of wrong length is refused by its caller.
+/// XORs up to the length of the shorter input. The caller rejects a proof of the wrong length.
 fn xor(left: &[u8], right: &[u8]) -> Secret {
     Secret::new(left.iter().zip(right).map(|(left, right)| left ^ right).collect::<Vec<u8>>())
 }
 
 impl Hash {
-    /// Bytes of the hash function's output, hence of each key and proof.
+    /// The length in bytes of the hash function's output, and so of each key and proof.
     pub fn output_len(self) -> usize {
         self.digest().output_len()
     }

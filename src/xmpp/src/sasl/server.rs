@@ -6,40 +6,40 @@
 //!         client: c=binding,r=nonces,p=proof         → Ask(Proof)    → Success: v=signature
 //! ```
 //!
-//! `h=` is XEP-0474: the hash of the lists of mechanisms and channel bindings that were offered. The proof covers it, so a client
-//! learns whether somebody has edited the lists on their way (T13).
+//! `h=` is XEP-0474: the hash of the offered lists of mechanisms and channel bindings. The proof covers it, so a client detects whether
+//! the lists were tampered with in transit (T13).
 //!
-//! Nothing here depends on whether an account exists: whoever answers the questions has to answer for unknown accounts like
-//! for known ones (T14), and then the steps are the same, byte for byte but for salt and proof.
+//! Nothing here depends on whether an account exists. The holder of the verifiers must answer for unknown accounts as for known ones
+//! (T14). The steps are then identical byte for byte, except for the salt and proof.
 
 use super::message::{BindingFlag, are_extensions, is_nonce, offered_text, take_attribute, unescape_name};
 use super::{Answer, ChannelBindings, Hash, Mechanism, Question, SaslCondition, SaslFailure};
 use super::{decode_base64, encode_base64, prepare_password};
 use crate::{BareJid, Jid, JidError, Secret};
 
-/// What an exchange has to know of its stream.
+/// The properties of the stream that an exchange needs.
 #[derive(Clone, Debug)]
 pub struct Context {
     /// The virtual host: accounts are `localpart@host`.
     pub host: BareJid,
-    /// What the channel can be bound by.
+    /// The connection's channel binding data.
     pub bindings: ChannelBindings,
-    /// The mechanisms offered. A client that says it saw no `-PLUS` where there was one has been deceived (T13).
+    /// The mechanisms offered. If a client reports no `-PLUS` although one was offered, the offer was downgraded (T13).
     pub offered: Vec<Mechanism>,
     /// The server's part of the nonce: printable ASCII without comma, at least 18 unpredictable characters.
     pub nonce: String,
 }
 
-/// What is to be done next.
+/// The caller's next step in an exchange.
 #[derive(Debug)]
 pub enum Step {
     /// Send this challenge, then [`Exchange::respond`].
     Challenge(Vec<u8>),
-    /// Have this answered, then [`Exchange::answer`].
+    /// Get this question answered, then call [`Exchange::answer`].
     Ask(Question),
     /// The client is `account`.
     Success {
-        /// Who has authenticated.
+        /// The authenticated account.
         account: BareJid,
         /// Additional data with success (RFC 6120 §6.4.6): the server's signature; empty for PLAIN.
         data: Vec<u8>,
@@ -70,15 +70,15 @@ enum State {
     Final(Box<Challenged>),
     /// SCRAM: waits for the answer about the proof.
     Proof { account: BareJid },
-    /// Success or failure has been told.
+    /// Success or failure has been reported.
     Over,
 }
 
-/// What the client's first message said.
+/// The parsed first message of the client.
 #[derive(Debug)]
 struct ClientFirst {
     account: BareJid,
-    /// `gs2-header` and the channel binding's data: what `c=` has to repeat.
+    /// `gs2-header` and the channel binding data, which `c=` must repeat.
     binding: Vec<u8>,
     /// `client-first-message-bare`.
     bare: String,
@@ -89,14 +89,14 @@ struct ClientFirst {
 #[derive(Debug)]
 struct Challenged {
     first: ClientFirst,
-    /// Both parts.
+    /// The client's nonce followed by the server's.
     nonce: String,
     /// `server-first-message`.
     challenge: String,
 }
 
 impl Exchange {
-    /// An exchange by a mechanism that was offered.
+    /// Starts an exchange. `mechanism` must be one that was offered.
     pub fn new(mechanism: Mechanism, context: Context) -> Self {
         Self { mechanism, context, others: Vec::new(), state: State::First }
     }
@@ -107,8 +107,8 @@ impl Exchange {
         Self { others, ..self }
     }
 
-    /// Takes a message of the client, decoded. `None`: `<auth/>` without initial response, which is answered with an empty
-    /// challenge since both mechanisms have the client speak first (RFC 4422 §5).
+    /// Takes a decoded client message. `None` is an `<auth/>` without initial response. It is answered with an empty challenge, because
+    /// both mechanisms are client-first (RFC 4422 §5).
     pub fn respond(&mut self, message: Option<&[u8]>) -> Step {
         let state = std::mem::replace(&mut self.state, State::Over);
         let outcome = match (state, message) {
@@ -141,7 +141,7 @@ impl Exchange {
             (State::Proof { account }, Answer::Accepted { server_signature }) => {
                 Step::Success { account, data: format!("v={}", encode_base64(&server_signature)).into_bytes() }
             }
-            // An answer to another question: our own fault.
+            // The answer belongs to another question, which is a server bug.
             _ => Step::Failure(SaslCondition::TemporaryAuthFailure.into()),
         }
     }
@@ -199,11 +199,11 @@ impl Exchange {
         if !are_extensions(rest) {
             return Err(malformed("an extension is malformed"));
         }
-        // A single `=` is no data in a SASL element, but here it is no base64.
+        // A single `=` means empty data in a SASL element, but here it is invalid base64.
         let decode =
             |text: &str| decode_base64(text).ok().filter(|data| !data.is_empty()).ok_or(malformed("not base64"));
         let proof = decode(proof)?;
-        // Whoever passes messages on between two TLS connections is found out here (RFC 5802 §6).
+        // This detects a man in the middle who relays messages between two TLS connections (RFC 5802 §6).
         if decode(binding)? != challenged.first.binding || nonce != challenged.nonce {
             return Err(SaslCondition::NotAuthorized.into());
         }
@@ -216,7 +216,7 @@ impl Exchange {
         Ok(Step::Ask(Question::Proof { account, hash, auth_message, proof: Secret::new(proof) }))
     }
 
-    /// XEP-0474: what has been offered on this stream, for the client to compare.
+    /// XEP-0474: the hash of this stream's offer, for the client to compare.
     fn offer_hash(&self) -> String {
         let Mechanism::Scram { hash, .. } = self.mechanism else { return String::new() };
         let mechanisms = self.context.offered.iter().map(|it| it.name()).chain(self.others.iter().copied());
@@ -224,7 +224,7 @@ impl Exchange {
         encode_base64(&hash.of(offered_text(mechanisms, binding_types).as_bytes()))
     }
 
-    /// The data that the channel is bound by, by what the client says in its flag (RFC 5802 §6).
+    /// The channel binding data that the client's flag selects (RFC 5802 §6).
     fn binding_data(&self, flag: &str, plus: bool) -> Result<&[u8], SaslFailure> {
         match (BindingFlag::parse(flag).ok_or(malformed("the channel binding's type is not known"))?, plus) {
             (BindingFlag::Bound(kind), true) => {
@@ -241,7 +241,7 @@ impl Exchange {
         }
     }
 
-    /// The account of a user name, if the client may act as `authzid`: only as itself (T12, RFC 6120 §6.3.8).
+    /// Resolves a username to its account. `authzid`, if given, must name the same account (T12, RFC 6120 §6.3.8).
     fn account(&self, authcid: &str, authzid: Option<&str>) -> Result<BareJid, SaslFailure> {
         let domain = self.context.host.domain();
         let account = with_local(authcid, domain).map_err(|_| SaslCondition::NotAuthorized)?;

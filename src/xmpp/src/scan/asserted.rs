@@ -1,7 +1,7 @@
-//! Children of a stanza that only a server may assert, taken out where somebody else did (threat T25).
+//! Strips the children of a stanza that only a server may add, when another sender has added them (threat T25).
 //!
-//! A client's own archive id, occupant id or copy of a message would be believed by those that receive it. The scan sets
-//! [`Flags::ASSERTED`] where there is something to look at; all copies go, whatever prefix they are written with.
+//! Recipients would trust an archive id, occupant id or carbon copy that a client forged. The scan sets [`Flags::ASSERTED`] if a stanza
+//! may have such a child. Every occurrence is removed, whatever its namespace prefix.
 
 use super::ScanError;
 use super::reference::unescape;
@@ -9,17 +9,17 @@ use super::tag::Tag;
 use crate::envelope::Flags;
 use crate::{Envelope, Jid, ns};
 
-/// Whether the child with this namespace and start tag asserts something. `is_ours` is asked with the address, as written,
-/// of the entity in whose name it does where the child names one.
+/// Whether the child with this namespace and start tag is one that only a server may add. If the child names the asserting entity,
+/// `is_ours` decides, given that address as written.
 pub(super) fn asserts(namespace: &str, tag: &Tag, bytes: &[u8], is_ours: impl Fn(&[u8]) -> bool) -> bool {
     let address = |name: &[u8]| {
         let attribute = tag.attributes.iter().find(|it| it.name.whole.of(bytes) == name);
         attribute.map(|attribute| attribute.value.of(bytes))
     };
     match (namespace, tag.name.local(bytes)) {
-        // XEP-0359 §3: an id without `by` is none, but might be taken for one.
+        // XEP-0359 §3: an id without `by` is invalid, but a recipient might still trust it.
         (ns::STANZA_ID, b"stanza-id") => address(b"by").is_none_or(is_ours),
-        // XEP-0203: anonymous, it is only a statement of its sender.
+        // XEP-0203: without `from`, a delay is only the sender's own claim.
         (ns::DELAY, b"delay") => address(b"from").is_some_and(is_ours),
         (ns::OCCUPANT_ID, b"occupant-id") | (ns::ARCHIVE, b"result") | (ns::CARBONS, b"received" | b"sent") => true,
         _ => false,
@@ -27,13 +27,13 @@ pub(super) fn asserts(namespace: &str, tag: &Tag, bytes: &[u8], is_ours: impl Fn
 }
 
 impl Envelope {
-    /// Takes out of the content of a message or presence every child that only a server may assert: stanza ids (XEP-0359)
-    /// and delays (XEP-0203) in the name of an entity that `is_ours`, occupant ids (XEP-0421), archive results (XEP-0313),
-    /// carbon copies (XEP-0280). Returns how many were taken. An address that is no JID counts as ours. For what clients
-    /// send in; services may assert.
+    /// Removes from a message or presence every child that only a server may assert: stanza ids (XEP-0359) and delays (XEP-0203)
+    /// attributed to an entity that `is_ours`, occupant ids (XEP-0421), archive results (XEP-0313) and carbon copies (XEP-0280). Returns
+    /// the number removed. An address that is not a valid JID counts as ours. Use it on stanzas from clients. Services may add these
+    /// children.
     ///
     /// # Errors
-    /// Only for content that no scan has accepted. The envelope is unchanged and should go no further.
+    /// Fails only for content that no scan has accepted. The envelope is then unchanged and should not be routed.
     pub fn take_out_asserted(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
         self.take_out(is_ours, &[])
     }

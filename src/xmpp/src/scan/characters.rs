@@ -1,6 +1,6 @@
-//! Which characters may stand where: XML 1.0 (fifth edition) §2.2, §2.3 and Namespaces in XML 1.0 §3.
+//! Checks the characters of names, values and text against XML 1.0 (fifth edition) §2.2, §2.3 and Namespaces in XML 1.0 §3.
 //!
-//! Each check has a path for plain ASCII, one table look-up or one comparison per byte, and leaves it only when it must.
+//! Each check has a fast path for plain ASCII, with one table look-up or one comparison per byte.
 
 use super::ScanError;
 use super::reference;
@@ -15,17 +15,17 @@ pub(super) fn spaces(bytes: &[u8]) -> usize {
     bytes.iter().position(|&byte| !is_space(byte)).unwrap_or(bytes.len())
 }
 
-/// Whether a byte may be part of a name. Bytes of characters beyond ASCII all may here; [`check_name`] looks closer.
+/// Whether a byte may be part of a name. All non-ASCII bytes pass here, and [`check_name`] validates them.
 pub(super) fn is_name_byte(byte: u8) -> bool {
     CLASSES[usize::from(byte)] & NAME != 0
 }
 
-/// Whether a byte of an attribute's value can be passed over: no quote, no markup, no control character, ASCII.
+/// Whether a byte of an attribute value needs no further check: ASCII, and not a quote, markup or a control character.
 pub(super) fn is_plain_value_byte(byte: u8) -> bool {
     CLASSES[usize::from(byte)] & VALUE != 0
 }
 
-/// Reads the name without a colon (`NCName`) at `start` and returns where it ends. `Ok(None)`: `bytes` end first.
+/// Reads the name without a colon (`NCName`) at `start` and returns its end offset, or `Ok(None)` if `bytes` ends first.
 pub(super) fn read_name(bytes: &[u8], start: usize) -> Result<Option<usize>, ScanError> {
     let mut at = start;
     let mut all = 0;
@@ -58,14 +58,14 @@ pub(super) fn check_name(name: &[u8]) -> Result<(), ScanError> {
     if characters.all(is_name_character) { Ok(()) } else { Err(INSIDE) }
 }
 
-/// Bytes that have been checked, as text.
+/// Converts bytes to text, and fails if they are not UTF-8.
 pub(super) fn as_text(bytes: &[u8]) -> Result<&str, ScanError> {
     std::str::from_utf8(bytes).map_err(|_| ScanError::Encoding)
 }
 
-/// Checks character data: everything between two tags that is no CDATA section.
+/// Checks character data: the text between two tags, outside CDATA sections.
 pub(super) fn check_text(text: &[u8]) -> Result<(), ScanError> {
-    // Without an early exit the compiler makes this a handful of vector instructions.
+    // The loop has no early exit, so that the compiler vectorizes it.
     let (mut odd, mut references, mut bracket) = (false, false, false);
     for &byte in text {
         odd |= !(b' '..0x80).contains(&byte);
@@ -90,7 +90,7 @@ pub(super) fn check_characters(bytes: &[u8]) -> Result<(), ScanError> {
         control |= byte < b' ' && !is_space(byte);
         maybe_noncharacter |= byte == 0xEF;
     }
-    // U+FFFE and U+FFFF. In UTF-8 no other character has these bytes within it.
+    // U+FFFE and U+FFFF. No other UTF-8 sequence contains these bytes.
     let noncharacter = || bytes.windows(3).any(|it| it == [0xEF, 0xBF, 0xBE] || it == [0xEF, 0xBF, 0xBF]);
     if control || (maybe_noncharacter && noncharacter()) {
         return Err(ScanError::NotWellFormed("a character that XML cannot carry"));
@@ -98,7 +98,7 @@ pub(super) fn check_characters(bytes: &[u8]) -> Result<(), ScanError> {
     Ok(())
 }
 
-/// `Char` of XML 1.0 §2.2. Surrogates are no `char` to begin with.
+/// `Char` of XML 1.0 §2.2. Surrogates need no check, because a `char` cannot hold one.
 pub(super) fn is_xml_character(character: char) -> bool {
     match character {
         '\t' | '\n' | '\r' => true,

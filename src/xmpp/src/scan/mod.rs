@@ -1,26 +1,29 @@
-//! The resumable strict scanner of a stream's bytes: the only guard between a peer's bytes and everything behind.
+//! A strict, resumable XML stream scanner, and the only validation between a peer's bytes and the rest of the server.
 //!
-//! [`Scanner`] takes bytes in any pieces and gives [`Item`]s: the stream's header, stanzas as [`Envelope`]s, other
-//! first-level elements as trees, the stream's end. It holds bytes only while an item is incomplete.
+//! [`Scanner`] takes bytes in chunks of any size and yields [`Item`]s: the stream header, stanzas as [`Envelope`]s, other first-level
+//! elements as trees, and the end of the stream. It buffers bytes only while an item is incomplete.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `scanner` | pieces of bytes in, items out |
-//! | `walk` | the way through one first-level element, token by token |
-//! | `token` | where a token ends, when it comes in pieces |
-//! | `tag` | a start tag taken apart |
-//! | `scope` | namespaces in scope |
-//! | `characters`, `reference` | which characters and references may stand where |
-//! | `stream` | the XML declaration and the stream's header |
-//! | `stanza` | from a walked element to an envelope, or to the stanza error that answers it |
-//! | `children` | removing children from a stanza |
-//! | `asserted` | what only a server may say, taken out |
+//! | `scanner` | turns chunks of bytes into items |
+//! | `walk` | walks one first-level element, token by token |
+//! | `token` | finds the end of a token that arrives in chunks |
+//! | `tag` | parses a start tag |
+//! | `scope` | tracks the namespaces in scope |
+//! | `characters`, `reference` | validate characters and references |
+//! | `stream` | reads the XML declaration and the stream header |
+//! | `stanza` | turns a walked element into an envelope, or into the stanza error that answers it |
+//! | `children` | removes children from a stanza |
+//! | `asserted` | strips the children that only a server may add |
 //!
-//! Three decisions. A byte sequence is accepted or refused, and with the same error, however it is cut into pieces: each
-//! token is judged only once it is complete. Prefixes that only the stream's header declares are declared again on the stanza
-//! that uses them ([`Envelope::attributes`]), so that each stanza stands alone. A stanza whose own name is written with a
-//! prefix loses it where its default namespace is the content namespace, too; otherwise it is refused with
-//! `bad-namespace-prefix`, since its content could not be written behind a start tag of ours.
+//! The design rests on three decisions:
+//!
+//! - The result, including the error, does not depend on how the bytes are split into chunks, because each token is validated only once it
+//!   is complete.
+//! - A prefix that only the stream header declares is declared again on each stanza that uses it ([`Envelope::attributes`]), so every
+//!   stanza is self-contained.
+//! - A stanza whose own name has a prefix loses the prefix if its default namespace is also the content namespace. Otherwise it is
+//!   rejected with `bad-namespace-prefix`, because its content would be wrong under the unprefixed start tag that the envelope writes.
 
 mod asserted;
 mod characters;
@@ -43,14 +46,14 @@ use crate::envelope::{Envelope, StanzaType};
 use crate::stanza_error::StanzaError;
 use crate::stream_error::StreamError;
 
-/// What bounds a peer (threats T2, T5).
+/// Limits on the XML that a peer may send (threats T2, T5).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The longest first-level element, in bytes.
     pub stanza_bytes: usize,
-    /// How deep elements may be nested, the stream's own element not counted.
+    /// The maximum nesting depth, not counting the stream element.
     pub depth: usize,
-    /// Attributes of one element, namespace declarations included.
+    /// The maximum number of attributes on one element, including namespace declarations.
     pub attributes: usize,
     /// Namespace declarations in scope at one place, those of the stream's header included.
     pub declarations: usize,
@@ -59,13 +62,13 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// Before authentication: 10,000 bytes (RFC 6120 §13.12 wants at least that).
+    /// Before authentication: 10,000 bytes, the minimum that RFC 6120 §13.12 allows.
     pub const BEFORE_AUTHENTICATION: Limits =
         Limits { stanza_bytes: 10_000, depth: 64, attributes: 64, declarations: 32, name_bytes: 256 };
     /// After authentication: 256 KiB.
     pub const AUTHENTICATED: Limits = Limits { stanza_bytes: 256 * 1024, ..Self::BEFORE_AUTHENTICATION };
-    /// What a server may make of what it has accepted: it adds addresses, a language, what the stream's header declared, and wraps one stanza in
-    /// another. Size is the business of whoever holds the bytes.
+    /// Limits for rereading a stanza that a server has accepted and may have extended with addresses, a language, the stream header's
+    /// declarations, or a wrapping stanza. The owner of the bytes is responsible for limiting their size.
     pub const PASSED_ON: Limits = Limits {
         stanza_bytes: u32::MAX as usize,
         depth: DEPTH_MAX,
@@ -93,27 +96,28 @@ pub struct StreamHeader {
     pub content_namespace: String,
 }
 
-/// A well-formed first-level element of a stanza's name that is no stanza: to be answered, the stream goes on.
+/// A well-formed first-level element that has a stanza's name but is not a valid stanza. It is answered with an error, and the stream
+/// stays open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rejected {
-    /// The kind, where it could be told.
+    /// The stanza's kind and type, as far as they could be determined.
     pub kind: StanzaType,
     /// The attribute `id`.
     pub id: Option<Box<str>>,
-    /// The attribute `to` as written, for the error's `from`, where it is a JID.
+    /// The attribute `to`, if it is a valid JID. It becomes the error's `from`.
     pub to: Option<crate::Jid>,
-    /// What to answer: `jid-malformed`, `bad-request`.
+    /// The error to answer with: `jid-malformed` or `bad-request`.
     pub error: StanzaError,
 }
 
-/// What a scan yields.
+/// A unit of the stream that the scanner yields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Item {
     /// The stream's start tag.
     Open(StreamHeader),
     /// A stanza in the stream's content namespace.
     Stanza(Envelope),
-    /// Something that would be a stanza but for an address or attribute.
+    /// A stanza with an invalid address or attribute.
     Rejected(Rejected),
     /// Another first-level element: negotiation, stream management.
     Element(Element),
@@ -121,7 +125,7 @@ pub enum Item {
     Close,
 }
 
-/// Why a stream's bytes can't be read on. The stream ends with the [`StreamError`] it becomes.
+/// A fatal error in a stream's bytes. The stream is closed with the corresponding [`StreamError`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScanError {
     /// Not well-formed by XML 1.0 or Namespaces in XML 1.0.
@@ -133,19 +137,19 @@ pub enum ScanError {
     /// Bytes that are not UTF-8.
     #[error("the bytes are not UTF-8")]
     Encoding,
-    /// One of [`Limits`] was passed.
+    /// One of the [`Limits`] was exceeded.
     #[error("a limit was passed: {0}")]
     Limit(&'static str),
     /// The stream's namespace is not that of RFC 6120 §4.8.1, or its content namespace is unknown.
     #[error("the stream has a wrong namespace")]
     InvalidNamespace,
-    /// Well-formed XML that is no stream of stanzas.
+    /// Well-formed XML that is not a stream of stanzas.
     #[error("this is no XML stream: {0}")]
     BadFormat(&'static str),
-    /// The stream's element lacks the prefix that it needs, or a stanza has one that it cannot do without.
+    /// The stream element lacks its required prefix, or a stanza has a prefix that cannot be removed.
     #[error("a prefix is missing, or one is used that is not supported there")]
     BadNamespacePrefix,
-    /// A first-level element in the content namespace that is no stanza.
+    /// A first-level element in the content namespace that is not a stanza.
     #[error("a first-level element that is no stanza")]
     UnsupportedStanzaType,
 }

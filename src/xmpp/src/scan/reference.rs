@@ -1,6 +1,6 @@
-//! Character and entity references (XML 1.0 §4.1): checked where they come in, resolved where a value is needed.
+//! Validates character and entity references (XML 1.0 §4.1) on input, and resolves them when a value is needed.
 //!
-//! RFC 6120 §11.1 leaves the five predefined entities; there is no DTD that could define others.
+//! RFC 6120 §11.1 allows only the five predefined entities. There is no DTD that could define others.
 
 use std::borrow::Cow;
 
@@ -19,8 +19,8 @@ pub(super) fn check(text: &[u8]) -> Result<(), ScanError> {
     Ok(())
 }
 
-/// The value of an attribute as the application sees it: references resolved, white space normalised (XML 1.0 §3.3.3),
-/// a line's end first (§2.11). `written` stands between the quotes.
+/// Returns an attribute's value with line endings normalized (§2.11), then white space normalized (XML 1.0 §3.3.3) and references
+/// resolved. `written` is the raw text between the quotes.
 pub(super) fn unescape(written: &[u8]) -> Result<Cow<'_, str>, ScanError> {
     let text = as_text(written)?;
     if !written.iter().any(|byte| matches!(byte, b'&' | b'\t' | b'\r' | b'\n')) {
@@ -74,7 +74,7 @@ fn numbered(digits: &[u8], radix: u32) -> Result<char, ScanError> {
     let mut number: u32 = 0;
     for &digit in digits {
         let digit = char::from(digit).to_digit(radix).ok_or(MALFORMED)?;
-        // Leading zeros may be many. Saturated is as illegal as any other large number.
+        // There may be any number of leading zeros. A saturated value is rejected like any other number that is too large.
         number = number.saturating_mul(radix).saturating_add(digit);
     }
     char::from_u32(number).filter(|&character| is_xml_character(character)).ok_or(ILLEGAL)

@@ -1,7 +1,7 @@
-//! The scanner itself: pieces of bytes in, [`Item`]s out.
+//! The scanner's state machine, which turns chunks of bytes into [`Item`]s.
 //!
-//! An item that lies whole in the input is read there, and only what it yields is copied. One that does not is gathered in
-//! a buffer, together with where the [`Walk`] through it has stopped, so that no byte is looked at twice.
+//! An item that is complete in the input is read in place, and only the result is copied. An incomplete item is buffered with the position
+//! of its [`Walk`], so that no byte is scanned twice.
 
 use super::characters::spaces;
 use super::stanza::{Kind, Summary, declare_used};
@@ -13,8 +13,8 @@ use super::{Item, Limits, ScanError};
 use crate::Element;
 use crate::envelope::Envelope;
 
-/// See the module's documentation ([`crate::scan`]). While no item is under way it owns no buffer; what the stream's header
-/// leaves behind is a few bytes at most.
+/// An incremental scanner for one XML stream (see [`crate::scan`]). Between items it owns no buffer, and it keeps at most a few bytes of
+/// the stream header.
 #[derive(Debug)]
 pub struct Scanner {
     limits: Limits,
@@ -25,20 +25,20 @@ pub struct Scanner {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// Before the first byte: the only place of an XML declaration.
+    /// Before the first byte, the only position where an XML declaration is allowed.
     Start,
     /// Before the stream's start tag.
     Prolog,
     /// Within the stream.
     Open,
-    /// Behind the stream's end tag.
+    /// After the stream's end tag.
     Closed,
 }
 
-/// An item under way: how far it has been read.
+/// The scan state of an incomplete item.
 #[derive(Debug)]
 struct UnderWay {
-    /// Those that were valid when it began.
+    /// The limits in force when the item began.
     limits: Limits,
     walk: Walk,
     element: Option<FirstLevel>,
@@ -50,23 +50,23 @@ struct UnderWay {
 struct FirstLevel {
     tag: Tag,
     content_at: usize,
-    /// `None` for what is no stanza.
+    /// `None` if the element is not a stanza.
     summary: Option<Summary>,
 }
 
-/// The bytes of an item under way that came in pieces.
+/// The buffered bytes of an incomplete item.
 #[derive(Debug)]
 struct Gathering {
     under_way: UnderWay,
     bytes: Vec<u8>,
 }
 
-/// What was read, and how many bytes it took.
+/// The result of a read, with the number of bytes consumed.
 #[allow(clippy::large_enum_variant, reason = "most are items; a box would be an allocation for each stanza")]
 enum Read {
-    /// There are not enough bytes.
+    /// More input is needed.
     Starved,
-    /// Something that yields nothing.
+    /// Bytes that yield no item.
     Skip(usize),
     Item(Item, usize),
 }
@@ -77,21 +77,21 @@ impl Scanner {
         Self { limits, stage: Stage::Start, stream: Stream::default(), gathering: None }
     }
 
-    /// Takes new limits from the next first-level element on.
+    /// Sets new limits, which apply from the next first-level element on.
     pub fn set_limits(&mut self, limits: Limits) {
         self.limits = limits;
     }
 
-    /// Whether an item has begun and is not complete: bytes are held.
+    /// Whether the scanner is buffering an incomplete item.
     pub fn is_gathering(&self) -> bool {
         self.gathering.is_some()
     }
 
-    /// Reads from the front of `input` and takes away what it has read. `Ok(None)`: all input is read and the next item is
-    /// not complete. Call again with the same slice until then.
+    /// Reads the next item and advances `input` past the consumed bytes. Call it repeatedly with the same slice until it returns
+    /// `Ok(None)`, which means that all input is consumed and the next item is incomplete.
     ///
     /// # Errors
-    /// The stream's bytes are at fault; the scanner must not be used any more.
+    /// The stream's bytes are invalid. The scanner must not be used afterwards.
     pub fn next(&mut self, input: &mut &[u8]) -> Result<Option<Item>, ScanError> {
         loop {
             let read = match self.gathering.take() {
@@ -109,7 +109,7 @@ impl Scanner {
         }
     }
 
-    /// Begins the item at the front of `input`, or passes over white space between items (RFC 6120 §4.6.1).
+    /// Begins the item at the front of `input`, or skips white space between items (RFC 6120 §4.6.1).
     fn begin(&mut self, input: &mut &[u8]) -> Result<Read, ScanError> {
         let space = spaces(input);
         if space > 0 {
@@ -139,7 +139,7 @@ impl Scanner {
         read
     }
 
-    /// Goes on with an item of which more bytes have come in.
+    /// Continues a buffered item with more input.
     fn resume(&mut self, mut gathering: Box<Gathering>, input: &mut &[u8]) -> Result<Read, ScanError> {
         let Gathering { under_way, bytes } = &mut *gathering;
         let held = bytes.len();
@@ -200,12 +200,12 @@ impl Scanner {
 }
 
 impl UnderWay {
-    /// [`Limits::stanza_bytes`], as far as a [`Span`] can reach.
+    /// [`Limits::stanza_bytes`], capped at the largest offset that a [`Span`] can hold.
     fn bytes_max(&self) -> usize {
         self.limits.stanza_bytes.min(u32::MAX as usize)
     }
 
-    /// Walks on through a first-level element. Returns its length once its end is there.
+    /// Continues the walk through a first-level element. Returns the element's length once it is complete.
     fn advance(&mut self, bytes: &[u8], stream: &Stream) -> Result<Option<usize>, ScanError> {
         loop {
             match self.walk.step(bytes, stream, &self.limits)? {
@@ -222,7 +222,7 @@ impl UnderWay {
         }
     }
 
-    /// Decides by its start tag what the element is.
+    /// Classifies the element by its start tag.
     fn enter(&mut self, bytes: &[u8], stream: &Stream) -> Result<(), ScanError> {
         let namespace = self.walk.namespace(bytes, stream);
         let content = Content::from_namespace(namespace)
@@ -234,8 +234,8 @@ impl UnderWay {
             Some(content) => {
                 let kind =
                     Kind::from_name(self.walk.tag().name.local(bytes)).ok_or(ScanError::UnsupportedStanzaType)?;
-                // The envelope's content has the stanza's namespace as its default: a stanza that is written with a prefix
-                // and has another default inside cannot be written so.
+                // An envelope's content has the stanza's namespace as its default. A prefixed stanza with a different default namespace
+                // cannot be represented that way.
                 if self.walk.scope().default_namespace(bytes, stream) != namespace {
                     return Err(ScanError::BadNamespacePrefix);
                 }
@@ -246,7 +246,7 @@ impl UnderWay {
         Ok(())
     }
 
-    /// What the element of `length` bytes is, now that it is complete.
+    /// Builds the item from the complete element of `length` bytes.
     fn finish(&mut self, bytes: &[u8], length: usize, stream: &Stream) -> Result<Item, ScanError> {
         let Some(FirstLevel { tag, content_at, summary }) = self.element.take() else {
             return Err(ScanError::NotWellFormed("an element that has no start"));
@@ -260,7 +260,7 @@ impl UnderWay {
         }
     }
 
-    /// Reads an element that is no stanza as a tree. What it inherits from the stream's header is declared on it first.
+    /// Parses a non-stanza element into a tree, after adding the namespace declarations that it inherits from the stream header.
     fn finish_element(&self, tag: &Tag, bytes: &[u8], stream: &Stream) -> Result<Element, ScanError> {
         let name_end = tag.name.whole.end as usize;
         let mut alone = Vec::with_capacity(bytes.len() + 128);
@@ -278,12 +278,11 @@ impl UnderWay {
 }
 
 impl Envelope {
-    /// Reads a stanza that stands alone, as [`Envelope::write_alone`] writes it, with the scanner's strictness. Its
-    /// namespace may be either content namespace. White space around it is passed over.
+    /// Reads a standalone stanza, as [`Envelope::write_alone`] writes it, as strictly as the scanner does. The stanza may be in either
+    /// content namespace. Surrounding white space is skipped.
     ///
     /// # Errors
-    /// What the scanner would say of it; [`ScanError::BadFormat`] for what is no stanza, or one that would be
-    /// [`Item::Rejected`], and for anything behind it.
+    /// The scanner's errors, and [`ScanError::BadFormat`] if the input is not a stanza, would be [`Item::Rejected`], or has trailing data.
     pub fn read_alone(bytes: &[u8]) -> Result<Self, ScanError> {
         const NO_STANZA: ScanError = ScanError::BadFormat("not one stanza");
         const LIMITS: Limits = Limits::PASSED_ON;
@@ -305,7 +304,7 @@ impl Envelope {
     }
 }
 
-/// An item that is not complete within the limit never will be.
+/// Fails once an incomplete item has reached the size limit, because it can no longer complete within it.
 fn check_size(bytes: &[u8], limit: usize) -> Result<(), ScanError> {
     if bytes.len() >= limit { Err(ScanError::Limit("bytes of a stanza")) } else { Ok(()) }
 }

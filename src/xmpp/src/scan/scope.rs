@@ -1,7 +1,6 @@
-//! Namespaces in scope at one place of an item (Namespaces in XML 1.0).
+//! Tracks the namespaces in scope at the current position in an item (Namespaces in XML 1.0).
 //!
-//! Few are ever in scope ([`Limits::declarations`]), so that a list searched from its end is both the simplest and the
-//! fastest table.
+//! Only a few are ever in scope ([`Limits::declarations`]), so a list searched from its end is both the simplest and the fastest structure.
 
 use smallvec::SmallVec;
 
@@ -10,19 +9,19 @@ use super::tag::{QName, Role, Span, Tag};
 use super::{Limits, ScanError};
 use crate::ns;
 
-/// Where a namespace is found. Valid while the declaring element is open.
+/// Identifies the declaration of a namespace. Valid while the declaring element is open.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Place {
     /// In no namespace.
     #[default]
     None,
-    /// The prefix `xml`, which nobody has to declare.
+    /// The prefix `xml`, which needs no declaration.
     Xml,
     /// The default namespace of the stream's header.
     StreamDefault,
-    /// A prefix of the stream's header, by its number.
+    /// A prefix declared in the stream header, by index.
     Stream(usize),
-    /// Declared in the item itself, by its number.
+    /// A declaration in the item itself, by index.
     Own(usize),
 }
 
@@ -35,9 +34,9 @@ struct Binding {
 
 #[derive(Debug)]
 enum Namespace {
-    /// As it stands in the item's bytes.
+    /// The raw bytes in the item.
     Written(Span),
-    /// Its references resolved.
+    /// A copy with references resolved.
     Unescaped(Box<[u8]>),
 }
 
@@ -58,7 +57,7 @@ pub(super) struct Scope {
 }
 
 impl Scope {
-    /// How many declarations are in scope: what [`Scope::leave`] is told at the end of the element that is about to begin.
+    /// The number of declarations in scope. Read it before entering an element, and pass it to [`Scope::leave`] at the element's end.
     pub(super) fn len(&self) -> usize {
         self.bindings.len()
     }
@@ -68,8 +67,8 @@ impl Scope {
         self.bindings.truncate(len);
     }
 
-    /// Enters the element that `tag` starts: takes its declarations, finds its namespace, and checks that every prefix is
-    /// declared and no attribute has the same expanded name as another.
+    /// Enters the element that `tag` starts. Records its declarations, resolves its namespace, and checks that every prefix is declared
+    /// and that no two attributes have the same expanded name.
     pub(super) fn enter(
         &mut self,
         tag: &Tag,
@@ -128,7 +127,7 @@ impl Scope {
         }
     }
 
-    /// The default namespace here.
+    /// The default namespace at the current position.
     pub(super) fn default_namespace<'a>(&'a self, bytes: &'a [u8], stream: &'a Stream) -> &'a [u8] {
         self.namespace(self.locate(b"", bytes, stream).unwrap_or_default(), bytes, stream)
     }
@@ -150,7 +149,7 @@ impl Scope {
         stream.prefixes().enumerate().filter(move |(number, _)| used & (1 << number) != 0).map(|(_, declared)| declared)
     }
 
-    /// Quadratic among the attributes with a prefix, which [`Limits::attributes`] bounds.
+    /// Rejects duplicate expanded attribute names. The check is quadratic in the prefixed attributes, which [`Limits::attributes`] bounds.
     fn check_attributes(&mut self, tag: &Tag, bytes: &[u8], stream: &Stream) -> Result<(), ScanError> {
         let mut seen = SmallVec::<[(Place, &[u8]); 8]>::new();
         for attribute in &tag.attributes {
@@ -169,7 +168,7 @@ impl Scope {
     }
 }
 
-/// Namespaces in XML 1.0 §3, §5: what nobody may declare. `prefix` is empty for the default namespace.
+/// Rejects the declarations that Namespaces in XML 1.0 §3, §5 forbid. `prefix` is empty for the default namespace.
 fn check_declaration(prefix: &[u8], namespace: &[u8]) -> Result<(), ScanError> {
     const XML: &[u8] = ns::XML.as_bytes();
     const XMLNS: &[u8] = ns::XMLNS.as_bytes();
