@@ -1,10 +1,10 @@
 //! XEP-0049: Private XML Storage (version 1.2).
 //!
-//! Keeps elements for a client, one for each namespace and name, and gives them back to its account alone. All of an
-//! account's elements are one value in the store, so that the quota is exact; a value is small by that quota.
+//! Stores one element per namespace and name for an account, readable only by that account. All of an account's elements form one value in
+//! the store, so the quota is exact. The quota also keeps that value small.
 //!
-//! Somebody else's storage can't even be asked for: no handler is registered for it, and the engine's `service-unavailable`
-//! tells nothing of the account (§2.3 allows that beside `forbidden`).
+//! No handler is registered for requests to another account's storage. The engine answers them with `service-unavailable`, which reveals
+//! nothing about the account (§2.3 allows this as well as `forbidden`).
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use vesta_xmpp::payload::private::Private;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError, ns};
 
-/// What is fulfilled.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 49,
     title: "Private XML Storage",
@@ -49,7 +49,7 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The private XML storage module.
 pub struct PrivateStorage {
     config: Config,
     view: Option<Arc<dyn View>>,
@@ -66,7 +66,7 @@ pub(crate) trait View: Send + Sync {
 }
 
 impl PrivateStorage {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         Self { config: config.clone(), view: None }
     }
@@ -112,7 +112,7 @@ impl PrivateStorage {
         let viewed = given.elements.iter().rfind(|element| view.is_some_and(|view| view.covers(element))).cloned();
         for element in given.elements {
             stored.elements.retain(|other| !same(other, &element));
-            // What is empty reads the same as what is not there.
+            // An empty element reads the same as a missing one, so it is not stored.
             if element.nodes().is_empty() && element.attributes().next().is_none() {
                 continue;
             }
@@ -127,7 +127,7 @@ impl PrivateStorage {
         Ok(None)
     }
 
-    /// How the store comes to hold `stored`, within the quota.
+    /// The store change that writes `stored`. Fails if `stored` exceeds the quota.
     fn change(&self, stored: &Private) -> Result<Change, StanzaError> {
         if stored.elements.is_empty() {
             return Ok(Change::DataRemove { key: KEY.into() });
@@ -190,7 +190,7 @@ fn same(one: &Element, other: &Element) -> bool {
     one.is(other.namespace(), other.name())
 }
 
-/// §2.3: namespaces that are not a client's own. Also none at all: each element is to have one.
+/// §2.3: whether a namespace is reserved. The empty namespace counts too, because each element must have one.
 fn is_reserved(namespace: &str) -> bool {
     namespace.is_empty()
         || namespace.starts_with("jabber:")
@@ -228,7 +228,7 @@ mod tests {
         actor.receives(&iq_error("id='r' from='hamlet@example.com'", payload, error, condition));
     }
 
-    /// §2.3: what one resource stores, another one finds; what was never stored comes back empty.
+    /// §2.3: every resource can read an element that one resource has stored. An element that was never stored is returned empty.
     #[test]
     fn an_element_is_kept_for_all_resources_of_the_account() {
         let world = world(Config::default());
@@ -253,7 +253,7 @@ mod tests {
         finds(&hamlet, ASKED, ASKED);
     }
 
-    /// §2.3: nobody reads or writes somebody else's, and nobody learns whether there is an account.
+    /// §2.3: a user cannot read or write another account's storage, or learn whether the account exists.
     #[test]
     fn somebody_elses_storage_can_not_be_reached() {
         let world = world(Config::default());
@@ -267,7 +267,7 @@ mod tests {
         }
     }
 
-    /// §2.3: no element, a reserved namespace, two namespaces in one question.
+    /// §2.3: no element, a reserved namespace, or two namespaces in one request.
     #[test]
     fn what_is_no_private_data_is_refused() {
         let world = world(Config::default());
@@ -293,7 +293,7 @@ mod tests {
         is_refused(&hamlet, "get", &asked(101), "modify", "policy-violation");
     }
 
-    /// T33: at the limit nothing changes.
+    /// T33: a request that exceeds the quota changes nothing.
     #[test]
     fn a_storage_that_would_be_too_large_is_refused() {
         let too_long = format!(

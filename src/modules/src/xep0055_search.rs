@@ -62,7 +62,7 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The user search module.
 pub struct UserSearch(pub Config);
 
 type Values = [String; 5];

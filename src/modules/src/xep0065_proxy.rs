@@ -43,7 +43,7 @@ const PAIRINGS_MAX: usize = 10_000;
 pub struct Config {
     /// The virtual host whose subdomain `proxy` serves all hosts.
     pub domain: String,
-    /// Where clients connect.
+    /// The host that clients connect to.
     pub host: String,
     /// The port there.
     pub port: u16,
@@ -56,14 +56,14 @@ struct Pairing {
     until: u64,
 }
 
-/// The module.
+/// The SOCKS5 bytestreams proxy module.
 pub struct Proxy {
     config: Config,
     pairings: Mutex<HashMap<String, Pairing>>,
 }
 
 impl Proxy {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: Config) -> Self {
         Self { config, pairings: Mutex::default() }
     }

@@ -1,8 +1,8 @@
 //! XEP-0077: In-Band Registration (version 2.4).
 //!
-//! Makes an account before authentication (§3.1), and lets an authenticated user change the password (§3.3) and remove the
-//! account (§3.2), each its own alone (T51). Only the password change is on by default: an open server is found by spammers within days. How often one
-//! address may register is the connection manager's limit. Left out: forms and redirection (§4, §5).
+//! Creates an account before authentication (§3.1). An authenticated user can change the password (§3.3) or remove the account (§3.2), but
+//! only their own (T51). Only the password change is enabled by default, because spammers find an open server within days. The connection
+//! manager rate-limits registrations per address. Forms and redirection (§4, §5) are not implemented.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Secret, StanzaError, jid, ns};
 
-/// What is fulfilled.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 77,
     title: "In-Band Registration",
@@ -50,21 +50,21 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The in-band registration module.
 pub struct Registration {
     config: Config,
 }
 
-/// Answers authenticated users.
+/// Handles the requests of authenticated users.
 struct OwnAccount(Config);
 
-/// Answers before authentication.
+/// Handles requests before authentication.
 pub(crate) struct NewAccount {
     pub(crate) instructions: String,
 }
 
 impl Registration {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         Self { config: config.clone() }
     }
@@ -102,7 +102,7 @@ impl RegistrationHandler for NewAccount {
         if given.remove {
             return Err(Condition::NotAuthorized.into());
         }
-        // §3.1: not-acceptable where something required is missing.
+        // §3.1: a missing required field is `not-acceptable`.
         let Some(password) = non_empty(given.password) else { return Err(Condition::NotAcceptable.into()) };
         if given.username.is_none() || context.account.jid.local().is_none() {
             return Err(Condition::NotAcceptable.into());
@@ -135,7 +135,7 @@ impl IqHandler for OwnAccount {
     }
 }
 
-/// Whether a session of the account asks its own host: not another one, and not from another one (T51).
+/// Whether the request comes from one of the account's sessions and is addressed to the account's own host (T51).
 fn is_own(context: &Context<'_>, request: &IqRequest<'_>) -> bool {
     let account = &context.account.jid;
     context.session.is_some()
@@ -162,7 +162,7 @@ async fn change_password(context: &mut Context<'_>, given: Register) -> IqAnswer
     Ok(None)
 }
 
-/// The fields that are asked for.
+/// The required registration fields, without values.
 fn empty_fields() -> Register {
     Register { username: Some(String::new()), password: Some("".into()), ..Register::default() }
 }
@@ -198,7 +198,7 @@ mod tests {
         String::from_utf8(out).expect("UTF-8")
     }
 
-    /// §3.1: the fields are asked for, then filled in; the name is then taken.
+    /// §3.1: the client requests the fields and submits them. Afterwards the name is taken.
     #[test]
     fn an_account_is_made_before_authentication() {
         let world = world(true);
@@ -213,7 +213,7 @@ mod tests {
         assert!(text(&again).contains("<conflict "), "{}", text(&again));
     }
 
-    /// §3.1: what is required and missing is not acceptable.
+    /// §3.1: a missing required field is `not-acceptable`.
     #[test]
     fn a_registration_without_name_or_password_is_refused() {
         let world = world(true);
@@ -236,7 +236,7 @@ mod tests {
         assert!(!World::new(modules).engine().offers_registration("example.com"));
     }
 
-    /// §3.1: who is registered is told so.
+    /// §3.1: a registered user gets `<registered/>`.
     #[test]
     fn a_user_is_told_that_the_account_is_registered() {
         let world = world(true);
@@ -259,7 +259,7 @@ mod tests {
         assert!(answers.into_iter().any(|it| it.kind == StanzaType::Iq(IqType::Result)));
     }
 
-    /// T51: somebody else's password is out of reach, whether there is such an account or not.
+    /// T51: a user cannot change another account's password, whether or not that account exists.
     #[test]
     fn somebody_elses_password_can_not_be_changed() {
         let world = world(true);
@@ -275,7 +275,7 @@ mod tests {
         juliet.receives(&iq_error("id='reg2' from='example.com'", &query(fields), "modify", "bad-request"));
     }
 
-    /// T51: nobody registers, changes or removes anything from another server.
+    /// T51: a user of another host cannot register, change or remove an account.
     #[test]
     fn users_of_other_hosts_are_refused() {
         let world = world(true);
@@ -285,12 +285,12 @@ mod tests {
         assert!(romeo.session().is_some());
     }
 
-    /// §3.2: the account goes, and its sessions with it.
+    /// §3.2: removing the account also closes its sessions.
     #[test]
     fn an_account_is_removed_by_its_owner() {
         let world = world(true);
         let juliet = world.online("juliet@example.com/balcony");
-        // §3.2: nothing may stand beside it. Whoever sends that may have meant something else.
+        // §3.2: `<remove/>` must be the only child. A client that sends more may have meant something else.
         juliet.sends(&set("<remove/><username>juliet</username>"));
         assert!(juliet.closed_with().is_none());
         juliet.sends(&set("<remove/>"));

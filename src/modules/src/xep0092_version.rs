@@ -1,7 +1,7 @@
 //! XEP-0092: Software Version (version 1.1).
 //!
-//! Tells the name and the version of the server. The operating system is told only where the operator wants it: it helps
-//! nobody but an attacker (§5).
+//! Reports the server's name and version. The operating system is reported only if the operator enables that, because it helps only
+//! attackers (§5).
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::ns;
 use vesta_xmpp::payload::version::Version;
 
-/// What is fulfilled.
+/// The XEP that this module implements.
 pub const SPEC: Spec =
     Spec { number: 92, title: "Software Version", version: "1.1", status: Status::Complete, since: "0.1.0", note: "" };
 
@@ -33,13 +33,13 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The software version module.
 pub struct SoftwareVersion {
     answer: Version,
 }
 
 impl SoftwareVersion {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         Self {
             answer: Version {
@@ -81,7 +81,7 @@ mod tests {
 
     const QUESTION: &str = "<iq type='get' id='version_1' to='example.com'><query xmlns='jabber:iq:version'/></iq>";
 
-    /// §3, §5: name and version, and the operating system only where that is wanted.
+    /// §3, §5: the result has the name and version, and the operating system only if configured.
     #[test]
     fn the_operating_system_is_told_where_it_is_configured() {
         for show_os in [false, true] {

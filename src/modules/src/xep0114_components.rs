@@ -41,7 +41,7 @@ impl Default for Config {
 /// An external component, and what its host grants it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Component {
-    /// Its domain.
+    /// The component's domain.
     pub address: Jid,
     /// XEP-0356.
     pub privileges: Privileges,
@@ -65,7 +65,7 @@ pub fn greeting(config: &crate::Config, host: &str, domain: &str) -> Option<Vec<
     Some(grants.into_iter().flatten().map(message).collect())
 }
 
-/// The module.
+/// The module for external components.
 pub struct Components(pub Vec<Component>);
 
 impl Module for Components {

@@ -1,7 +1,7 @@
 //! XEP-0157: Contact Addresses for XMPP Services (version 1.1.1).
 //!
-//! Tells in the server's disco#info whom to write to about abuse, security and so on, as a form (XEP-0128). Without a
-//! configured address there is no form.
+//! Publishes the contact addresses for abuse, security and other topics as a form (XEP-0128) in the server's disco#info. The form is
+//! omitted if no address is configured.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::ns;
 use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
 
-/// What is fulfilled.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 157,
     title: "Contact Addresses for XMPP Services",
@@ -61,7 +61,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// The fields of §3, those that have addresses.
+    /// The fields of §3 that have at least one address.
     fn fields(&self) -> Vec<Field> {
         [
             ("abuse-addresses", &self.abuse),
@@ -79,13 +79,13 @@ impl Config {
     }
 }
 
-/// The module.
+/// The contact addresses module.
 pub struct ContactAddresses {
     fields: Vec<Field>,
 }
 
 impl ContactAddresses {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         Self { fields: config.fields() }
     }
@@ -136,7 +136,7 @@ mod tests {
         romeo.receives(expected);
     }
 
-    /// §2: the addresses that are configured, in a form beside the features.
+    /// §2: disco#info has the configured addresses in a form next to the features.
     #[test]
     fn the_addresses_stand_in_the_servers_information() {
         let config = Config {

@@ -30,7 +30,7 @@ pub const SPEC: Spec = Spec {
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
 
-/// The module.
+/// The module for anonymous guest logins.
 pub struct Guests;
 
 impl Module for Guests {

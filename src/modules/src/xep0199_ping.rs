@@ -1,7 +1,7 @@
 //! XEP-0199: XMPP Ping (version 2.0.1).
 //!
-//! Answers pings to the server and to the sender's own account with an empty result (§4.2, §4.3). Pings that the server sends
-//! are the connection manager's. An account of somebody else is not pinged: the answer would tell that it exists.
+//! Answers pings to the server and to the sender's own account with an empty result (§4.2, §4.3). The connection manager sends the
+//! server's own pings. A ping to another user's account gets no result, because that would reveal that the account exists.
 
 use std::sync::Arc;
 
@@ -12,11 +12,11 @@ use vesta_xmpp::ns;
 
 pub use crate::switch::Switch as Config;
 
-/// What is fulfilled.
+/// The XEP that this module implements.
 pub const SPEC: Spec =
     Spec { number: 199, title: "XMPP Ping", version: "2.0.1", status: Status::Complete, since: "0.1.0", note: "" };
 
-/// The module.
+/// The ping module.
 pub struct Ping;
 
 impl Module for Ping {

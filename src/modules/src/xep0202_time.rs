@@ -1,6 +1,6 @@
 //! XEP-0202: Entity Time (version 2.0).
 //!
-//! Tells the server's time, in UTC: where its machines stand is nobody's business (§5).
+//! Reports the server's time in UTC, so that the time zone does not reveal where its machines are (§5).
 
 use std::sync::Arc;
 
@@ -13,11 +13,11 @@ use vesta_xmpp::payload::time::EntityTime;
 
 pub use crate::switch::Switch as Config;
 
-/// What is fulfilled.
+/// The XEP that this module implements.
 pub const SPEC: Spec =
     Spec { number: 202, title: "Entity Time", version: "2.0", status: Status::Complete, since: "0.1.0", note: "" };
 
-/// The format of the answer.
+/// The XEP for the answer's date and time format.
 const DATE_AND_TIME: Spec = Spec {
     number: 82,
     title: "XMPP Date and Time Profiles",
@@ -27,7 +27,7 @@ const DATE_AND_TIME: Spec = Spec {
     note: "DateTime and time zones",
 };
 
-/// The module.
+/// The entity time module.
 pub struct Time;
 
 impl Module for Time {
@@ -59,7 +59,7 @@ mod tests {
 
     use super::*;
 
-    /// §3: the time of the world, in UTC.
+    /// §3: the result has the test world's time, in UTC.
     #[test]
     fn the_server_tells_its_time() {
         let world = World::new(vec![Arc::new(Time)]);

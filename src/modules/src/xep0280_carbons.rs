@@ -1,22 +1,23 @@
 //! XEP-0280: Message Carbons (version 1.0.1).
 //!
-//! A client that wants them gets a copy of each message of instant messaging that the account's other resources send and receive. A copy
-//! is made when the message is delivered, or has been sent and is in the sender's archive: it bears the same id there (XEP-0359), so
-//! that nobody shows it twice. Whether a client wants copies is part of its session, and outlives the router that it was told to.
+//! A session that enables carbons gets a copy of each instant message that the account's other resources send and receive. The copy is
+//! made when the message is delivered or, for a sent message, once it is in the sender's archive. It carries the message's archive id
+//! (XEP-0359), so that clients can deduplicate it. The carbons setting is part of the session's state, and survives the loss of the router
+//! that received it.
 //!
-//! Where nobody takes a message and it waits (XEP-0160), resources of negative priority get copies all the same (§7); those that have yet to say
-//! whether they take messages are handed it itself when they do.
+//! If a message is stored offline (XEP-0160), resources with negative priority still get a copy (§7). Resources that have not sent initial
+//! presence get the message itself when they do.
 //!
 //! | message (§6) | copied |
 //! |---|---|
-//! | `chat`; `normal` with a body or what goes with one: receipts, chat states, markers, encrypted content and the like | yes |
+//! | `chat`; `normal` with a body or a related payload: receipts, chat states, markers, encrypted content and the like | yes |
 //! | `error` that answers one of the account's last 64 such messages, or echoes one | yes |
-//! | `groupchat`, `headline` | no: a room has told all of its occupants |
-//! | from an occupant of a room, in private | no, likewise; but to one, yes |
+//! | `groupchat`, `headline` | no: a room sends to all of its occupants itself |
+//! | a private message from a room occupant | no, for the same reason; but one sent to an occupant is copied |
 //! | an invitation to a room | yes |
 //! | with `<private/>`, or the hint `no-copy` (XEP-0334) | no |
 //!
-//! An error that comes back for a copy is addressed to the account and, by RFC 6121 §8.5.2, goes no further (§10.3).
+//! An error in reply to a copy is addressed to the account's bare JID, so RFC 6121 §8.5.2 drops it (§10.3).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -37,7 +38,7 @@ use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
 pub use crate::switch::Switch as Config;
 
-/// What is fulfilled.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 280,
     title: "Message Carbons",
@@ -50,7 +51,7 @@ pub const SPEC: Spec = Spec {
 /// Set while a session wants copies.
 const ENABLED: Slot = Slot(280);
 
-/// The module.
+/// The message carbons module.
 pub struct Carbons;
 
 impl Module for Carbons {
@@ -76,7 +77,7 @@ impl Module for Carbons {
     }
 }
 
-/// Turns copies on or off for the session that asks (§4, §5).
+/// Enables or disables carbons for the requesting session (§4, §5).
 struct Turn(Switch);
 
 #[async_trait]
@@ -103,7 +104,7 @@ impl Hook<OutboundMessage> for Carbons {
 impl Hook<MessageDelivered> for Carbons {
     async fn on(&self, context: &mut Context<'_>, event: &mut MessageDelivered) -> Flow {
         let got = |session: &Session| event.targets.iter().any(|target| target.key == session.key);
-        // Mostly nobody else is there.
+        // Most accounts have no other session.
         let sessions = context.session_count();
         if sessions > 1 {
             remember(context, &event.stanza, Direction::Received);
@@ -163,7 +164,7 @@ fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: 
     exchange(context, error, direction).is_some_and(is_remembered) || (!is_room && is_eligible(error, direction))
 }
 
-/// Hands copies to the sessions that want them, but to the one that sent the message and those that `got` it.
+/// Delivers copies to the sessions that have enabled carbons, except the sender and the sessions that `got` the message itself.
 fn copy(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, got: impl Fn(&Session) -> bool) {
     let is_copied = match stanza.kind.is_error() {
         true => answers_eligible_message(context, stanza, direction),
@@ -185,24 +186,24 @@ fn copy(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, got
     let mut copy = Envelope::new(stanza.kind).with_from(context.account.jid.clone());
     copy.payload = Some(Name::new(ns::CARBONS, direction.name()));
     copy.flags.set(Flags::COPY);
-    // XEP-0352: an inactive client is not woken by it either.
+    // XEP-0352: like the chat state itself, its copy does not wake an inactive client.
     if stanza.flags.is_chat_state_alone() {
         copy.flags.set(Flags::CHAT_STATE);
     }
-    // As the message itself: a session that has got the copy from an earlier leader is passed over.
+    // Deduplicated like the message itself: a session that received the copy from an earlier leader is skipped.
     if stanza.flags.has(Flags::AGAIN) {
         copy.flags.set(Flags::AGAIN);
     }
     (copy.logged, copy.postmark) = (stanza.logged, stanza.postmark);
     copy.content = content.into();
     let targets: Vec<_> = targets.map(|session| session.key).collect();
-    // Without `to`, it is written for each.
+    // The copy has no `to`, which is filled in for each session.
     context.deliver_to_each(&targets, copy);
 }
 
-/// The table of the module's documentation.
+/// Whether a message is copied, by the table in the module's documentation.
 fn is_eligible(stanza: &Envelope, direction: Direction) -> bool {
-    /// What goes with conversations.
+    /// The payloads that make a `normal` message part of a conversation.
     const CONVERSATION: [Flags; 5] = [Flags::BODY, Flags::CHAT_STATE, Flags::RECEIPT, Flags::MARKER, Flags::CONTENT];
     let flags = stanza.flags;
     if flags.has(Flags::PRIVATE) || flags.has(Flags::NO_COPY) {
@@ -219,7 +220,7 @@ fn is_eligible(stanza: &Envelope, direction: Direction) -> bool {
     }
 }
 
-/// A mediated invitation (XEP-0045 §7.8.2).
+/// Whether a message is a mediated invitation (XEP-0045 §7.8.2).
 fn is_invitation(stanza: &Envelope) -> bool {
     let invite = |element: Element| {
         element.children().any(|child| child.is(ns::MUC_USER, "x") && child.child(ns::MUC_USER, "invite").is_some())
@@ -248,7 +249,7 @@ mod tests {
         actor.receives("<iq type='result' id='c'/>");
     }
 
-    /// A session that wants copies.
+    /// Logs in a session and enables carbons for it.
     fn copied<'w>(world: &'w World, jid: &str) -> Actor<'w> {
         let actor = world.online(jid);
         turn(&actor, Switch::Enable);
@@ -264,7 +265,7 @@ mod tests {
         )
     }
 
-    /// §7, §8: the other resources of both sides get copies, from their own bare JID; those that had the message don't.
+    /// §7, §8: the other resources of both parties get copies, from their own bare JID. Resources that had the message itself get none.
     #[test]
     fn the_other_resources_of_both_sides_get_a_copy() {
         let world = world();
@@ -284,7 +285,7 @@ mod tests {
         world.nobody_receives_anything();
     }
 
-    /// §7: whoever takes the message by RFC 6121 needs no copy; a resource of negative priority does.
+    /// §7: a resource that receives the message under RFC 6121 needs no copy. A resource with negative priority does.
     #[test]
     fn a_message_to_the_bare_jid_is_copied_to_those_that_do_not_take_it() {
         let world = world();
@@ -300,7 +301,7 @@ mod tests {
         world.nobody_receives_anything();
     }
 
-    /// §7: also of a message that waits. Who has not said yet whether it takes messages is handed it itself.
+    /// §7: an offline message is copied too. A resource that has not sent initial presence gets the message itself later.
     #[test]
     fn a_message_that_waits_is_copied_to_those_that_decline_it() {
         let offline = OfflineMessages::new(&xep0160_offline::Config::default());
@@ -321,7 +322,7 @@ mod tests {
         assert_eq!((messages(juliet), messages(bot)), (1, 0));
     }
 
-    /// What one says to oneself comes by RFC 6121; the resource that sent it gets no copy.
+    /// A message to one's own account is delivered under RFC 6121. The sending resource gets no copy.
     #[test]
     fn a_message_to_oneself_is_not_copied_to_the_sender() {
         let world = world();
@@ -332,7 +333,7 @@ mod tests {
         world.nobody_receives_anything();
     }
 
-    /// §4, §5, §10.1: on and off, as often as one likes; for a session, and not for somebody else's.
+    /// §4, §5, §10.1: enabling and disabling are idempotent, and apply only to the requesting session.
     #[test]
     fn copies_are_turned_on_and_off_by_the_session_itself() {
         let world = world();
@@ -451,8 +452,8 @@ mod tests {
         }
     }
 
-    /// T24: what the server calls a copy comes from the account itself, and a client's own copy never comes through. The edge takes
-    /// it out; were one to come, it is a message of its sender.
+    /// T24: a genuine copy comes from the account's own JID, and a copy forged by a client is never delivered as one. The edge strips it.
+    /// If one got through, it would be an ordinary message from its sender.
     #[test]
     fn nobody_makes_anothers_message_appear_as_a_copy() {
         let forged = "<received xmlns='urn:xmpp:carbons:2'><forwarded xmlns='urn:xmpp:forward:0'>\
@@ -473,7 +474,7 @@ mod tests {
         world.nobody_receives_anything();
     }
 
-    /// §10.3, RFC 6121 §8.5.2: an error that answers a copy goes no further; a copy that did not arrive is kept nowhere.
+    /// §10.3, RFC 6121 §8.5.2: an error in reply to a copy is dropped, and an undelivered copy is not stored.
     #[test]
     fn an_error_for_a_copy_and_a_copy_that_did_not_arrive_go_nowhere() {
         let world = World::new(vec![
@@ -492,7 +493,7 @@ mod tests {
         world.nobody_receives_anything();
     }
 
-    /// XEP-0313 §3.2: a copy is made when the message is durable, and bears its owner's id.
+    /// XEP-0313 §3.2: a copy is made once the message is durable, and carries the id from its owner's archive.
     #[test]
     fn copies_bear_the_ids_of_their_owners_archives() {
         let config = xep0313_archive::Config::default();

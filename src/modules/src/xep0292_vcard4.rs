@@ -26,7 +26,7 @@ pub const SPEC: Spec = Spec {
 const NAMESPACE: &str = "urn:ietf:params:xml:ns:vcard-4.0";
 const NODE: &str = "urn:xmpp:vcard4";
 
-/// The module.
+/// The vCard4 module.
 pub struct VCard4(pub(crate) Arc<Pep>);
 
 impl Module for VCard4 {

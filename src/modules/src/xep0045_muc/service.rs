@@ -258,7 +258,7 @@ impl Rooms {
         if !context.account_exists().await? {
             return Ok(None);
         }
-        // Read only after all messages that an earlier leader has stored.
+        // Load the message store's state first, so that the reads below see every message that an earlier leader has stored.
         context.load_log().await?;
         let (store, jid) = (context.store(), &context.account.jid);
         let data = store.all_data(jid).await?;

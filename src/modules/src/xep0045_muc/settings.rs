@@ -1,4 +1,4 @@
-//! What an operator decides about rooms: the table `[modules.muc]`.
+//! The operator's settings for rooms: the table `[modules.muc]`.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

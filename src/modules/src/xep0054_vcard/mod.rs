@@ -1,7 +1,7 @@
 //! XEP-0054: vcard-temp (version 1.3.0).
 //!
-//! Keeps one vCard for each account. Everybody may read it, its owner alone may write it (§3.2). An account without vCard answers others
-//! like one that does not exist (§3.3). Writing somebody else's is `forbidden`, whether or not the account exists.
+//! Stores one vCard per account. Everybody may read it, and only its owner may write it (§3.2). To other users, an account without a vCard
+//! looks like one that does not exist (§3.3). Writing another account's vCard is `forbidden`, whether or not the account exists.
 
 pub mod commands;
 
@@ -17,7 +17,7 @@ use vesta_xmpp::payload::vcard::VCard;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, StanzaError, ns};
 
-/// What is fulfilled.
+/// The XEP that this module implements.
 pub const SPEC: Spec =
     Spec { number: 54, title: "vcard-temp", version: "1.3.0", status: Status::Complete, since: "0.1.0", note: "" };
 
@@ -40,7 +40,7 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The vcard-temp module.
 pub struct VCards {
     bytes_max: usize,
     extensions: Vec<Arc<dyn Extension>>,
@@ -69,7 +69,7 @@ pub(crate) trait Extension: Send + Sync {
 }
 
 impl VCards {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         Self { bytes_max: config.bytes_max, extensions: Vec::new() }
     }
@@ -181,7 +181,7 @@ mod tests {
         world.nobody_receives_anything();
     }
 
-    /// §3.3, T14: no card, no account: the same answer. §3.2: nor does an attempt to write tell the two apart.
+    /// §3.3, T14: a missing vCard and a missing account get the same answer. §3.2: a write attempt does not distinguish them either.
     #[test]
     fn an_account_without_card_answers_like_one_that_does_not_exist() {
         let world = world(1000);

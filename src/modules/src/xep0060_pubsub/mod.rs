@@ -1,19 +1,19 @@
 //! XEP-0060: Publish-Subscribe (version 1.30.0), for a service and for [PEP](crate::xep0163_pep).
 //!
-//! Nodes belong to an account (PEP) or to an entity of the service. The service has one entity per node, named by the hash of the
-//! node's name, so its nodes spread over the shards. A request is one `Transaction`: its changes are durable before it is answered,
-//! and its notifications are state updates.
+//! Nodes belong to an account (PEP) or to an entity of the service. The service has one entity per node, named by the hash of the node's
+//! name, so its nodes are distributed over the shards. A request is one `Transaction`: its changes are durable before it is answered, and
+//! its notifications are state updates.
 //!
 //! | file | subject |
 //! |---|---|
 //! | `settings`, `errors` | the configuration; the error conditions |
-//! | `options`, `access`, `node` | a node's configuration; who may do what; its members, and how it is stored |
+//! | `options`, `access`, `node` | a node's configuration; access control; a node's members and stored form |
 //! | `transaction` | loads nodes, dispatches a request, and commits |
 //! | `lifecycle`, `items`, `subscriptions`, `management` | the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6 to §8.9) |
-//! | `notifications`, `discovery` | who is told what; disco for nodes |
+//! | `notifications`, `discovery` | event notifications and their recipients; disco for nodes |
 //! | `service` | the service's domain |
 //! | `commands`, `configuration` | the administrators' commands; their typed fields |
-//! | `stored`, `personal_data` | whole nodes, for imports and exports; an account's traces in others' nodes |
+//! | `stored`, `personal_data` | whole nodes, for imports and exports; an account's data in other owners' nodes |
 //!
 //! There are no collection nodes, and a JID has at most one subscription per node.
 
@@ -66,14 +66,14 @@ pub const SPEC: Spec = Spec {
     note: "leaf nodes, with one subscription per JID",
 };
 
-/// The module.
+/// The publish-subscribe service module.
 pub struct Pubsub {
     config: Config,
     profile: Profile,
 }
 
 impl Pubsub {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         let administrators = config.administrators.iter().map(|it| it.0.clone()).collect();
         Self {

@@ -15,7 +15,7 @@ use crate::entity::stored;
 /// A node outside the server.
 #[derive(Clone, Debug)]
 pub struct WholeNode {
-    /// Its name.
+    /// The node's name.
     pub name: String,
     /// Who has created it.
     pub creator: BareJid,
@@ -100,7 +100,7 @@ pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>)
 /// Reads all nodes of an account or entity, with every option.
 ///
 /// # Errors
-/// The store's.
+/// Fails if the store fails or a stored value is malformed.
 pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<WholeNode>, StoreError> {
     let Some(list) = store.data(owner, NODES).await? else { return Ok(Vec::new()) };
     let mut nodes = BTreeMap::new();

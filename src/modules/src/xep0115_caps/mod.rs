@@ -65,7 +65,7 @@ pub(crate) trait Listener: Send + Sync {
     async fn contact_interested(&self, context: &mut Context<'_>, resource: &vesta_xmpp::Jid, nodes: &Interests);
 }
 
-/// The module.
+/// The entity capabilities module.
 #[derive(Default)]
 pub struct Capabilities {
     cache: Mutex<HashMap<String, Interests>>,

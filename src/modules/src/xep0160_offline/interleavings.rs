@@ -1,9 +1,9 @@
-//! P1–P3 for one sender and one recipient, whatever way the recipient's coming and going falls between the steps of a slow store:
-//! nothing is overtaken, nothing is lost, nothing comes twice to one session.
+//! Property tests of P1–P3 for one sender and one recipient. However the recipient's connects and disconnects interleave with the steps of
+//! a slow store, no message is reordered, lost, or delivered twice to one session.
 //!
-//! Order holds per address: the bare JID and the full JID are separate. Where there is an archive, a message that it does not keep (a
-//! receipt, say) gets its place in the store only when nobody takes it, and may follow messages that were archived meanwhile. So order is
-//! asked of archived messages there, and of all where nothing is archived.
+//! Order holds per address: the bare JID and the full JID are separate. With an archive, a message that is not archived (a receipt, for
+//! example) is stored only once no session takes it, so it may follow messages that were archived in the meantime. The tests therefore
+//! check the order of archived messages if there is an archive, and of all messages otherwise.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,28 +17,28 @@ use super::{Config, OfflineMessages};
 use crate::xep0280_carbons::Carbons;
 use crate::xep0313_archive::{self, Archive};
 
-/// What may happen next.
+/// One step of a generated scenario.
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    /// Romeo says something to Juliet's account, or to her resource.
+    /// Romeo sends a message to Juliet's bare or full JID.
     Says { kind: Kind, to_resource: bool },
-    /// Juliet binds her resource. She takes no messages yet.
+    /// Juliet binds her resource. She is not yet available for messages.
     Binds,
     /// She sends her presence.
     Comes,
-    /// She loses her connection, after so many more stanzas have reached her.
+    /// She loses her connection after receiving `after` more stanzas.
     IsLost { after: usize },
-    /// The store has written what came first, and has not said so yet.
+    /// The store commits its oldest pending write, but does not report that yet.
     Commits,
-    /// It says so.
+    /// The store reports the commit.
     Tells,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Kind {
-    /// Goes into the archive.
+    /// The message is archived.
     Archived,
-    /// Waits if nobody is there, and is in no archive.
+    /// The message is not archived, but is stored as an offline message if no session takes it.
     Waits,
 }
 
@@ -57,18 +57,18 @@ fn steps(
     prop::collection::vec(step, 1..40)
 }
 
-/// What Romeo has said, and what Juliet has seen of it, by number.
+/// The messages that Romeo has sent and those that Juliet has received, by number.
 struct Talk {
     /// Each message's kind, and whether it went to the full JID.
     said: Vec<(Kind, bool)>,
-    /// Of which kind everything has to come in order.
+    /// The kind of message whose order is checked.
     ordered: Kind,
     seen: BTreeSet<usize>,
     seen_in_session: BTreeSet<usize>,
 }
 
 impl Talk {
-    /// What comes for the first time comes in order, and in one session everything comes once.
+    /// Records a delivery. Checks that first deliveries are in order, and that no session receives a message twice.
     fn sees(&mut self, number: usize) -> TestCaseResult {
         prop_assert!(self.seen_in_session.insert(number), "{} came twice in one session", number);
         if self.seen.insert(number) && self.said[number].0 == self.ordered {

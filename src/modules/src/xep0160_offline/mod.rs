@@ -1,17 +1,17 @@
-//! XEP-0160: Best Practices for Handling Offline Messages (version 1.0.1), with the stamps of XEP-0203.
+//! XEP-0160: Best Practices for Handling Offline Messages (version 1.0.1), with the delay stamps of XEP-0203.
 //!
-//! Messages for an account that has no resource to take them wait in its log, and the engine hands them to the first session that can take
-//! them: one whose presence comes to have a priority that is not negative (§2). They come in the order in which they came in, each with
-//! the time at which it did. They wait no longer once they were handed on and somebody else has them too: a failure between the two
-//! loses none, and a session that has got one is not sent it again. A session whose client has read the archive before that presence is spared
-//! those that it finds there. Here it is decided what waits.
+//! This module decides which messages are stored as offline messages. A message that no resource takes goes into the account's message
+//! store. The engine flushes offline messages to the first session that sends presence with a non-negative priority (§2), in arrival order
+//! and stamped with their arrival time. A message stops being an offline message only after it was flushed and a second copy exists
+//! elsewhere. A failure between the two steps loses no message, and a session that has received one is not sent it again. If a client
+//! reads the archive before it sends that presence, the messages that it found there are not flushed to it.
 //!
-//! | message (§3) | here |
+//! | message (§3) | handling |
 //! |---|---|
-//! | `normal`, `chat` | waits |
-//! | with chat states (XEP-0085) and nothing else | dropped: nobody was to keep it, and nobody acts on an error |
-//! | with the hint `no-store` (XEP-0334) | sent back, so that the sender knows |
-//! | `groupchat`, `headline`, `error` | never come here: RFC 6121 §8.5.2.2 decides before |
+//! | `normal`, `chat` | stored |
+//! | with chat states (XEP-0085) and nothing else | dropped: it is not meant to be stored, and no sender would act on an error |
+//! | with the hint `no-store` (XEP-0334) | bounced, so that the sender knows |
+//! | `groupchat`, `headline`, `error` | never reach this module: RFC 6121 §8.5.2.2 applies first |
 
 #[cfg(test)]
 mod interleavings;
@@ -30,7 +30,7 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Flags, StanzaError, ns};
 
-/// What is fulfilled.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 160,
     title: "Best Practices for Handling Offline Messages",
@@ -40,7 +40,7 @@ pub const SPEC: Spec = Spec {
     note: "",
 };
 
-/// The stamps.
+/// The XEP for the delay stamps on offline messages.
 const DELAYED_DELIVERY: Spec = Spec {
     number: 203,
     title: "Delayed Delivery",
@@ -50,7 +50,7 @@ const DELAYED_DELIVERY: Spec = Spec {
     note: "on offline messages",
 };
 
-/// What senders say about storage.
+/// The XEP for senders' storage hints.
 const PROCESSING_HINTS: Spec = Spec {
     number: 334,
     title: "Message Processing Hints",
@@ -81,12 +81,12 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The offline messages module.
 pub struct OfflineMessages {
     messages_max: u64,
 }
 
-/// What becomes of a message that nobody takes.
+/// The handling of a message that no session takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
     Waits,
@@ -95,7 +95,7 @@ enum Fate {
 }
 
 impl OfflineMessages {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         Self { messages_max: config.messages_max }
     }
@@ -153,7 +153,7 @@ impl Hook<UndeliverableMessage> for OfflineMessages {
         match fate(event.stanza.flags) {
             Fate::SentBack => Flow::Continue,
             Fate::Dropped => Flow::Handled,
-            // As if it waited (T14).
+            // A missing account must look as if it had stored the message (T14).
             Fate::Waits if !event.account_exists => Flow::Handled,
             Fate::Waits => match self.has_room(context, event.stanza.from_bare()).await {
                 Ok(false) => Flow::Reject(Condition::ServiceUnavailable.into()),
@@ -167,7 +167,7 @@ impl Hook<UndeliverableMessage> for OfflineMessages {
     }
 }
 
-/// §3, XEP-0334 §4.
+/// Decides whether a message is stored, dropped or bounced (§3, XEP-0334 §4).
 fn fate(flags: Flags) -> Fate {
     if flags.is_chat_state_alone() {
         Fate::Dropped

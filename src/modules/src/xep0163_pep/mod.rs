@@ -100,7 +100,7 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The personal eventing (PEP) module.
 pub struct Pep {
     this: Weak<Self>,
     profile: Profile,

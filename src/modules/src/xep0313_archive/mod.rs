@@ -1,13 +1,14 @@
-//! XEP-0313: Message Archive Management (version 1.1.3), with the extended fields, of users' archives.
+//! XEP-0313: Message Archive Management (version 1.1.3) for users' archives, with the extended query fields.
 //!
-//! What a user sends and receives is kept in the account's log, one entry for each message, whatever number of resources had it. A
-//! message is delivered when it is durable, and bears its id in the archive by then (XEP-0359). Which messages are kept is one table
-//! (`rules`) and what their owner wants (`preferences`, XEP-0441). Pages, the form and the metadata are in `pages`.
+//! The messages that a user sends and receives are kept in the account's message store, one entry per message regardless of how many
+//! resources received it. A message is delivered once it is durable, and then carries its archive id (XEP-0359). A table (`rules`) and the
+//! owner's preferences (`preferences`, XEP-0441) decide which messages are archived. `pages` handles paging, the query form and the
+//! metadata.
 //!
-//! Somebody else's archive can't even be asked for: no handler is registered for it, and the engine's `service-unavailable` tells nothing
-//! of the account (T14).
+//! No handler is registered for queries to another account's archive. The engine answers them with `service-unavailable`, which reveals
+//! nothing about the account (T14).
 //!
-//! Messages of rooms are not kept here (§5.1.1 leaves it open), but by their rooms, which answer with the same pages.
+//! Room messages are not stored in users' archives (§5.1.1 leaves this open). Rooms archive them, and use the same paging code.
 
 pub(crate) mod pages;
 pub(crate) mod preferences;
@@ -25,7 +26,7 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::payload::archive::Policy;
 use vesta_xmpp::{Envelope, Jid, ns};
 
-/// What is fulfilled.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 313,
     title: "Message Archive Management",
@@ -35,7 +36,7 @@ pub const SPEC: Spec = Spec {
     note: "archives of users and of rooms, with `urn:xmpp:mam:2#extended`",
 };
 
-/// How pages are asked for.
+/// The XEP for paging.
 const RESULT_SETS: Spec = Spec {
     number: 59,
     title: "Result Set Management",
@@ -45,7 +46,7 @@ const RESULT_SETS: Spec = Spec {
     note: "for archives; without access by index, which the specification leaves open",
 };
 
-/// How results carry messages.
+/// The XEP for wrapping messages in results.
 const FORWARDING: Spec = Spec {
     number: 297,
     title: "Stanza Forwarding",
@@ -55,7 +56,7 @@ const FORWARDING: Spec = Spec {
     note: "",
 };
 
-/// How archived messages are named.
+/// The XEP for the ids of archived messages.
 const STANZA_IDS: Spec = Spec {
     number: 359,
     title: "Unique and Stable Stanza IDs",
@@ -65,7 +66,7 @@ const STANZA_IDS: Spec = Spec {
     note: "a retransmission (same sender, recipient, origin-id and content) is neither stored nor delivered again; a room adds an origin-id to a private message for several devices",
 };
 
-/// What owners want archived.
+/// The XEP for archiving preferences.
 const PREFERENCES: Spec = Spec {
     number: 441,
     title: "Message Archive Management Preferences",
@@ -123,29 +124,29 @@ impl Default for Config {
     }
 }
 
-/// More messages than this are in no page: they have room in a session's outbox.
+/// The upper limit of messages per page, so that a page fits into a session's outbox.
 const PAGE_MAX: u32 = 500;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// Has the archives of a host, those of its rooms too, keep what they have for so many days; 0: for ever.
+/// Sets the retention of a host's archives, including those of its rooms, to `days`. 0 keeps messages forever.
 pub(crate) fn keep_for(days: u32, hooks: &mut Hooks) {
     if days > 0 {
         hooks.log_retention(u64::from(days) * DAY_MS);
     }
 }
 
-/// The module.
+/// The message archive (MAM) module.
 pub struct Archive {
     config: Config,
 }
 
 impl Archive {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         Self { config: config.clone() }
     }
 
-    /// Whether a message belongs into the account's archive; `peer` is the other side.
+    /// Whether a message belongs in the account's archive. `peer` is the other party.
     async fn keeps(
         &self,
         context: &mut Context<'_>,

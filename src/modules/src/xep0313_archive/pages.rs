@@ -1,7 +1,7 @@
-//! Pages of an archive, the form that tells how to ask for them, and the metadata.
+//! Answers archive queries: result pages, the query form and the metadata.
 //!
-//! Entries' ids only grow with time, so that all conditions of time and of ids come down to one range of ids. A page is read with one message more
-//! than it may have: whether there is one says whether the page is the last.
+//! Entry ids increase with time, so all time and id filters reduce to one range of ids. A page is read with one extra message, whose
+//! absence shows that the page is the last.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaError, St
 
 use super::{Config, PAGE_MAX};
 
-/// Bytes of a page's messages together: a session's outbox has room for several such pages. A page that would be larger is shorter.
+/// The maximum total size of a page's messages in bytes. A session's outbox holds several such pages. A larger page is truncated.
 const PAGE_BYTES_MAX: usize = 512 * 1024;
 
 /// How many ids one query may name.
@@ -33,7 +33,7 @@ const IDS_MAX: usize = 500;
 pub(super) const FULL_TEXT: &str = "urn:xmpp:fulltext:0";
 const FULL_TEXT_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
 
-/// Answers `<query/>`. Rooms do so with it too.
+/// Answers `<query/>`. Rooms use it too.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pages {
     page_default: u32,
@@ -61,7 +61,7 @@ impl IqHandler for Pages {
                 query.take_child(ns::DATA_FORMS, "x").map(|it| it.with_children(self.is_searchable.then_some(field)));
             return Ok(Some(query.with_children(form)));
         }
-        // Pages go to the client that asks, in front of the answer.
+        // The results go to the requesting session, ahead of the IQ result.
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
         let payload = request.payload()?;
         let mut query = Query::parse(&payload)?;
@@ -70,7 +70,7 @@ impl IqHandler for Pages {
         let text = form.as_ref().and_then(|form| form.value(FULL_TEXT_FIELD));
         query.unknown_fields.retain(|name| text.is_none() || name != FULL_TEXT_FIELD);
         let (results, end) = self.search(context, &query, text, Some).await?;
-        // Who takes messages has been handed what waited.
+        // A session that takes messages has already received the offline messages.
         if !session.takes_messages()
             && text.is_none()
             && let Some(newest) = newest_read(context, session, &query, &end).await?
@@ -86,14 +86,14 @@ impl IqHandler for Pages {
 }
 
 impl Pages {
-    /// With the limits of a configuration.
+    /// Takes the page limits from `config`.
     pub(crate) fn new(config: &Config) -> Self {
         let page_max = config.page_max.clamp(1, PAGE_MAX);
         Self { page_default: config.page_default.clamp(1, page_max), page_max, is_searchable: config.is_searchable }
     }
 
-    /// What a `<query/>` comes to in the archive of the context's account: the messages that carry the page, and the end of it. `shown` makes
-    /// of a message what the asker may see.
+    /// Runs a `<query/>` on the archive of the context's account, and returns the result messages and the `<fin/>`. `shown` reduces a
+    /// message to the parts that the requester may see.
     ///
     /// # Errors
     /// Those of XEP-0313 §4 and of the store.
@@ -147,7 +147,7 @@ impl Pages {
         Ok((results, Fin { complete, unstable: false, page }))
     }
 
-    /// The question to the store. Its limit is that of the page.
+    /// Translates `query` into a store query whose limit is the page size.
     async fn question(
         &self,
         context: &Context<'_>,
@@ -160,7 +160,7 @@ impl Pages {
             Position::First | Position::Last => {}
             Position::After(id) => after = Some(id),
             Position::Before(id) => before = Some(id),
-            // XEP-0059 §2.4: not offered.
+            // XEP-0059 §2.4: paging by index is not supported.
             Position::Index(_) => return Err(Condition::FeatureNotImplemented.into()),
         }
         let behind = [query.after_id.as_ref(), after];
@@ -179,7 +179,7 @@ impl Pages {
         })
     }
 
-    /// §4.1.3, §4.3.2: an id that is not in the archive is told of.
+    /// §4.1.3, §4.3.2: fails with `item-not-found` if a named id is not in the archive.
     async fn check_presence(
         &self,
         context: &Context<'_>,
@@ -203,8 +203,8 @@ impl Pages {
     }
 }
 
-/// Up to where a client needs no offline messages, now that it has a page: it has found there what came before, or has had it. `None`: the
-/// query leaves something out, or nothing depends on it yet.
+/// The id up to which a client needs no offline messages after this page, because it has found the earlier ones in the archive or had them
+/// already. `None` if the query skips messages, or if nothing depends on the id yet.
 async fn newest_read(
     context: &mut Context<'_>,
     session: &Session,
@@ -235,7 +235,7 @@ async fn newest_read(
     let (owner, ids) = (&context.account.jid, context.load_archive_ids().await?);
     let named = [query.after_id.as_ref(), after].into_iter().flatten().filter_map(|id| ids.parse(owner, id));
     let asked_from = named.chain(start).max();
-    // Something may wait that the client has not come across: neither here nor on the pages before.
+    // There may be offline messages that the client has seen neither on this page nor on earlier ones.
     if let Some(from) = asked_from.filter(|from| waiting > 0 && session.reads_archive < Some(*from)) {
         let (after, before) = (session.reads_archive, Some(LogId(from.0 + 1)));
         let between = LogQuery { view: View::Waiting, after, before, limit: 1, ..everything() };
@@ -254,7 +254,7 @@ impl IqHandler for Ends {
     }
 }
 
-/// `<metadata/>`: where the archive of the context's account begins and ends.
+/// Builds `<metadata/>`: the first and last message in the archive of the context's account.
 pub(crate) async fn ends(context: &Context<'_>) -> Result<Element, StanzaError> {
     Ok(Metadata { start: end(context, false).await?, end: end(context, true).await? }.to_element())
 }
@@ -269,14 +269,14 @@ async fn end(context: &Context<'_>, newest: bool) -> Result<Option<Bound>, Stanz
         .map(|message| Bound { id: ids.format(&context.account.jid, message.id), timestamp: stamp(message) }))
 }
 
-/// XEP-0059 §2.6: how many there are, and no message.
+/// XEP-0059 §2.6: returns only the number of matching messages.
 async fn count(context: &Context<'_>, question: &LogQuery) -> Result<Fin, StanzaError> {
     let count = context.store().log_count(&context.account.jid, question).await?;
     let page = rsm::Page { count: Some(count.try_into().unwrap_or(u32::MAX)), ..rsm::Page::default() };
     Ok(Fin { complete: count == 0, unstable: false, page })
 }
 
-/// The messages of a page in their order, and whether there are no more beyond it.
+/// The messages of a page in chronological order, and whether it is the last page.
 async fn page(context: &Context<'_>, question: LogQuery) -> Result<(Vec<LoggedMessage>, bool), StanzaError> {
     let (limit, backwards) = (question.limit as usize, question.backwards);
     let question = LogQuery { limit: question.limit + 1, ..question };
@@ -290,7 +290,7 @@ async fn page(context: &Context<'_>, question: LogQuery) -> Result<(Vec<LoggedMe
         bytes <= PAGE_BYTES_MAX
     };
     let fitting = messages.iter().take(limit).take_while(fits).count();
-    // One message is a page, however large it is.
+    // A page has at least one message, however large that is.
     let length = fitting.max(1).min(messages.len());
     let complete = length == messages.len();
     messages.truncate(length);
@@ -309,7 +309,7 @@ fn read(context: &Context<'_>, message: &LoggedMessage, ids: ArchiveIds) -> Opti
     stanza
 }
 
-/// The message that carries a message of the archive to the client.
+/// Wraps an archived message in a result message for the client.
 fn result(message: &LoggedMessage, query: &Query, owner: &BareJid, ids: ArchiveIds, stanza: Envelope) -> Envelope {
     let delay = Some(Delay { from: None, stamp: stamp(message), reason: None });
     let forwarded = Forwarded { delay, stanza };
@@ -331,18 +331,18 @@ fn everything() -> LogQuery {
     LogQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 0, backwards: false }
 }
 
-/// The greatest id of a time before this one; `None` where there can't be one.
+/// The greatest id whose time is before `instant`, or `None` if there can be no such id.
 fn last_before(instant: DateTime) -> Option<LogId> {
     let first = LogId::first_of(timestamp(instant)?);
     first.0.checked_sub(1).map(LogId)
 }
 
-/// The least id of a time after this one: before 1970 there is nothing.
+/// The least id whose time is after `instant`. No id is older than 1970.
 fn first_behind(instant: DateTime) -> Option<LogId> {
     Some(timestamp(DateTime(instant.0.saturating_add(1))).map_or(LogId(0), LogId::first_of))
 }
 
-/// `None` before 1970.
+/// Converts `instant`. Returns `None` if it is before 1970.
 fn timestamp(instant: DateTime) -> Option<Timestamp> {
     u64::try_from(instant.0).ok().map(Timestamp)
 }
