@@ -15,7 +15,7 @@ const STEP: u32 = 500;
 /// The pause between steps.
 const REST: Duration = Duration::from_millis(200);
 
-/// Runs until the router ends.
+/// Periodically prunes the archives of every host and service until shutdown.
 pub async fn run(router: Arc<Router>) {
     router.founded().await;
     let mut tick = tokio::time::interval(EVERY);

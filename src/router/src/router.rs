@@ -19,16 +19,16 @@ use crate::routing::{LocalLeader, Parts, RouterCore};
 use crate::shard::leader::ShardLeader;
 use crate::shard::state::ShardMachine;
 
-/// How many SASL questions are worked at. More wait; [`ASKED_MAX`] bounds them.
+/// The number of SASL requests that are processed concurrently. Further ones wait, up to [`ASKED_MAX`].
 const ASKED_AT_ONCE: usize = 256;
-/// How many SASL questions may wait. More are answered `temporary-auth-failure`.
+/// The number of SASL requests that may wait. Further ones get `temporary-auth-failure`.
 pub(crate) const ASKED_MAX: usize = 8_192;
 /// A router that no peer has called for this long counts as unreachable.
 pub(crate) const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
-/// How long a router that stops waits for the others to take what is on its way to them.
+/// How long a stopping router waits for other routers to ack its forwarded stanzas.
 const STOP_PATIENCE: Duration = Duration::from_secs(2);
 
-/// See the module's documentation.
+/// A router node, with its replicas and shard leaderships.
 pub struct Router {
     pub(crate) core: Arc<RouterCore>,
     /// The shards of which this node has a replica.
@@ -45,11 +45,11 @@ pub struct Router {
 /// The router's standing in the cluster.
 #[derive(Default)]
 struct Standing {
-    /// Whether the cluster is founded, as far as this node knows.
+    /// Whether this node knows that the cluster is bootstrapped.
     founded: watch::Sender<bool>,
-    /// Routers that don't answer the leader of `meta`, where this node is it.
+    /// The unreachable routers, while this node leads `meta`.
     lost: RwLock<BTreeSet<NodeId>>,
-    /// Whether this node is about to stop: it should not be given anything to lead.
+    /// Whether this node is about to stop, and so should get no new leaderships.
     stops: AtomicBool,
     /// Whether the cluster has removed this node.
     left: AtomicBool,
@@ -94,12 +94,12 @@ impl Router {
         Self { core: RouterCore::new(parts), replicas, standing, announcements, readiness, asked, asking }
     }
 
-    /// This node holds a replica of the shard.
+    /// Registers this node's replica of a shard.
     pub fn hold(&self, shard: ShardId, group: Group<ShardMachine>) {
         self.replicas.write().insert(shard.0, group);
     }
 
-    /// This node has no replica of the shard any more. Whoever leads it tells.
+    /// Unregisters this node's replica of a shard. From then on the shard's leader announces itself to this node.
     pub fn release(&self, shard: ShardId) {
         self.replicas.write().remove(&shard.0);
     }
@@ -109,7 +109,7 @@ impl Router {
         self.replicas.read().get(&shard.0).cloned()
     }
 
-    /// Begins to lead a shard (`leading` acts at once), or has ended to.
+    /// Registers a shard's leadership, which may act at once, or removes it with `None`.
     pub fn lead(&self, shard: ShardId, leading: Option<Arc<ShardLeader>>) {
         self.set_local_leader(shard, leading.map(|it| it as _));
     }
@@ -119,7 +119,7 @@ impl Router {
         shard_leader(self.local_leader(shard, true)?)
     }
 
-    /// The leadership of a shard, also while it is in doubt or coming to its end.
+    /// The leadership of a shard, even while it is suspended or ending.
     pub fn holding(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
         shard_leader(self.local_leader(shard, false)?)
     }
@@ -129,19 +129,19 @@ impl Router {
         self.local_leaders(true).into_iter().filter_map(shard_leader).collect()
     }
 
-    /// Every leadership of this node, also those in doubt.
+    /// Every leadership of this node, including suspended ones.
     pub fn held_shards(&self) -> Vec<Arc<ShardLeader>> {
         self.local_leaders(false).into_iter().filter_map(shard_leader).collect()
     }
 
-    /// A router can't be reached: where no replica here tells who leads, somebody else is to be asked.
+    /// Forgets an unreachable router as the leader of shards without a local replica, so that another router is asked.
     pub fn forget_leader(&self, node: NodeId) {
         let held = BTreeSet::from_iter(self.replicas.read().keys().copied());
         self.forget_leader_of(node, |shard| !held.contains(&shard.0));
     }
 
-    /// Who this is. Waits until the disk has been read: a router that is only starting must not be taken for a new one, or a
-    /// founder that has lost its own disk would found a second cluster.
+    /// This router's identity. Waits until the disk has been read. Otherwise a starting router would look like a new one, and a
+    /// bootstrapping router that has lost its own disk would bootstrap a second cluster.
     pub async fn identity(&self) -> Identity {
         let member = self.stored_member().await;
         Identity {
@@ -152,28 +152,28 @@ impl Router {
         }
     }
 
-    /// This node is about to stop.
+    /// Records that this node is about to stop.
     pub fn set_stops(&self) {
         self.standing.stops.store(true, Ordering::Relaxed);
     }
 
-    /// The cluster has let this node go: it ends.
+    /// Shuts this node down because the cluster has removed it.
     pub fn leave(&self) {
         self.standing.left.store(true, Ordering::Relaxed);
         self.cancel.cancel();
     }
 
-    /// Whether the cluster has let this node go.
+    /// Whether the cluster has removed this node.
     pub fn has_left(&self) -> bool {
         self.standing.left.load(Ordering::Relaxed)
     }
 
-    /// Takes note of the routers that don't answer the leader of `meta`, this node.
+    /// Records the routers that don't answer this node, the leader of `meta`.
     pub fn set_lost(&self, lost: BTreeSet<NodeId>) {
         *self.standing.lost.write() = lost;
     }
 
-    /// Whether a router has not answered the leader of `meta`, this node, for long.
+    /// Whether a router has long been unreachable from this node, the leader of `meta`.
     pub fn is_lost(&self, node: NodeId) -> bool {
         self.standing.lost.read().contains(&node)
     }
@@ -184,12 +184,12 @@ impl Router {
         self.meta().is_some_and(|meta| meta.read(|machine| machine.0.router(own).is_some() && !machine.0.stays(own)))
     }
 
-    /// The cluster is founded: its number of shards is known.
+    /// Records that the cluster is bootstrapped, so its number of shards is known.
     pub fn set_founded(&self) {
         self.standing.founded.send_replace(true);
     }
 
-    /// Waits until the cluster is founded.
+    /// Waits until the cluster is bootstrapped.
     pub async fn founded(&self) {
         // The sender lives as long as the router.
         let _ = self.standing.founded.subscribe().wait_for(|founded| *founded).await;
@@ -207,9 +207,9 @@ impl Router {
         }
     }
 
-    /// Stops: what is on its way to other routers goes there, leaderships end, links close, tasks are waited for.
+    /// Stops the router: flushes forwarded stanzas, ends leaderships, closes links and waits for all tasks.
     pub async fn stop(&self) {
-        // What is left then is a client's, whose manager sends it again, or it is presence.
+        // A stanza that remains after the timeout is either a client's, which its manager retransmits, or presence.
         let _ = tokio::time::timeout(STOP_PATIENCE, self.lanes.drained()).await;
         self.cancel.cancel();
         for leading in self.held_shards() {

@@ -1,6 +1,6 @@
-//! A group's log and vote: all of it in memory, and the same on the disk where there is one.
+//! A group's Raft log and vote, held entirely in memory and mirrored to the disk if there is one.
 //!
-//! Memory is bounded by the snapshot policy: what a snapshot covers is purged but for a few entries. Reads never touch the disk.
+//! The snapshot policy bounds memory: all but a few of the entries that a snapshot covers are purged. Reads never touch the disk.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -34,24 +34,24 @@ struct Log {
 }
 
 impl LogStore {
-    /// A log that ends with the process.
+    /// A log that is lost when the process exits.
     pub(crate) fn in_memory() -> Self {
         LogStore { log: Arc::default(), disk: None }
     }
 
-    /// A log that continues what was found on the disk.
+    /// A log that continues from the data recovered from disk.
     pub(crate) fn on_disk(disk: GroupDisk, found: Recovered) -> Self {
         let Recovered { vote, committed, purged, entries, snapshot: _ } = found;
         LogStore { log: Arc::new(Mutex::new(Log { vote, committed, purged, entries })), disk: Some(disk) }
     }
 
-    /// The entries behind this one, or all.
+    /// The entries after `index`, or all entries if it is `None`.
     pub(crate) fn after(&self, index: Option<u64>) -> Vec<Entry> {
         let first = index.map_or(0, |index| index + 1);
         self.log.lock().entries.range(first..).map(|(_, entry)| entry.clone()).collect()
     }
 
-    /// Hands changes to the writer; they are durable with the next ones that wait for it.
+    /// Queues changes without waiting. They become durable with the next synced write.
     async fn write_behind(&self, changes: Vec<Change>) -> Result<(), io::Error> {
         match &self.disk {
             Some(disk) => disk.write(changes, Done::Nobody).await,
@@ -72,7 +72,7 @@ impl RaftLogReader<Types> for LogStore {
         Ok(self.log.lock().vote)
     }
 
-    /// At least one entry, and then as many as fit into [`MESSAGE_BYTES`]: what one AppendEntries carries.
+    /// Returns the entries for one AppendEntries: at least one, then as many as fit into [`MESSAGE_BYTES`].
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
         let mut budget = MESSAGE_BYTES;
         let log = self.log.lock();
@@ -106,8 +106,8 @@ impl RaftLogStorage<Types> for LogStore {
         }
     }
 
-    /// Goes to the disk with the next entries: a lost one only means that entries are applied when the leader says again that
-    /// they are committed.
+    /// The committed id is written with the next entries. Losing it only delays applying entries until the leader reports them as
+    /// committed again.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         self.log.lock().committed = committed;
         Ok(())
@@ -169,7 +169,7 @@ pub(crate) fn commands_of(entries: impl IntoIterator<Item = Entry>) -> Vec<Bytes
         EntryPayload::Normal(batch) => Some(batch),
         EntryPayload::Blank | EntryPayload::Membership(_) => None,
     });
-    // One that is damaged can't have come through: each is checked where it is received, and where it is read from the disk.
+    // No batch here can be damaged, because each is verified when it is received or read from disk.
     batches.flat_map(|batch| codec::decode_batch(&batch).unwrap_or_default()).collect()
 }
 
@@ -180,5 +180,5 @@ fn size_of_payload(entry: &Entry) -> usize {
     }
 }
 
-/// The bytes of commands in one AppendEntries; the last entry may exceed it.
+/// Limit on the bytes of commands in one AppendEntries. The last entry may exceed it.
 const MESSAGE_BYTES: usize = 1024 * 1024;

@@ -1,4 +1,4 @@
-//! A group's replicated state, and how openraft feeds it.
+//! A group's replicated state machine, and its adapter for openraft.
 
 use std::io;
 use std::sync::Arc;
@@ -15,32 +15,32 @@ use super::disk::{Change, GroupDisk};
 use super::types::{Batch, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 use crate::metrics::raft::RAFT;
 
-/// The deterministic state of a group: the same commands in the same order give the same state and the same replies on every
-/// replica and in every release that may take part. No clock, no chance, no I/O. How commands, replies and snapshots are encoded
-/// is the machine's own affair.
+/// The deterministic state of a group. The same commands in the same order give the same state and replies on every replica, in every
+/// release that may take part. A machine must not use clocks, randomness or I/O. It chooses its own encoding of commands, replies and
+/// snapshots.
 pub trait Machine: Send + Sync + 'static {
-    /// The most commands that one log entry may carry. All commands of an entry see the same `index`; a machine that hands
-    /// indexes out as names that must differ sets 1.
+    /// The most commands that one log entry may carry. All commands of an entry see the same `index`, so a machine that uses indexes as
+    /// unique ids sets this to 1.
     const COMMANDS_PER_ENTRY: usize = 1024;
 
-    /// Applies a committed command and returns the reply for its proposer. `index` is the entry's place in the log and only
-    /// grows. A command that makes no sense gets a reply that says so; it must not panic.
+    /// Applies a committed command and returns the reply for its proposer. `index` is the entry's log index and only grows. An invalid
+    /// command must produce an error reply, not a panic.
     fn apply(&mut self, index: u64, command: &[u8]) -> Bytes;
 
-    /// The whole state. Called on the group's own task, with the state locked for writers: its time holds up the group.
+    /// Encodes the whole state. Runs on the group's own task with writers locked out, so it stalls the group until it returns.
     fn snapshot(&self) -> Bytes;
 
-    /// Replaces the state by what [`Machine::snapshot`] returned, here or on another replica. On an error the state may be
-    /// anything: the replica stops.
+    /// Replaces the state with the output of [`Machine::snapshot`] from this or another replica. After an error the state is unspecified
+    /// and the replica stops.
     fn restore(&mut self, state: &[u8]) -> Result<(), RestoreError>;
 }
 
-/// A snapshot can't be understood.
+/// A snapshot can't be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the snapshot can't be read: {0}")]
 pub struct RestoreError(pub String);
 
-/// The machine and how far it has come, shared by openraft's worker and the readers.
+/// The machine and its applied index, shared by openraft's worker and the readers.
 pub(crate) struct Replica<M> {
     state: RwLock<State<M>>,
     applied: watch::Sender<Option<u64>>,
@@ -52,7 +52,7 @@ struct State<M> {
     /// See [`Replica::previous_term`].
     previous_term: Option<u64>,
     membership: StoredMembership,
-    /// How many commands were applied that are in no log ([`Replica::apply_alone`]).
+    /// The number of commands applied without a log entry ([`Replica::apply_alone`]).
     alone: u64,
 }
 
@@ -63,12 +63,12 @@ impl<M: Machine> Replica<M> {
         Replica { state: RwLock::new(state), applied: watch::Sender::new(None) }
     }
 
-    /// Looks at the state under its read lock.
+    /// Reads the state under its read lock.
     pub(crate) fn read<R>(&self, look: impl FnOnce(&M) -> R) -> R {
         look(&self.state.read().machine)
     }
 
-    /// The index of the last entry applied, as it grows.
+    /// Watches the index of the last applied entry.
     pub(crate) fn applied(&self) -> watch::Receiver<Option<u64>> {
         self.applied.subscribe()
     }
@@ -99,7 +99,7 @@ impl<M: Machine> Replica<M> {
         Ok(replies)
     }
 
-    /// Applies a command that nobody has to agree on, and that nobody will ever ask for.
+    /// Applies a command without logging it, in a group that has no other member and no durable log.
     pub(crate) fn apply_alone(&self, command: &[u8]) -> Bytes {
         let mut state = self.state.write();
         state.alone += 1;
@@ -120,7 +120,7 @@ impl<M: Machine> Replica<M> {
         Ok(())
     }
 
-    /// The state, encoded, and what it is the state of.
+    /// The encoded state, with its last log id and membership.
     fn snapshot(&self) -> Snapshot {
         let state = self.state.read();
         let meta = SnapshotMeta { last_log_id: state.last_applied, last_membership: state.membership.clone() };
@@ -129,7 +129,7 @@ impl<M: Machine> Replica<M> {
 }
 
 impl<M: Machine> State<M> {
-    /// The place of what was applied last.
+    /// The index of the last applied command.
     fn index(&self) -> u64 {
         self.last_applied.map_or(0, |last| last.index()) + self.alone
     }
@@ -147,12 +147,13 @@ pub(crate) struct StateMachine<M> {
 }
 
 impl<M: Machine> StateMachine<M> {
-    /// In memory.
+    /// A state machine that keeps its snapshots in memory only.
     pub(crate) fn in_memory(replica: Arc<Replica<M>>) -> Self {
         StateMachine { replica, snapshots: Snapshots::new(None, None) }
     }
 
-    /// `stored` is the snapshot found on the disk; openraft installs it before it applies what the log holds beyond.
+    /// A state machine that keeps its snapshots on disk. openraft installs `stored`, the snapshot found there, before it applies later
+    /// entries.
     pub(crate) fn on_disk(replica: Arc<Replica<M>>, disk: GroupDisk, stored: Option<Snapshot>) -> Self {
         StateMachine { replica, snapshots: Snapshots::new(stored, Some(disk)) }
     }
@@ -198,7 +199,7 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
     }
 }
 
-/// A snapshot that has been taken and is to be made durable, beside the entries that are applied meanwhile.
+/// Makes a snapshot durable while further entries are applied.
 pub(crate) struct SnapshotBuilder {
     taken: Snapshot,
     snapshots: Snapshots,

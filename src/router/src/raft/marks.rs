@@ -1,14 +1,14 @@
-//! Marks in the journal, by which lost and changed data is told from a torn tail.
+//! Integrity marks in the journal, which distinguish lost or changed data from a torn tail.
 //!
-//! Each batch opens with a mark: its number, the number of the last batch that was durable when it was written, and a digest of
-//! all that is stored once it is written. At a start,
+//! Each batch starts with a mark: its number, the number of the last batch that was durable when it was written, and a digest of all
+//! stored data including this batch. Start-up checks two conditions:
 //!
-//! - the digest of what can be read must be the one of the newest mark that can be read: nothing is changed, missing or back again;
-//! - no mark in the journal's files may say that a later batch was durable: after a crash only batches behind the last sync may be
-//!   missing. If more is, then recovery stopped at damage and dropped durable batches with it.
+//! - The digest of the readable data equals the digest in the newest readable mark, so no record has changed, vanished or reappeared.
+//! - No mark in the journal's files reports a later batch as durable. A crash may lose only the batches after the last sync. If more are
+//!   missing, recovery stopped at damage and dropped durable batches.
 //!
-//! Otherwise the directory is refused. In the second case it is also condemned by a file in it, because the database has cut its
-//! journal at the damage and would look sound at the next start.
+//! If either check fails, the directory is refused. If the second fails, a file in the directory also records the damage, because the
+//! database has truncated its journal there and would look intact at the next start.
 
 use std::io;
 use std::path::Path;
@@ -19,7 +19,7 @@ use super::failure::OpenError;
 /// The key of the newest mark.
 pub(crate) const KEY: &[u8] = b"mark";
 
-/// The database's place within the directory.
+/// The database's path within the directory.
 pub(crate) const DATABASE: &str = "log";
 
 /// A batch's mark. The default is that of an empty directory.
@@ -29,17 +29,17 @@ pub(crate) struct Mark {
     pub(crate) round: u64,
     /// The last batch that was durable when this one was written; 0 for none.
     pub(crate) durable: u64,
-    /// Digest of all records there are with this batch: [`fingerprint`]s, combined by exclusive or.
+    /// Digest of all records after this batch: the XOR of their [`fingerprint`]s.
     pub(crate) digest: u64,
 }
 
-/// A record's part in the digest: adding it and taking it away are the same operation.
+/// A record's contribution to the digest. The same XOR adds it and removes it.
 pub(crate) fn fingerprint(area: u8, key: &[u8], record: &[u8]) -> u64 {
     let own_checksum = record.last_chunk::<8>().map_or(record, |checksum| &checksum[..]);
     codec::checksum(&[&[area], key, own_checksum].concat())
 }
 
-/// A mark as it lies in the journal: a word to find it by, the three numbers, a checksum.
+/// Encodes a mark for the journal: a magic string to search for, the three numbers, and a checksum.
 pub(crate) fn encode(mark: Mark) -> Vec<u8> {
     let mut bytes = WORD.to_vec();
     for number in [mark.round, mark.durable, mark.digest] {
@@ -50,7 +50,7 @@ pub(crate) fn encode(mark: Mark) -> Vec<u8> {
     bytes
 }
 
-/// Decodes [`encode`]; None if the bytes are none.
+/// Decodes [`encode`]. Returns `None` if the bytes are not a valid mark.
 pub(crate) fn decode(bytes: &[u8]) -> Option<Mark> {
     let bytes = bytes.strip_prefix(WORD)?.get(..LENGTH - WORD.len())?;
     let (numbers, _) = bytes.as_chunks::<8>();
@@ -62,7 +62,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<Mark> {
     encode(mark).ends_with(bytes).then_some(mark)
 }
 
-/// The last batch that was durable, as far as the journal's files tell. Zero for an empty directory.
+/// The last durable batch according to the journal's files. Zero for an empty directory.
 pub(crate) fn durable_before(directory: &Path) -> io::Result<u64> {
     let database = directory.join(DATABASE);
     if !database.exists() {
@@ -83,7 +83,7 @@ fn highest(journal: &[u8]) -> u64 {
     candidates.filter_map(decode).map(|mark| mark.durable).max().unwrap_or(0)
 }
 
-/// The database makes its files larger than their content; what follows is zeros.
+/// Strips the zeros with which the database preallocates its journal files.
 pub(crate) fn written(mut journal: &[u8]) -> &[u8] {
     while let Some((rest, block)) = journal.split_last_chunk::<4096>()
         && *block == [0; 4096]
@@ -102,9 +102,9 @@ pub(crate) fn refuse_condemned(directory: &Path) -> Result<(), OpenError> {
     }
 }
 
-/// Condemns the directory for all starts to come.
+/// Marks the directory as damaged, so that every later start refuses it.
 pub(crate) fn condemn(directory: &Path, reason: &str) {
-    // If even this can't be written, this start is refused all the same.
+    // This start is refused even if the file can't be written.
     if let Err(error) = std::fs::write(directory.join(CONDEMNED), reason) {
         tracing::error!(%error, "cannot mark the Raft log as damaged; delete its directory before restarting this router");
     }

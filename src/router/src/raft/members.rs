@@ -1,4 +1,4 @@
-//! Changes of a group's members, and of its leader.
+//! Membership changes and leadership transfers of a group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,13 +19,13 @@ use crate::clock;
 /// Why a change of a group's members, or of its leader, did not happen.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    /// Only the leader can do it. It, where it is known.
+    /// This node is not the leader. Carries the leader, if known.
     #[error("this node does not lead the group")]
     NotLeader(Option<NodeId>),
-    /// It would not be sound, or another change is under way.
+    /// The change would be unsafe, or another change is in progress.
     #[error("the change is refused: {0}")]
     Refused(String),
-    /// No majority, or not the new leader, answered in time: it may happen yet.
+    /// A quorum or the new leader did not answer in time. The change may still take effect.
     #[error("it is not known whether the change was made")]
     Undecided,
 }
@@ -42,12 +42,12 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// Brings the group to these members: new ones get the log first, votes change by joint consensus when the new voters have caught
-    /// up, and whoever is left over goes. A change that was interrupted, here or by an earlier leader, is brought to its end by the next
-    /// call. Nothing is changed where everything is so already.
+    /// Changes the group to these members. New members first receive the log as learners. Once the new voters have caught up, the voters
+    /// change by joint consensus, and the remaining members are removed. The call is idempotent, and completes a change that was
+    /// interrupted here or on an earlier leader.
     ///
-    /// A leader that is not to vote any more hands over to a voter that is, after its `last_things`, and answers [`ChangeError::NotLeader`]:
-    /// the rest is for that one.
+    /// A leader that is not among the new voters awaits `last_things`, transfers leadership to one of them, and returns
+    /// [`ChangeError::NotLeader`]. The new leader must complete the change.
     pub async fn reshape(
         &self,
         voters: &[RouterInfo],
@@ -70,11 +70,11 @@ impl<M: Machine> Group<M> {
                 self.transfer_leadership(heir, last_things).await?;
                 return Err(ChangeError::NotLeader(Some(heir)));
             }
-            // Nobody has a vote yet who could take over.
+            // None of the new voters can take over yet, so this node stays a voter.
             wanted.insert(own.0);
         }
         self.add_learners(voters.iter().chain(learners)).await?;
-        // Who has a vote keeps it, also one that does not answer: it would keep the others waiting.
+        // Wait only for incoming voters. An unreachable current voter would block the change.
         let voting = self.status().voters;
         let coming: Vec<_> = wanted.iter().copied().map(NodeId).filter(|node| !voting.contains(node)).collect();
         let have_caught_up = |metrics: &Metrics| coming.iter().all(|node| has_all_but_newest(metrics, *node));
@@ -91,7 +91,7 @@ impl<M: Machine> Group<M> {
         if stays { Ok(()) } else { Err(ChangeError::Undecided) }
     }
 
-    /// Members that are not there yet get the log from now on. Not waited for.
+    /// Adds the missing members as learners, without waiting for them to catch up.
     async fn add_learners(&self, routers: impl Iterator<Item = &RouterInfo>) -> Result<(), ChangeError> {
         let members = self.membership().members;
         let missing = routers.filter(|router| members.iter().all(|member| member.node != router.node));
@@ -118,29 +118,29 @@ impl<M: Machine> Group<M> {
         convert::membership_to_wire(self.metrics().membership_config.membership())
     }
 
-    /// For how long a member has not answered this node, which leads; `None` where it has not answered yet, or this node does not lead.
+    /// How long a member has not answered this leader. `None` if it has never answered or this node does not lead.
     pub fn silence(&self, node: NodeId) -> Option<Duration> {
         silence(&self.metrics(), node)
     }
 
-    /// Whether a member has everything that this node, which leads, has committed up to `index`.
+    /// Whether a member has replicated this leader's log up to `index`.
     pub fn has_got(&self, node: NodeId, index: u64) -> bool {
         let matched = self.metrics().replication.and_then(|members| members.get(&node.0).copied().flatten());
         matched.is_some_and(|matched| matched.index() >= index)
     }
 
-    /// Which of these has answered last, if one has within the lease.
+    /// The node that answered most recently, if any answered within the lease.
     pub fn heard_last(&self, nodes: impl IntoIterator<Item = NodeId>) -> Option<NodeId> {
         let lease = self.inner.settings.lease();
         let heard = nodes.into_iter().filter_map(|node| Some((self.silence(node)?, node)));
         heard.filter(|(silence, _)| *silence <= lease).min().map(|(_, node)| node)
     }
 
-    /// Makes another voter the leader. [`super::Leadership::leading`] turns false at once and proposals are refused; `last_things` are
-    /// waited for before the other one may lead.
+    /// Transfers leadership to another voter. [`super::Leadership::leading`] turns false at once and proposals are refused. `last_things`
+    /// is awaited before the other voter may lead.
     ///
-    /// Returns when `to` leads. If it doesn't within two election timeouts, the answer is [`ChangeError::Undecided`]: this node
-    /// has stopped its heartbeats, so that the voters elect somebody, which may be this node again.
+    /// Returns when `to` leads. If that takes more than two election timeouts, returns [`ChangeError::Undecided`]. This node has then
+    /// stopped its heartbeats, so the voters elect a leader, which may be this node again.
     pub async fn transfer_leadership(
         &self,
         to: NodeId,
@@ -157,7 +157,7 @@ impl<M: Machine> Group<M> {
             return Err(ChangeError::Refused(format!("node {to} is not a voter")));
         }
         let patience = self.inner.settings.election_timeout.1 * 2;
-        // Its process may have ended a moment ago: then nobody would lead until the voters notice.
+        // Check that the target is alive. If it had just exited, the group would be leaderless until the voters noticed.
         let (refused, begun) = (|error: Fatal<Types>| ChangeError::Refused(error.to_string()), clock::instant());
         self.inner.raft.trigger().heartbeat().await.map_err(refused)?;
         let has_answered = |metrics: &Metrics| silence(metrics, to).is_some_and(|it| it < clock::instant() - begun);
@@ -183,15 +183,15 @@ fn silence(metrics: &Metrics, node: NodeId) -> Option<Duration> {
     Some(metrics.heartbeat.as_ref()?.get(&node.0)?.as_ref()?.elapsed())
 }
 
-/// The log is within one message of the leader's: the rest arrives while the vote is asked for.
+/// Whether a member's log is within one message of the leader's. The rest arrives during the election.
 fn has_all_but_newest(metrics: &Metrics, node: NodeId) -> bool {
     let matched = metrics.replication.as_ref().and_then(|members| members.get(&node.0)).copied().flatten();
     let last = metrics.last_log_index.unwrap_or(0);
     metrics.replication.is_none() || matched.is_some_and(|matched| matched.index() + NEARLY >= last)
 }
 
-/// How many entries behind a successor may be when the handing over begins.
+/// How many entries a successor may lag when the transfer starts.
 const NEARLY: u64 = 64;
 
-/// How long one call waits for new voters to catch up; the next one goes on waiting.
+/// How long one call waits for new voters to catch up. The next call continues the wait.
 const CATCH_UP_PATIENCE: Duration = Duration::from_secs(4);

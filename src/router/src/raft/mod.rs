@@ -1,7 +1,7 @@
-//! Many Raft groups on one node, on openraft (0.10.0-alpha.37), whose types stay in this module.
+//! Runs many Raft groups on one node, using openraft (0.10.0-alpha.37), whose types stay in this module.
 //!
-//! A [`RaftHost`] keeps the logs of all groups (in memory, or on one shared disk with one fsync per batch) and hands the calls of
-//! other nodes to the right one. A [`Group`] is one replica: it takes commands, applies them to a [`Machine`], and says who leads.
+//! A [`RaftHost`] keeps the logs of all groups (in memory, or on one shared disk with one fsync per batch) and dispatches the calls of
+//! other nodes to the right group. A [`Group`] is one replica: it accepts commands, applies them to a [`Machine`], and reports the leader.
 //!
 //! ```text
 //! Group::propose ─ proposals ─ openraft ─┬─ log ── disk (one thread, one fsync for all groups)
@@ -10,26 +10,26 @@
 //! Group::leadership ◄─ leadership ◄─ openraft's metrics
 //! ```
 //!
-//! What openraft does not do by itself and is done here: putting proposals together (`proposals`); a `leading` that holds only
-//! while the lease does (`leadership`); sleeping while nothing is due (`pulse`); a log that refuses to run on damaged data (`marks`); a leadership transfer
-//! that ends in time ([`Group::transfer_leadership`]).
+//! This module adds to openraft: batching of proposals (`proposals`); a `leading` flag that holds only during the lease (`leadership`);
+//! timers instead of ticks (`pulse`); a log that refuses to run on damaged data (`marks`); and a leadership transfer with a timeout
+//! ([`Group::transfer_leadership`]).
 //!
 //! | file | subject |
 //! |---|---|
 //! | `host` | the replicas of a node, dispatch of calls, the node's identity |
 //! | `group` | the handle to one replica |
-//! | `members` | changes of its members and of its leader |
+//! | `members` | membership changes and leadership transfers |
 //! | `machine` | replicated state and snapshots |
 //! | `proposals` | batching of commands |
 //! | `pacer`, `load` | group commit across groups under load |
-//! | `leadership` | who may act as leader |
-//! | `pulse` | heartbeats, and when to stand for election |
+//! | `leadership` | when this node may act as leader |
+//! | `pulse` | heartbeat and election timers |
 //! | `log` | the log of a group, for openraft |
-//! | `disk` | the thread that writes for all groups; in simulations a disk that can crash |
-//! | `database`, `marks` | what lies where on the disk, and how damage is found |
-//! | `codec` | the format on the disk |
+//! | `disk` | the writer thread of all groups; in simulations a disk that can crash |
+//! | `database`, `marks` | the key layout on disk, and detection of damage |
+//! | `codec` | the on-disk format |
 //! | `network`, `convert`, `types` | calls to other members; openraft's types and ours |
-//! | `settings` | times and sizes |
+//! | `settings` | timeouts and sizes |
 
 mod codec;
 mod convert;

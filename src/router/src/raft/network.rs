@@ -1,11 +1,10 @@
 //! openraft's calls to other members, made through the group's [`RaftDialer`].
 //!
-//! AppendEntries go one after another per follower; proposals are batched before they get here ([`super::proposals`]), so that the
-//! next call carries whatever came in during the last one.
+//! Each follower has one AppendEntries in flight at a time. Proposals are batched before they get here ([`super::proposals`]), so the next
+//! call carries everything that arrived during the previous one.
 //!
-//! That an entry is committed is news that can wait: a shard's followers apply it when the next entries or the next heartbeat tell
-//! them. A call of its own for it, to each follower, was half of all calls. Only the followers of `meta` are told at once, because
-//! every router acts on what it reads there.
+//! A shard's followers learn the new commit index with the next entries or heartbeat, because separate calls for it would be half of all
+//! calls. Only the followers of `meta` are notified at once, because every router acts on that state.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -33,13 +32,13 @@ type Replies<'s> = BoxStream<'s, Result<StreamAppendResult<Types>, CallError>>;
 
 /// Makes a group's connections.
 pub(crate) struct Network {
-    /// The group.
+    /// The group's id.
     pub(crate) group: GroupId,
-    /// This node.
+    /// This node's Raft id.
     pub(crate) node: u64,
-    /// How others are reached.
+    /// Connects to other members.
     pub(crate) dialer: Arc<dyn RaftDialer>,
-    /// How long an AppendEntries with entries may take: the follower's fsync is in it.
+    /// Timeout of an AppendEntries with entries. It includes the follower's fsync.
     pub(crate) append_timeout: Duration,
 }
 
@@ -57,7 +56,7 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// The way to one member of one group.
+/// A connection to one member of one group.
 pub(crate) struct Connection {
     group: GroupId,
     node: u64,
@@ -165,18 +164,18 @@ impl RaftNetworkV2<Types> for Connection {
     }
 }
 
-/// What a follower has been told in a row of AppendEntries. The row ends with the first call that does not succeed, so that whoever
-/// asks for the next one knows that the last one did.
+/// The state of one stream of AppendEntries calls to a follower. The stream ends at the first failed call, so a further request implies
+/// that the previous one succeeded.
 struct Told {
-    /// Whether it is to hear at once that entries are committed.
+    /// Whether the follower is notified of commits immediately.
     at_once: bool,
-    /// The last entry that it has; none before the first call.
+    /// The follower's last entry. `None` before the first call.
     upto: Option<Option<LogId>>,
 }
 
 impl Told {
-    /// Whether a request says more than how far the log is committed. What is not sent is not answered either: an answer would
-    /// say that the follower lives.
+    /// Whether a request carries more than a new commit index. A skipped request gets no answer either, because an answer would imply that
+    /// the follower is alive.
     fn is_worth_a_call(&mut self, request: &AppendEntriesRequest<Types>) -> bool {
         let last = request.entries.last().map(RaftEntry::log_id).or(request.prev_log_id);
         let is_news = self.at_once || !request.entries.is_empty() || self.upto != Some(last);

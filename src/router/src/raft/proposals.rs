@@ -21,16 +21,16 @@ use crate::metrics::raft::RAFT;
 /// Why a proposal has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Not proposed: this node doesn't lead the group (any more), or its lease has lapsed. The one that does, where it is known.
+    /// The command was not proposed, because this node doesn't lead the group or its lease has expired. Carries the leader, if known.
     #[error("this node does not lead the group")]
     NotLeader(Option<NodeId>),
-    /// Proposed, and no telling whether it is or will be applied: no majority answered in time, another leader took over, or the
-    /// replica stopped. The proposer must be able to repeat it.
+    /// The command was proposed, but it is unknown whether it will be applied: no quorum answered in time, another leader took over, or
+    /// the replica stopped. The proposer must be able to retry it.
     #[error("it is not known whether the proposal was applied")]
     Undecided,
 }
 
-/// A command on its way, and who waits for the reply.
+/// A queued command and the channel for its reply.
 pub(crate) struct Proposal {
     pub(crate) command: Bytes,
     /// Whether it may wait for another command to share an entry with.
@@ -38,7 +38,7 @@ pub(crate) struct Proposal {
     pub(crate) reply: oneshot::Sender<Result<Bytes, ProposeError>>,
 }
 
-/// Proposes what comes out of the queue, one entry at a time, until the queue is closed.
+/// Proposes the queued commands, one entry at a time, until the queue is closed.
 pub(crate) async fn run<M: Machine>(
     raft: Raft<Types, StateMachine<M>>,
     mut queue: mpsc::Receiver<Proposal>,
@@ -126,7 +126,7 @@ fn settle(waiting: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>, outcome: R
             Ok(replies) => Ok(replies.pop_front().unwrap_or_default()),
             Err(error) => Err(*error),
         };
-        // A proposer that has gone away misses its reply; the command is applied all the same.
+        // If the proposer is gone, the reply is dropped. The command is still applied.
         let _ = proposer.send(reply);
     }
 }
@@ -147,10 +147,10 @@ fn explain(error: RaftError<Types, ClientWriteError<Types>>) -> ProposeError {
     }
 }
 
-/// The commands that may wait; whoever comes later waits for a place.
+/// Capacity of the proposal queue. Further callers wait for space.
 pub(crate) const QUEUE: usize = 4096;
 
-/// An entry takes no further command once it holds so many bytes.
+/// An entry accepts no more commands once it holds this many bytes.
 const ENTRY_BYTES: usize = 256 * 1024;
 
 /// How long a deferred command waits for another one.

@@ -1,13 +1,14 @@
-//! When a replica acts without being asked: a leader tells its followers that it lives, a follower that has heard no leader for too
-//! long stands for election.
+//! A replica's heartbeat and election timers. A leader sends heartbeats, and a follower that has had no contact with a leader for too long
+//! starts an election.
 //!
-//! openraft would ask twenty times a second, for each group, whether one of the two is due; its ticks are off. Here a replica sleeps
-//! until something is. In an idle cluster of 64 shards the ticks were most of what its routers did (ARCHITECTURE.md §7).
+//! openraft's ticks are off, because they would poll each group twenty times a second. Here a replica sleeps until a timer expires. In an
+//! idle cluster of 64 shards, ticks would be most of the routers' work (ARCHITECTURE.md §7).
 //!
-//! A leader whose process has ended needs no patience: the others stand at once, one after the other ([`Heard::nobody`]).
+//! If the leader's process has exited, followers skip the election timeout and start elections at once, one after the other
+//! ([`Heard::nobody`]).
 //!
-//! Only the moment is chosen here. Who may stand, who gets a vote and whose lease holds is openraft's affair: whatever is asked of it,
-//! it does not stand while it has heard the leader within the lease.
+//! This module chooses only the timing. openraft decides who may be a candidate, who gets a vote and whose lease holds. Even when
+//! triggered, it starts no election while the leader has been in contact within the lease.
 
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
@@ -23,7 +24,7 @@ use super::settings::RaftSettings;
 use super::types::Types;
 use crate::clock;
 
-/// When a replica last heard its leader, if ever.
+/// The time of a replica's last contact with its leader, if any.
 #[derive(Clone, Default)]
 pub(crate) struct Heard(Arc<Inner>);
 
@@ -34,24 +35,24 @@ struct Inner {
 }
 
 impl Heard {
-    /// It has just been heard.
+    /// Records contact with the leader.
     pub(crate) fn now(&self) {
         *self.0.last.lock() = Some(clock::instant());
     }
 
-    /// Whether it was heard since so long ago.
+    /// Whether the last contact was within `time`.
     pub(crate) fn is_within(&self, time: Duration) -> bool {
         self.0.last.lock().is_some_and(|last| clock::instant() < last + time)
     }
 
-    /// It won't be heard again: its process has ended.
+    /// Records that the leader's process has exited.
     pub(crate) fn nobody(&self) {
         *self.0.last.lock() = None;
         self.0.is_gone.notify_one();
     }
 }
 
-/// Acts in a replica's name until it stops.
+/// Runs a replica's timers until it stops.
 pub(crate) async fn run<M: Machine>(
     group: GroupId,
     raft: Raft<Types, StateMachine<M>>,
@@ -72,7 +73,7 @@ pub(crate) async fn run<M: Machine>(
         };
         tokio::select! {
             changed = server.changed() => match changed {
-                // A vote was given, a leader is known, the members are others: whoever it is gets some time.
+                // The vote, the leader or the membership changed. Restart the election timeout.
                 Ok(()) => {
                     patience = Patience::new(&settings);
                     continue;
@@ -103,30 +104,31 @@ pub(crate) async fn run<M: Machine>(
     }
 }
 
-/// How long a replica that does not lead waits for somebody who does.
+/// The election timeout of a replica that does not lead.
 struct Patience {
     since: Instant,
     timeout: Duration,
 }
 
 impl Patience {
-    /// Drawn anew for each wait, so that two followers seldom stand at the same time.
+    /// A new random timeout for each wait, so that two followers rarely start elections at the same time.
     fn new(settings: &RaftSettings) -> Self {
         let (shortest, longest) = settings.election_timeout;
         Patience { since: clock::instant(), timeout: clock::between(shortest, longest) }
     }
 
-    /// A leader that is there is heard soon; where all have just started, nobody is.
+    /// A short timeout after start-up. An existing leader makes contact soon, and there is none if all nodes have just started.
     fn after_start(settings: &RaftSettings) -> Self {
         Patience { since: clock::instant(), timeout: clock::between(Duration::ZERO, settings.heartbeat) }
     }
 
-    /// There is no leader any more. The first waits until the others know it too, the next until the first should have been elected.
+    /// A staggered timeout after the leader has exited. The first candidate waits until the others have noticed too, and each later one
+    /// until its predecessor should have been elected.
     fn in_turn(place: u32, settings: &RaftSettings) -> Self {
         Patience { since: clock::instant(), timeout: settings.heartbeat / 4 + settings.heartbeat / 2 * place }
     }
 
-    /// What is left of it. While the lease of a leader that was heard may hold, it does not begin to wear.
+    /// The remaining time. The timeout starts only once the last leader's lease has expired.
     fn left(&self, heard: &Heard, lease: Duration) -> Duration {
         let heard = *heard.0.last.lock();
         let from = heard.map_or(self.since, |heard| self.since.max(heard + lease));
@@ -134,15 +136,16 @@ impl Patience {
     }
 }
 
-/// Which of the voters that are left a node is to stand as, from 0: another order in each group, so that those of a lost router get different leaders.
+/// A node's position, from 0, in the order in which the remaining voters start elections. The order differs per group, so that a lost
+/// router's groups get different leaders.
 fn place(group: GroupId, node: u64, left: &[u64]) -> u32 {
     let count = left.len().max(1) as u32;
     let place = left.iter().position(|voter| *voter == node).unwrap_or_default() as u32;
     (place + group.0 % count) % count
 }
 
-/// How long it is until the leaders of this process send their next heartbeats: all at the same moment, so that those to one router
-/// travel together (`vesta_wire::grpc`).
+/// Time until the next heartbeat. All leaders in this process send theirs at the same moment, so that heartbeats to one router are batched
+/// (`vesta_wire::grpc`).
 fn until_beat(every: Duration) -> Duration {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(clock::instant);
     let since = clock::instant().saturating_duration_since(*ORIGIN).as_nanos();

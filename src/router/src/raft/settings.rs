@@ -1,30 +1,29 @@
-//! The times and sizes of the groups of a node.
+//! Timeouts and sizes for the Raft groups of a node.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
 
-/// How the groups of a node run. All members of a cluster should use the same.
+/// Settings for all groups of a node. All members of a cluster should use the same values.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RaftSettings {
-    /// How often a leader tells its followers that it lives. Default: 500 ms, a quarter of its lease.
+    /// A leader's heartbeat interval. Default: 500 ms, a quarter of its lease.
     pub heartbeat: Duration,
-    /// A follower that has heard no leader since its lease ended asks for votes after a time drawn between these two. The longer
-    /// one is also the leader's lease. Default: 1 s and 2 s; the shorter must be longer than the heartbeat.
+    /// Range of the random election timeout, which starts when the leader's lease has expired. The upper bound is also the length of the
+    /// lease. The lower bound must exceed the heartbeat interval. Default: 1 s and 2 s.
     pub election_timeout: (Duration, Duration),
-    /// When a proposal that has not been committed is given up as undecided. Default: 5 s.
+    /// After this time an uncommitted proposal fails as undecided. Default: 5 s.
     pub proposal_timeout: Duration,
-    /// How long a snapshot may take to another member. Default: 60 s.
+    /// Timeout for sending a snapshot to another member. Default: 60 s.
     pub snapshot_timeout: Duration,
-    /// A snapshot is taken each time that the log has grown by so many entries. All of them are in memory too, some 400 bytes
-    /// each. Default: 1,024.
+    /// The number of log entries between snapshots. All of them are also held in memory, at about 400 bytes each. Default: 1,024.
     pub snapshot_every: u64,
-    /// The entries that stay in the log behind a snapshot, so that a follower slightly behind needs no snapshot. Default: 256.
+    /// The number of entries that stay in the log after a snapshot covers them, so that a slightly lagging follower needs no snapshot.
+    /// Default: 256.
     pub keep_entries: u64,
-    /// Whether this node is the only member of its groups, and nothing outlives the process: then there is nobody to agree with and
-    /// nobody who will ever ask for an entry, so that commands are applied at once and no log is kept. Members can't be added.
-    /// Default: no.
+    /// Whether this node is the only member of its groups and no state outlives the process. Commands are then applied immediately and no
+    /// log is kept, because no entry would ever be read. Members can't be added. Default: no.
     pub alone: bool,
 }
 
@@ -48,12 +47,12 @@ impl Default for RaftSettings {
 pub struct BadSettings(String);
 
 impl RaftSettings {
-    /// Those of a process that is the whole cluster and keeps its log in memory.
+    /// Settings for a process that is the whole cluster and keeps its log in memory.
     pub fn alone() -> Self {
         RaftSettings { alone: true, ..RaftSettings::default() }
     }
 
-    /// How long a leader leads after the last sign of a majority: nobody else is elected meanwhile.
+    /// How long a leader may act after the last answer from a quorum. No other leader is elected in that time.
     pub(crate) fn lease(&self) -> Duration {
         self.election_timeout.1
     }
@@ -71,10 +70,10 @@ impl RaftSettings {
             enable_pre_vote: Some(true),
             // See `pulse`.
             enable_tick: false,
-            // A leader that comes back stands for election like everybody else, so that its first entry is of a new term: what
-            // it has applied then tells whether it knows all that it committed before ([`super::leadership`]).
+            // A restarted leader must win a new election, so that its first entry has a new term. Applying that entry proves that it has
+            // applied everything it committed before ([`super::leadership`]).
             enable_leader_restore: Some(false),
-            // A node whose log went back may have voted or acknowledged what it no longer knows (D1): never accepted.
+            // Never accept a node whose log has reverted. It may have lost votes or entries that it acknowledged (D1).
             allow_log_reversion: Some(false),
             ..Config::default()
         };

@@ -1,5 +1,5 @@
-//! The types with which openraft is instantiated. They do not leave this module: outside, the words of `vesta_wire::raft` are
-//! spoken, and [`super::convert`] translates.
+//! The types with which openraft is instantiated. They do not leave this module. Other code uses the types of `vesta_wire::raft`, and
+//! [`super::convert`] translates.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use openraft::TokioRuntime;
 use openraft::vote::leader_id_std;
 
 openraft::declare_raft_types!(
-    /// Standard Raft: one leader per term at the most. Stores fence their transactions by term alone, so openraft's own variant
-    /// of several leaders in a term would not do.
+    /// Standard Raft, with at most one leader per term. Stores fence their transactions by term alone, so openraft's variant with several
+    /// leaders per term would be unsafe.
     pub(crate) Types:
         D = Batch,
         R = Vec<Bytes>,
@@ -36,7 +36,7 @@ pub(crate) type Metrics = openraft::RaftMetrics<Types>;
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Batch(pub(crate) Bytes);
 
-// Commands carry what users wrote: only their size is for the log.
+// Commands carry user content, so diagnostics show only their size.
 impl fmt::Display for Batch {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{} bytes", self.0.len())
@@ -49,16 +49,16 @@ impl fmt::Debug for Batch {
     }
 }
 
-/// What a membership entry says of a member, besides its id.
+/// A member's data in a membership entry, besides its id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Member {
     /// Its configured name.
     pub(crate) name: Arc<str>,
-    /// Where it listens: `host:port`.
+    /// Its address: `host:port`.
     pub(crate) address: Arc<str>,
 }
 
-/// The place of an entry.
+/// Builds the id of a log entry.
 pub(crate) fn log_id(term: u64, index: u64) -> LogId {
     LogId::new(CommittedLeaderId::new(term), index)
 }

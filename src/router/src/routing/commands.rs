@@ -15,11 +15,11 @@ use vesta_xmpp::{BareJid, StanzaError};
 use super::RouterCore;
 use crate::clock;
 
-/// How long a command waits for its account's shard to be led: longer than elections take.
+/// How long a command waits for its account's shard to have a leader. Longer than an election takes.
 pub(crate) const LEADER_PATIENCE: Duration = Duration::from_secs(10);
 /// The first protocol version with [`ToManager::TraceAccount`].
 const TRACE_ACCOUNT_VERSION: u32 = 6;
-/// How often it is looked who leads.
+/// Interval between checks for a leader.
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 pub(crate) fn unavailable(text: impl Into<String>) -> AdministrationError {
@@ -40,14 +40,14 @@ impl RouterCore {
         }
     }
 
-    /// Has a command carried out by the account's leader, here or elsewhere.
+    /// Runs a command on the leader of the account's shard, on this router or another.
     async fn pass_on(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
         let shard = shard_of(command.account.as_str(), self.shards());
         let leader = self.leader(shard).node.filter(|node| *node != self.node());
         let Some(leader) = leader.and_then(|node| self.router(node)) else {
             return self.administer_here(command).await;
         };
-        // One that has died is found out before it could have got the command: that must not be carried out twice.
+        // Probe the leader first, to detect a dead one before it could have received the command. A command must not run twice.
         if self.dialers.cluster.identify(&leader.address).await.is_err() {
             return Err(AdministrationError::NoLeader);
         }
@@ -55,7 +55,7 @@ impl RouterCore {
         outcome.unwrap_or_else(|error| Err(unavailable(error.to_string())))
     }
 
-    /// Carries an account's command out, if this node leads its shard.
+    /// Runs an account's command, if this node leads its shard.
     pub(crate) async fn administer_here(
         self: &Arc<Self>,
         command: AccountCommand,

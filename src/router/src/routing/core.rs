@@ -32,18 +32,18 @@ use crate::raft::Group;
 const DIALS: Budget = Budget { capacity: 512, share: 64 };
 pub(crate) const UNAVAILABLE: Verdict = Verdict::Denied(SaslCondition::TemporaryAuthFailure);
 
-/// How a router reaches others.
+/// The dialers with which a router connects to other routers.
 #[derive(Clone)]
 pub struct Dialers {
     /// For Raft.
     pub raft: Arc<dyn RaftDialer>,
     /// For stanzas.
     pub forward: Arc<dyn ForwardDialer>,
-    /// For the cluster's own business.
+    /// For cluster management requests.
     pub cluster: Arc<dyn ClusterDialer>,
 }
 
-/// What a router is made of.
+/// The components from which a router is built.
 pub struct Parts {
     /// See [`RouterCore::config`].
     pub config: RouterConfig,
@@ -57,7 +57,7 @@ pub struct Parts {
     pub metrics: Arc<RouterMetrics>,
 }
 
-/// Where a node belongs: the cluster and its Raft id there; `None` while its disk is empty.
+/// A node's cluster and its Raft id in that cluster. `None` while its disk is empty.
 type Membership = Option<(ClusterId, NodeId)>;
 
 /// The part of a [`Router`](crate::Router) that the shards use. It knows their leaders only as [`LocalLeader`](super::LocalLeader).
@@ -68,25 +68,25 @@ pub struct RouterCore {
     engine: ArcSwap<Engine>,
     /// What administration observes of the traffic, and how it is reached.
     pub inspection: Inspection,
-    /// Durable data.
+    /// The database.
     pub store: Arc<dyn Store>,
     /// The deployment's archive id codec, once its key has been read from the store.
     pub archive_ids: OnceLock<ArchiveIds>,
     /// The connection managers.
     pub managers: Managers,
-    /// What is counted.
+    /// The router's metrics.
     pub metrics: Arc<RouterMetrics>,
-    /// How others are reached.
+    /// Dialers for other routers.
     pub dialers: Dialers,
-    /// Ends everything.
+    /// Cancelled to shut the router down.
     pub cancel: CancellationToken,
-    /// Every task of this router that is not a leadership's.
+    /// Every task of this router that does not belong to a leadership.
     pub tasks: TaskTracker,
-    /// What the disk says of this node's place in a cluster; `None` until it has been read.
+    /// This node's cluster membership as stored on disk. `None` until the disk has been read.
     membership: watch::Sender<Option<Membership>>,
     meta: OnceLock<Group<MetaMachine>>,
     pub(super) leaders: Leaders,
-    /// The ways to the leaders of all shards.
+    /// The forwarding queues to the leaders of all shards.
     pub lanes: Arc<Lanes>,
     /// Attempts to connect to other servers, by sender.
     pub(crate) dials: Pool<String>,
@@ -136,12 +136,12 @@ impl RouterCore {
         });
     }
 
-    /// What the disk says of this node's place in a cluster.
+    /// Sets this node's cluster membership as stored on disk.
     pub fn set_membership(&self, membership: Option<(ClusterId, NodeId)>) {
         self.membership.send_replace(Some(membership));
     }
 
-    /// Takes the router's place in the cluster. Called once.
+    /// Installs the `meta` group once the router has joined the cluster. Called once.
     pub fn enter(&self, meta: Group<MetaMachine>) {
         let first = self.meta.set(meta).is_ok();
         debug_assert!(first, "a router enters one cluster, once");
@@ -162,7 +162,7 @@ impl RouterCore {
         self.meta.get()
     }
 
-    /// The number of shards; 0 before the cluster is founded.
+    /// The number of shards, or 0 before the cluster is bootstrapped.
     pub fn shards(&self) -> u32 {
         self.meta.get().map_or(0, |meta| meta.read(|machine| machine.0.shards()))
     }
@@ -178,7 +178,7 @@ impl RouterCore {
         self.routers().into_iter().filter(|router| router.node != own).collect()
     }
 
-    /// One router of the cluster.
+    /// Looks up a router of the cluster by id.
     pub fn router(&self, node: NodeId) -> Option<RouterInfo> {
         self.meta.get()?.read(|machine| machine.0.router(node).cloned())
     }

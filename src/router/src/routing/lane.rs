@@ -197,7 +197,7 @@ mod tests {
         lane
     }
 
-    /// Sends as much as may be sent, numbered from `number`.
+    /// Sends every item that the lane allows, numbered from `number`.
     fn send(lane: &mut Lane<u64>, to: NodeId, mut number: u64) -> Vec<(u64, bool)> {
         let mut sent = Vec::new();
         while lane.next_for(at(to)).is_some() {
@@ -223,7 +223,7 @@ mod tests {
         assert_eq!(send(&mut lane, PADUA, 1), [(3, false)]);
     }
 
-    /// Verona refuses the second while it still works at the first, and leads again before it sees the third.
+    /// Verona refuses the second item while it still processes the first, and leads again before it receives the third.
     #[test]
     fn after_a_refusal_everything_waits_for_all_answers_and_goes_again_in_order() {
         let mut lane = filled(3);
@@ -237,7 +237,7 @@ mod tests {
         assert_eq!(send(&mut lane, VERONA, 4), [(1, true), (2, false), (3, false), (4, false)]);
     }
 
-    /// This router's own leadership ends while it works at the first: nothing may go to Padua before that.
+    /// This router's own leadership ends while it processes the first item. Nothing may go to Padua until that item is answered.
     #[test]
     fn what_this_router_itself_has_refused_goes_again_in_order() {
         let mut lane = filled(0);
@@ -256,7 +256,7 @@ mod tests {
         assert_eq!(send(&mut lane, PADUA, 1), [(0, false), (2, false), (3, false), (4, false)]);
     }
 
-    /// It leads again while the first of its leaderships has yet to answer.
+    /// A router leads again while its earlier leadership still owes an answer.
     #[test]
     fn a_router_that_leads_again_gets_nothing_before_it_has_answered_for_the_first_time() {
         for again in [OWN, at(VERONA)].map(|first| Place { term: Term(3), ..first }) {
@@ -270,7 +270,7 @@ mod tests {
         }
     }
 
-    /// What it has brought forth may wait for this very lane.
+    /// The stanzas that an item has produced may be waiting in this same lane.
     #[test]
     fn what_waits_for_something_that_it_has_brought_forth_is_in_nobody_s_way() {
         let mut lane = filled(0);

@@ -43,7 +43,7 @@ pub struct Lanes {
 #[derive(Debug, Default)]
 struct Way {
     lane: Mutex<Lane<Pending>>,
-    /// [`Lane::pending`], to be read without the lock.
+    /// A copy of [`Lane::pending`] that can be read without the lock.
     pending: AtomicUsize,
 }
 
@@ -265,7 +265,7 @@ mod tests {
 
     use super::*;
 
-    /// Else somebody who has gone is seen for ever.
+    /// Otherwise a contact that went offline would appear online forever.
     #[test]
     fn what_somebody_has_missed_is_asked_for_when_less_is_pending() {
         let (lanes, shard) = (Lanes::default(), ShardId(0));

@@ -77,7 +77,7 @@ impl RouterCore {
         self.lanes.stir(shard);
     }
 
-    /// Whether the leadership of a shard may act, as far as Raft knows. Returns whether it is a change.
+    /// Sets whether a shard's leadership may act according to Raft. Returns whether the value changed.
     pub fn set_acts(&self, shard: ShardId, acts: bool) -> bool {
         let is_change = self.with_slot(shard, |slot| std::mem::replace(&mut slot.acts, acts) != acts);
         self.metrics.led_shards.set(self.local_leaders(true).len() as i64);
@@ -105,25 +105,25 @@ impl RouterCore {
         for (slot, shard) in self.leaders.slots.write().iter_mut().zip(0..) {
             is_news |= slot.leader.take_if(|leader| *leader == node && is_forgotten(ShardId(shard))).is_some();
         }
-        // Not under the lock: whoever listens takes that.
+        // Notify outside the lock, because listeners take it.
         if is_news {
             self.leaders.changed.send_modify(|count| *count += 1);
         }
     }
 
-    /// What this node's own replica knows of a shard's leader.
+    /// Records a shard's leader as reported by this node's own replica.
     pub fn set_leader(&self, leader: Leader) {
         self.update_leader(leader, |slot| leader.term > slot.term || leader.node != slot.leader);
     }
 
-    /// What another router says of a shard's leader. That it knows none in a term whose leader is known is no news: a leader
-    /// that has yet to apply what came before it, or that nobody answers for a while, says so too.
+    /// Records a shard's leader as reported by another router. Ignores a report of no leader for a term whose leader is known, because a
+    /// leader also reports that while it applies earlier entries or has briefly lost its quorum.
     pub fn learn_leader(&self, leader: Leader) {
         self.update_leader(leader, |slot| leader.term > slot.term || (slot.leader.is_none() && leader.node.is_some()));
     }
 
     fn update_leader(&self, leader: Leader, is_news: impl FnOnce(&Slot) -> bool) {
-        // No cluster has more, whoever says so.
+        // Ignore shard numbers that no cluster can have, whichever peer sent them.
         if leader.shard.0 >= SHARDS_MAX {
             return;
         }
@@ -143,12 +143,12 @@ impl RouterCore {
         }
     }
 
-    /// Told whenever something changes in what is known of leaders.
+    /// Watches for changes in the known leaders.
     pub fn leaders_changed(&self) -> watch::Receiver<u64> {
         self.leaders.changed.subscribe()
     }
 
-    /// Whom this node takes for a shard's leader.
+    /// The leader of a shard, as far as this node knows.
     pub fn leader(&self, shard: ShardId) -> Leader {
         let slots = self.leaders.slots.read();
         let (node, term) = slots.get(shard.0 as usize).map_or((None, Term(0)), |slot| (slot.leader, slot.term));
@@ -160,7 +160,7 @@ impl RouterCore {
         manager.send(ToManager::NotLeader { request, leader: self.leader(shard) });
     }
 
-    /// Whom this node takes for the leaders of all shards.
+    /// The leaders of all shards, as far as this node knows.
     pub fn leaders(&self) -> Vec<Leader> {
         (0..self.shards()).map(|shard| self.leader(ShardId(shard))).collect()
     }
