@@ -123,7 +123,7 @@ impl Client {
         self.session().map(|session| session.jid.clone())
     }
 
-    /// Sends a stanza. A message gets a random id and an origin-id (XEP-0359) if it lacks them.
+    /// Sends a stanza. A message without an origin-id (XEP-0359) gets one, and also a random id if it has none.
     ///
     /// Waits while the send queue is full. That happens when the server does not acknowledge stanzas
     /// ([`config::Management`](crate::Management)), or when a resumable session has lost its connection. An accepted stanza is eventually
@@ -207,7 +207,7 @@ impl Client {
     }
 
     /// Closes the stream and ends the client. It first sends the queued stanzas and waits for their acknowledgement, then waits for the
-    /// server to close its stream. [`Timeouts::close`] limits both waits.
+    /// server to close its stream. Each wait lasts at most [`Timeouts::close`].
     pub async fn close(&self) {
         self.closing.cancel();
         self.tasks.wait().await;

@@ -60,7 +60,7 @@ pub trait Payload: Sized + Send + 'static {
     /// It is invalid.
     fn parse(element: &Element) -> Result<Self, PayloadError>;
 
-    /// Writes it.
+    /// Serializes the payload as an element.
     fn to_element(&self) -> Element;
 }
 

@@ -1,5 +1,5 @@
-//! What one login leaves for the next ones. It spares them most of their work, which counts where thousands of clients of one process have
-//! lost their server at once.
+//! Caches state from one login for later ones. This saves most of their work, which matters when thousands of clients in one process
+//! reconnect at once.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -10,8 +10,9 @@ use vesta_xmpp::sasl::scram::Salted;
 use crate::config::Trust;
 use crate::{Error, tls};
 
-/// What was derived from the password, which takes milliseconds (RFC 5802 §5.1), and the settings of TLS with the server's tickets, by which
-/// handshakes are shorter. Clones are one: clients may share it, and do best where a server has given their accounts one salt.
+/// A cache of the salted password, which takes milliseconds to derive (RFC 5802 §5.1), and of the TLS configuration with the server's
+/// session tickets, which shorten handshakes. Clones share the cache. Several clients may share it, which helps most when the server has
+/// given their accounts the same salt.
 ///
 /// It also carries the settings that have no field in [`Config`](crate::Config), such as those of [`login`](crate::login). Each clone has
 /// its own copy of those, so assign a shared one before you set them.
@@ -28,9 +29,9 @@ impl std::panic::RefUnwindSafe for Known {}
 
 #[derive(Debug, Default)]
 struct Left {
-    /// With the password, as typed.
+    /// The password as typed, and its salted form.
     salted: Option<(Secret, Salted)>,
-    /// With the trust that they express: for STARTTLS, and for direct TLS.
+    /// The TLS configurations for STARTTLS and direct TLS, each with the trust setting that it was built from.
     tls: [Option<(Trust, Arc<ClientConfig>)>; 2],
 }
 
@@ -39,21 +40,21 @@ impl Known {
         self.left.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What was derived from this password.
+    /// Returns the cached salted form of this password.
     pub(crate) fn salted(&self, password: &Secret) -> Option<Salted> {
         let left = self.left();
         let (of, salted) = left.salted.as_ref()?;
         of.matches(password.expose()).then(|| salted.clone())
     }
 
-    /// Keeps what was derived from a password by which a server has let us in.
+    /// Caches the salted form of a password that the server has accepted.
     pub(crate) fn keep_salted(&self, password: &Secret, salted: Option<&Salted>) {
         if let Some(salted) = salted {
             self.left().salted = Some((password.clone(), salted.clone()));
         }
     }
 
-    /// The settings of TLS for a kind of trust. `direct`: as [`tls::client_config`].
+    /// Returns the TLS configuration for `trust`, building it if it is not cached. `direct` is as in [`tls::client_config`].
     pub(crate) fn tls(&self, trust: &Trust, direct: bool) -> Result<Arc<ClientConfig>, Error> {
         let mut left = self.left();
         let kept = &mut left.tls[usize::from(direct)];

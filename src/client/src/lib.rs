@@ -128,5 +128,5 @@ pub use tls::TlsInfo;
 
 /// The TLS library, for [`Trust`] and [`TlsInfo`].
 pub use rustls;
-/// The types that go over the wire.
+/// The XMPP protocol types.
 pub use vesta_xmpp as xmpp;

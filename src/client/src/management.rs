@@ -1,5 +1,5 @@
-//! XEP-0198: Stream Management (version 1.6.3), the client's side of a session over all the streams that carry it. No I/O: it is
-//! told [`Input`]s and gives [`Output`]s, which whoever owns the connection carries out in their order.
+//! The client's state machine for Stream Management (XEP-0198, version 1.6.3), which spans all streams of a session. It does no I/O: it
+//! takes [`Input`]s and returns [`Output`]s, which the connection's owner carries out in order.
 //!
 //! ```text
 //! Unmanaged ── bound, offered ──→ Enabling ── enabled ──→ Managed ⇄ (lost, resumed)
@@ -7,9 +7,9 @@
 //!     └──────────────────────────────┴───────────────────────┘
 //! ```
 //!
-//! Whatever is sent is kept until it is acknowledged. When its stream is lost, it is sent again on the stream that goes on, in the
-//! same order, and keeps its number; so nothing is lost, doubled or overtaken. A new session has no part in the counts of the
-//! earlier one: what was not acknowledged there may have arrived or not, and is given back.
+//! Each sent stanza is kept until it is acknowledged. After resumption, unacknowledged stanzas are retransmitted in the same order and
+//! with the same numbers, so none is lost, duplicated or reordered. A new session starts its counts afresh. The previous session's
+//! unacknowledged stanzas may or may not have arrived, and are returned to the application.
 
 use std::collections::VecDeque;
 
@@ -19,27 +19,27 @@ use vesta_xmpp::{Element, Envelope, StanzaType};
 
 use crate::config;
 
-/// What happened.
+/// An event for the state machine.
 #[derive(Debug)]
 pub(crate) enum Input {
-    /// A resource is bound: the session is a new one.
+    /// A resource is bound, which starts a new session.
     Bound {
         /// Whether the server offers stream management.
         offered: bool,
     },
-    /// The session goes on: the server has handled so many stanzas.
+    /// The session is resumed, with the number of stanzas that the server has handled.
     Resumed(u32),
-    /// The session does not go on. [`Input::Bound`] follows.
+    /// Resumption failed. [`Input::Bound`] follows.
     NotResumed(Failed),
     /// A stanza is to be sent.
     Send(Envelope),
-    /// A stanza came.
+    /// A stanza arrived.
     Received,
-    /// The server said something of the stream's management.
+    /// A stream management element arrived from the server.
     Heard(Notice),
-    /// Nothing more is to be sent just now: before the client waits, it asks.
+    /// The send queue is empty, so the client requests an ack before it waits.
     Paused,
-    /// Nothing came for a while: the client asks to know that the server is there.
+    /// Nothing has arrived for a while, so the client requests an ack to check that the server is alive.
     Silence,
     /// The client is about to end the stream.
     Closing,
@@ -47,18 +47,18 @@ pub(crate) enum Input {
     Lost,
 }
 
-/// What is to be done.
+/// An action for the connection's owner.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Output {
     /// Write this element.
     Write(Element),
     /// Write this stanza.
     Send(Envelope),
-    /// Tell that the server has counted this stanza: it is handled.
+    /// Report that the server has acknowledged this stanza.
     Acknowledged(Envelope),
-    /// Tell that the session is a new one.
+    /// Report that a new session has started.
     NewSession {
-        /// Messages and presence of the earlier session that may have arrived or not.
+        /// The previous session's messages and presence that may or may not have arrived.
         unacknowledged: Vec<Envelope>,
         /// Messages of the earlier session that must be sent again, once its presence and rooms are restored.
         resent: Vec<Envelope>,
@@ -67,29 +67,29 @@ pub(crate) enum Output {
     Fail(TooMany),
 }
 
-/// After so many stanzas the client asks, even though it has more to send.
+/// The client requests an ack after this many stanzas, even if it has more to send.
 const ASK_AFTER: u64 = 32;
 
-/// The machine. See the module's documentation.
+/// The stream management state machine.
 #[derive(Debug)]
 pub(crate) struct Management {
-    /// `None`: streams are not managed, whatever the server offers.
+    /// `None` disables stream management, even if the server offers it.
     policy: Option<config::Management>,
     state: State,
     counters: Counters,
-    /// How many stanzas came since the stream is managed.
+    /// The number of stanzas received since stream management was enabled.
     received: u64,
-    /// How many were sent since `<enable/>`.
+    /// The number of stanzas sent since `<enable/>`.
     sent: u64,
-    /// The last of those sent, oldest first.
+    /// The sent stanzas that are not acknowledged yet, oldest first.
     unacknowledged: VecDeque<Envelope>,
-    /// What these weigh.
+    /// The total size of `unacknowledged`.
     unacknowledged_bytes: usize,
     /// Whether an `<r/>` is not answered yet.
     awaits: bool,
-    /// How many had been sent when the client last asked.
+    /// The value of `sent` at the last ack request.
     asked: u64,
-    /// Where the server would like the client to come to for resumption.
+    /// The server's preferred address for resumption.
     location: Option<String>,
 }
 
@@ -97,7 +97,7 @@ pub(crate) struct Management {
 enum State {
     /// Nothing is counted.
     Unmanaged,
-    /// `<enable/>` is under way: what is sent counts, what comes doesn't.
+    /// `<enable/>` awaits its response. Sent stanzas are counted, but received ones are not.
     Enabling,
     /// Both sides count.
     Managed {
@@ -107,7 +107,7 @@ enum State {
 }
 
 impl Management {
-    /// Waits for [`Input::Bound`].
+    /// Creates an unmanaged state machine that waits for [`Input::Bound`].
     pub(crate) fn new(policy: Option<config::Management>) -> Self {
         Self {
             policy,
@@ -123,7 +123,7 @@ impl Management {
         }
     }
 
-    /// Takes a step.
+    /// Processes one input and returns the resulting actions.
     pub(crate) fn handle(&mut self, input: Input) -> Vec<Output> {
         match input {
             Input::Bound { offered } => self.begin(offered),
@@ -149,7 +149,7 @@ impl Management {
         }
     }
 
-    /// What a lost stream is resumed by; `None` where it can't be.
+    /// The id and count for resuming a lost stream; `None` if it is not resumable.
     pub(crate) fn resumption(&self) -> Option<Resumption> {
         match &self.state {
             State::Managed { id: Some(id) } => {
@@ -159,12 +159,12 @@ impl Management {
         }
     }
 
-    /// Where the server would like the client to come to for resumption: `host:port` or `host`.
+    /// The server's preferred address for resumption: `host:port` or `host`.
     pub(crate) fn location(&self) -> Option<&str> {
         self.location.as_deref()
     }
 
-    /// Whether more stanzas may be sent, as the policy bounds what is not acknowledged.
+    /// Whether the limits on unacknowledged stanzas allow sending another one.
     pub(crate) fn has_room(&self) -> bool {
         self.policy.as_ref().is_none_or(|policy| {
             self.unacknowledged.len() < policy.unacknowledged_max
@@ -172,16 +172,16 @@ impl Management {
         })
     }
 
-    /// Whether answers that the server has asked for, and that are sent without regard to [`Management::has_room`], are more than
-    /// an honest server would leave unacknowledged.
+    /// Whether more stanzas are unacknowledged than a well-behaved server would leave. Responses to the server's requests can cause this,
+    /// because they bypass [`Management::has_room`].
     pub(crate) fn is_overrun(&self) -> bool {
-        /// So many may come on top.
+        /// The allowance for responses above the configured limit.
         const ANSWERS_MAX: usize = 4096;
         let bound = self.policy.as_ref().map_or(0, |policy| policy.unacknowledged_max);
         self.unacknowledged.len() > bound + ANSWERS_MAX
     }
 
-    /// Whether all that was sent is acknowledged, or never will be.
+    /// Whether no sent stanza is waiting for an acknowledgement.
     pub(crate) fn is_settled(&self) -> bool {
         self.unacknowledged.is_empty()
     }
@@ -191,7 +191,7 @@ impl Management {
         matches!(self.state, State::Managed { .. })
     }
 
-    /// Gives up: what was sent and may have arrived or not.
+    /// Stops managing the stream. Returns the unacknowledged messages and presence, which may or may not have arrived.
     pub(crate) fn give_up(&mut self) -> Vec<Envelope> {
         self.state = State::Unmanaged;
         self.unacknowledged_bytes = 0;
@@ -219,14 +219,14 @@ impl Management {
     fn resumed(&mut self, handled: u32) -> Vec<Output> {
         let mut outputs = self.acknowledge(handled);
         if self.is_managed() {
-            // What is sent again has not been asked for on this stream.
+            // No ack has been requested on this stream for the retransmitted stanzas.
             self.asked = self.counters.acknowledged();
             outputs.extend(self.unacknowledged.iter().cloned().map(Output::Send));
         }
         outputs
     }
 
-    /// A count of the earlier session that can't be right says nothing.
+    /// Applies the previous session's final count, and ignores it if it is invalid.
     fn not_resumed(&mut self, failed: &Failed) -> Vec<Output> {
         let mut outputs = failed.handled.map(|handled| self.acknowledge(handled)).unwrap_or_default();
         outputs.retain(|output| !matches!(output, Output::Fail(_)));
@@ -256,7 +256,7 @@ impl Management {
                 Vec::new()
             }
             Notice::Failed(_) if self.state == State::Enabling => {
-                // Nothing will ever be acknowledged: it is as if there were no management.
+                // The server will acknowledge nothing, so continue without stream management.
                 self.give_up();
                 Vec::new()
             }
@@ -274,7 +274,7 @@ impl Management {
 
     fn acknowledge(&mut self, handled: u32) -> Vec<Output> {
         if let Err(error) = self.counters.acknowledge(handled, self.sent) {
-            // Whoever miscounts can't be gone on with.
+            // A session with a wrong count cannot be continued or resumed.
             self.state = State::Unmanaged;
             return vec![Output::Fail(error)];
         }
@@ -288,7 +288,7 @@ impl Management {
         outputs
     }
 
-    /// One question is under way at a time, and none is asked twice.
+    /// Requests an ack, unless a request is outstanding or nothing was sent since the last one.
     fn ask(&mut self) -> Option<Output> {
         let is_due = self.is_managed() && !self.awaits && self.sent > self.asked;
         is_due.then(|| self.request())

@@ -1,4 +1,4 @@
-//! Requests that wait for their answers.
+//! Matches responses to outstanding IQ requests.
 
 use std::collections::HashMap;
 
@@ -8,10 +8,10 @@ use vesta_xmpp::{Envelope, FullJid, Jid};
 
 use crate::Error;
 
-/// How many requests may wait for their answers at once.
+/// The maximum number of requests that may wait for a response at once.
 pub const PENDING_MAX: usize = 1024;
 
-/// Requests by id. An answer counts only if it comes from whom was asked (T23).
+/// Outstanding requests by id. Only a response from the request's recipient is accepted (T23).
 #[derive(Default)]
 pub(crate) struct Pending {
     requests: HashMap<Box<str>, Request>,
@@ -19,26 +19,26 @@ pub(crate) struct Pending {
 
 struct Request {
     to: Option<Jid>,
-    /// Results of an archive that came before the answer, and how many may.
+    /// The archive results received before the response, at most `results_max`.
     results: Vec<ArchiveResult>,
     results_max: usize,
     reply: Reply,
 }
 
-/// What came.
+/// A response with its archive results.
 #[derive(Debug)]
 pub(crate) struct Answer {
-    /// The answer.
+    /// The IQ response.
     pub iq: Envelope,
-    /// The results of an archive that belong to it.
+    /// The archive results that preceded the response.
     pub results: Vec<ArchiveResult>,
 }
 
-/// Where an answer goes.
+/// Returns a response to the caller.
 pub(crate) type Reply = oneshot::Sender<Result<Answer, Error>>;
 
 impl Pending {
-    /// Remembers a request. `false`: too many wait, and the caller has been told.
+    /// Registers a request. If too many are outstanding, sends the caller an error and returns `false`.
     pub(crate) fn add(&mut self, iq: &Envelope, results_max: usize, reply: Reply) -> bool {
         if self.requests.len() >= PENDING_MAX {
             self.forget_abandoned();
@@ -52,7 +52,7 @@ impl Pending {
         true
     }
 
-    /// Hands an answer over to whoever waits for it. An answer that nobody asked for, or of the wrong sender, is dropped.
+    /// Passes a response to the waiting caller. Drops a response that is unsolicited or from the wrong sender.
     pub(crate) fn resolve(&mut self, answer: Envelope, own: &FullJid) {
         let Some(id) = answer.id.clone() else { return };
         let from = answer.from.as_ref();
@@ -62,12 +62,12 @@ impl Pending {
             return;
         }
         if let Some(request) = self.requests.remove(&id) {
-            // Whoever asked may have given up.
+            // The caller may have stopped waiting.
             let _ = request.reply.send(Ok(Answer { iq: answer, results: request.results }));
         }
     }
 
-    /// Keeps a result of an archive for whoever asked for it. `false`: nobody did, or not this sender, or not for so many.
+    /// Adds an archive result to its request. Returns `false` if it is unsolicited, from the wrong sender, or over the request's limit.
     pub(crate) fn collect(&mut self, from: Option<&Jid>, result: ArchiveResult, own: &FullJid) -> bool {
         let request = result.query_id.as_deref().and_then(|id| self.requests.get_mut(id));
         let Some(request) = request.filter(|request| comes_from(request.to.as_ref(), from, own)) else { return false };
@@ -78,7 +78,7 @@ impl Pending {
         has_room
     }
 
-    /// Whether somebody still waits.
+    /// Whether any caller is still waiting for a response.
     pub(crate) fn is_awaited(&mut self) -> bool {
         self.forget_abandoned();
         !self.requests.is_empty()
@@ -89,8 +89,8 @@ impl Pending {
     }
 }
 
-/// Whether an answer comes from whom the request went to. Without `to` it went to the own account (RFC 6120 §10.3.3), for
-/// which the server answers with the account's address, the session's, its own or none.
+/// Whether a response comes from the request's recipient. A request without `to` goes to the client's own account (RFC 6120 §10.3.3). The
+/// server may answer that from the bare JID, the full JID or its domain, or without `from`.
 fn comes_from(to: Option<&Jid>, from: Option<&Jid>, own: &FullJid) -> bool {
     let to_account = to.is_none_or(|to| to.as_str() == own.bare_str());
     match from {

@@ -8,7 +8,7 @@ use crate::{Client, Error};
 const NAMESPACE: &str = "urn:xmpp:push:0";
 
 impl Client {
-    /// Has the server notify a push service's node. `options` are what that service asks for, such as `("secret", …)`.
+    /// Enables notifications to a push service's node. `options` are the fields that the service requires, such as `("secret", …)`.
     ///
     /// # Errors
     /// As [`Client::set`].

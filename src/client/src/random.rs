@@ -1,4 +1,4 @@
-//! Chance, drawn at the rim and handed to whatever needs it.
+//! Random numbers and ids. The I/O layer generates them and passes them to the code that needs them.
 
 /// Fills `bytes` from the operating system's generator.
 pub(crate) fn fill(bytes: &mut [u8]) {
@@ -12,7 +12,7 @@ pub(crate) fn number() -> u64 {
     u64::from_be_bytes(bytes)
 }
 
-/// An id for a stanza: 128 unpredictable bits in hexadecimal digits, so that nobody can answer an IQ unasked (T23).
+/// Generates a stanza id of 128 unpredictable bits in hexadecimal, so that a third party cannot forge an IQ response (T23).
 pub(crate) fn id() -> String {
     format!("{:016x}{:016x}", number(), number())
 }

@@ -1,4 +1,4 @@
-//! RFC 6121 §2–4: roster, subscriptions and presence.
+//! The roster, subscriptions and presence (RFC 6121 §2–4).
 
 use vesta_xmpp::payload::roster::{Item, Roster, Subscription};
 use vesta_xmpp::{BareJid, Jid, PresenceType};
@@ -7,8 +7,8 @@ use crate::stanza::{self, Show};
 use crate::{Client, Error};
 
 impl Client {
-    /// Asks for the roster (RFC 6121 §2.2); from then on the server tells of changes. `version`: that of a roster kept from
-    /// earlier, `Some("")` where none is kept and versions are wanted (§2.6). `None`: the kept one is still right.
+    /// Requests the roster (RFC 6121 §2.2), after which the server sends roster pushes. `version` is the version of a cached roster, or
+    /// `Some("")` to request versioning without a cache (§2.6). Returns `None` if the cached roster is current.
     ///
     /// # Errors
     /// As [`Client::get`].
@@ -20,7 +20,7 @@ impl Client {
         }
     }
 
-    /// Adds a contact, or changes its name and groups (RFC 6121 §2.3, §2.4). The rest of the item is the server's.
+    /// Adds a contact, or changes its name and groups (RFC 6121 §2.3, §2.4). The server controls the item's other fields.
     ///
     /// # Errors
     /// As [`Client::set`].
@@ -46,7 +46,7 @@ impl Client {
         self.set(None, &query.to_element()).await.map(drop)
     }
 
-    /// Becomes available, or changes how (RFC 6121 §4.2, §4.4). Messages to the account come only after that.
+    /// Sends initial or updated presence (RFC 6121 §4.2, §4.4). Messages to the bare JID arrive only after initial presence.
     ///
     /// # Errors
     /// As [`Client::send`].
@@ -78,7 +78,7 @@ impl Client {
         self.send_subscription(PresenceType::Subscribed, contact).await
     }
 
-    /// Refuses a contact's request, or lets it see our presence no longer (RFC 6121 §3.2).
+    /// Denies a contact's subscription request, or cancels its subscription to our presence (RFC 6121 §3.2).
     ///
     /// # Errors
     /// As [`Client::send`].
@@ -86,7 +86,7 @@ impl Client {
         self.send_subscription(PresenceType::Unsubscribed, contact).await
     }
 
-    /// Wants to see a contact's presence no longer (RFC 6121 §3.3).
+    /// Unsubscribes from a contact's presence (RFC 6121 §3.3).
     ///
     /// # Errors
     /// As [`Client::send`].

@@ -1,4 +1,5 @@
-//! What was said in a room while we were not there: from its archive, page by page. What is said meanwhile waits behind it. No I/O.
+//! Fetches the room messages missed during a disconnection from the room's archive, page by page. Live messages are buffered until it has
+//! finished. It does no I/O.
 
 use std::collections::VecDeque;
 
@@ -9,30 +10,30 @@ use vesta_xmpp::{BareJid, Envelope, IqType, StanzaError, StanzaType, ns};
 use super::tracking::Heard;
 use crate::random;
 
-/// Messages on a page.
+/// The page size, in messages.
 const PAGE: u32 = 100;
-/// How much of what is said meanwhile is kept. Of more the oldest goes: the archive has it.
+/// The maximum number of buffered live messages. On overflow the oldest is dropped, because the archive has it.
 const HELD_MAX: usize = 1024;
 
-/// See the module's documentation.
+/// The state of one room's catch-up.
 #[derive(Default)]
 pub(super) struct Missed {
-    /// The question that is not answered yet.
+    /// The id of the outstanding archive query.
     question: Option<String>,
     page: Vec<ArchiveResult>,
     held: VecDeque<Heard>,
 }
 
-/// What an answer comes to.
+/// One page of archived messages.
 pub(super) struct Page {
-    /// What was said, oldest first.
+    /// The messages, oldest first.
     pub(super) heard: Vec<Heard>,
-    /// Whether that is all.
+    /// Whether this is the last page.
     pub(super) is_last: bool,
 }
 
 impl Missed {
-    /// Asks for what follows a message, unless an answer is awaited.
+    /// Builds a query for the page after the message `after`, unless a query is outstanding.
     pub(super) fn ask(&mut self, room: &BareJid, after: &str) -> Option<Envelope> {
         if self.question.is_some() {
             return None;
@@ -45,7 +46,7 @@ impl Missed {
         Some(question)
     }
 
-    /// Something was said since we are back.
+    /// Buffers a live message that arrived after rejoining.
     pub(super) fn hold(&mut self, heard: Heard) {
         if self.held.len() == HELD_MAX {
             self.held.pop_front();
@@ -53,7 +54,7 @@ impl Missed {
         self.held.push_back(heard);
     }
 
-    /// Whether a result belongs to the page that was asked for.
+    /// Collects a result if it belongs to the requested page, and returns whether it did.
     pub(super) fn collects(&mut self, result: &ArchiveResult) -> bool {
         let is_ours = result.query_id.is_some() && result.query_id == self.question && self.page.len() < PAGE as usize;
         if is_ours {
@@ -62,15 +63,15 @@ impl Missed {
         is_ours
     }
 
-    /// Whether this answers the question.
+    /// Whether `answer` is the response to the outstanding query.
     pub(super) fn is_answered_by(&self, answer: &Envelope) -> bool {
         self.question.is_some() && self.question.as_deref() == answer.id.as_deref()
     }
 
-    /// Takes the answer.
+    /// Completes the query and returns its page.
     ///
     /// # Errors
-    /// The archive can't be read any further.
+    /// The archive cannot be read any further.
     pub(super) fn take(&mut self, answer: &Envelope) -> Result<Page, StanzaError> {
         self.question = None;
         let results = std::mem::take(&mut self.page);
@@ -87,7 +88,7 @@ impl Missed {
         Ok(Page { heard: results.into_iter().filter_map(Heard::archived).collect(), is_last })
     }
 
-    /// What was said since we are back.
+    /// Returns the buffered live messages.
     pub(super) fn into_held(self) -> impl Iterator<Item = Heard> {
         self.held.into_iter()
     }

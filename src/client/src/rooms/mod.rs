@@ -1,7 +1,8 @@
-//! XEP-0045: rooms. [`Client::enter`] gives a handle to one; what happens in it comes as [`RoomEvent`]s, in order with everything else.
+//! Multi-user chat (XEP-0045). [`Client::enter`] returns a handle to a room, and the room's [`RoomEvent`]s arrive in order with all other
+//! events.
 //!
-//! A room stays one while the session goes on, over whatever connections. When the session is lost, the client enters again by itself, under
-//! the same nick, and reads in the room's archive what was said meanwhile: whoever reads the events misses nothing, and gets nothing twice.
+//! The client stays in a room for as long as the session lasts, across reconnections. When the session is lost, the client rejoins with
+//! the same nickname and fetches the missed messages from the room's archive, so the application sees no gaps or duplicates.
 
 mod administration;
 mod missed;
@@ -21,96 +22,96 @@ use crate::{Archive, Client, Error, stanza};
 
 pub(crate) use tracking::{Rooms, Told};
 
-/// What happens in a room.
+/// An event in a joined room.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RoomEvent {
-    /// We are in the room, for the first time or again.
+    /// The client has joined or rejoined the room.
     Entered {
-        /// The nick, which the room may have chosen.
+        /// The client's nickname, which the room may have changed.
         nick: String,
-        /// Whether the room was made just now: nobody else gets in before [`Room::configure`].
+        /// Whether this join created the room. A new room is locked until [`Room::configure`] is called.
         is_new: bool,
     },
-    /// We are in the room again, and its archive does not tell all that was said meanwhile.
+    /// The client has rejoined, but could not fetch all missed messages from the archive.
     Missed {
-        /// The last message that is known: its id in the archive.
+        /// The archive id of the last known message.
         since: String,
         /// Why.
         error: StanzaError,
     },
-    /// Somebody said something, we among them.
+    /// A groupchat message, including the echo of our own.
     Message {
-        /// Whoever did; `None`: the room itself.
+        /// The sender's nickname; `None` for the room itself.
         nick: Option<String>,
-        /// When, if it was said before we entered, or while we were away.
+        /// The original time of a message sent before the client joined or while it was disconnected.
         said_at: Option<DateTime>,
         /// The message.
         message: Envelope,
     },
-    /// The subject is this from now on.
+    /// The room's current subject.
     Subject {
-        /// Whoever has set it; `None`: the room itself.
+        /// The nickname of the occupant who set it; `None` for the room itself.
         nick: Option<String>,
         /// The text, empty where there is none.
         subject: String,
     },
-    /// Somebody is there: has entered, has another presence, or other rights.
+    /// An occupant has joined, or their presence, role or affiliation has changed.
     Present(Occupant),
-    /// Somebody has another nick from now on.
+    /// An occupant has changed their nickname.
     NickChanged {
-        /// The old one.
+        /// The old nickname.
         from: String,
-        /// The new one.
+        /// The new nickname.
         to: String,
     },
-    /// Somebody has left.
+    /// An occupant has left.
     Gone {
-        /// Whoever it is.
+        /// The occupant's nickname.
         nick: String,
         /// Why.
         departure: Departure,
     },
-    /// We are not in the room any more, or could not enter again.
+    /// The client is no longer in the room, or could not rejoin.
     Left(Departure),
-    /// The session was lost, and the room with it. We are entering again.
+    /// The session was lost, and the client is rejoining the room.
     Lost,
 }
 
-/// Somebody in a room.
+/// An occupant of a room.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Occupant {
     /// The nick.
     pub nick: String,
-    /// What somebody is to the room.
+    /// The occupant's affiliation, which outlasts a visit.
     pub affiliation: Affiliation,
-    /// What somebody may do here now.
+    /// The occupant's current role.
     pub role: Role,
-    /// The real address, where we may know it.
+    /// The occupant's real JID, if the room reveals it.
     pub jid: Option<Jid>,
     /// The presence.
     pub presence: Envelope,
 }
 
-/// Why somebody is in a room no longer.
+/// The reason that an occupant is no longer in a room.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Departure {
-    /// By themselves, or because their session ended.
+    /// The occupant left, or their session ended.
     Left,
     /// Removed by a moderator, with the reason where there is one.
     Kicked(Option<String>),
     /// Banned, with the reason where there is one.
     Banned(Option<String>),
-    /// Only members may be here, and this is none.
+    /// The room is members-only, and the occupant is not a member.
     NotAMember,
-    /// The room could not reach them, or ends for a while.
+    /// The room could not reach the occupant, or is shutting down temporarily.
     Unreachable,
-    /// The room has ended.
+    /// The room was destroyed.
     Destroyed(Destroy),
-    /// The room did not let us in again.
+    /// The room refused the client's attempt to rejoin.
     Refused(StanzaError),
 }
 
-/// A room that we are in. Clones are handles to the same one; dropping them leaves nothing.
+/// A handle to a joined room. Clones refer to the same room, and dropping them does not leave it.
 #[derive(Clone)]
 pub struct Room {
     client: Client,
@@ -124,13 +125,13 @@ impl std::fmt::Debug for Room {
 }
 
 impl Client {
-    /// Enters a room, which is made where it is not there yet: [`Room::configure`] opens it then. `join` has the password, and says how
-    /// much of what was said before is wanted. Returns when we are in; [`Event::Room`](crate::Event::Room) tells of it too, behind all that
-    /// are there.
+    /// Joins a room, and creates it if it does not exist. A new room is locked until [`Room::configure`] is called. `join` holds the
+    /// password and the amount of history to request. Returns once the client has joined. [`Event::Room`](crate::Event::Room) also reports
+    /// the join, after the presence of all existing occupants.
     ///
     /// # Errors
-    /// The room refuses ([`Error::Refused`]): `conflict` for a nick that is taken, `not-authorized` without the password,
-    /// `registration-required` for who is no member, `forbidden` for who is banned. Otherwise as [`Client::request`].
+    /// The room refuses ([`Error::Refused`]): `conflict` if the nickname is taken, `not-authorized` without the password,
+    /// `registration-required` for a non-member, or `forbidden` for a banned user. Otherwise as [`Client::request`].
     pub async fn enter(&self, room: &BareJid, nick: &str, join: Join) -> Result<Room, Error> {
         let address = room.with_resource(nick).map_err(|error| Error::Malformed(error.to_string()))?;
         let (reply, entered) = tokio::sync::oneshot::channel();
@@ -143,12 +144,12 @@ impl Client {
 }
 
 impl Room {
-    /// Its address.
+    /// The room's address.
     pub fn jid(&self) -> &BareJid {
         &self.jid
     }
 
-    /// Says something to all. It comes back as [`RoomEvent::Message`], in the order in which all hear it.
+    /// Sends a groupchat message. It is echoed as [`RoomEvent::Message`], in the order that all occupants see.
     ///
     /// # Errors
     /// As [`Client::send`].
@@ -156,10 +157,10 @@ impl Room {
         self.client.send(stanza::message(MessageType::Groupchat, self.jid.clone(), body)).await
     }
 
-    /// Says something to one.
+    /// Sends a private message to one occupant.
     ///
     /// # Errors
-    /// As [`Client::send`]; a nick that is none.
+    /// As [`Client::send`], or `nick` is not a valid nickname.
     pub async fn whisper(&self, nick: &str, body: &str) -> Result<(), Error> {
         let to = self.jid.with_resource(nick).map_err(|error| Error::Malformed(error.to_string()))?;
         self.client.send(stanza::chat(to, body)).await
@@ -187,7 +188,7 @@ impl Room {
         self.client.send(message).await
     }
 
-    /// Gives an occupant another role; [`Role::None`] removes.
+    /// Changes an occupant's role. [`Role::None`] kicks the occupant.
     ///
     /// # Errors
     /// As [`Client::set`].
@@ -201,7 +202,7 @@ impl Room {
         .await
     }
 
-    /// Gives an account another affiliation; [`Affiliation::Outcast`] bans.
+    /// Changes an account's affiliation. [`Affiliation::Outcast`] bans the account.
     ///
     /// # Errors
     /// As [`Client::set`].
@@ -220,7 +221,7 @@ impl Room {
         self.client.set(Some(self.jid.clone().into()), &query.to_element()).await.map(drop)
     }
 
-    /// Configures the room: fields that `form` leaves out stay as they are. A room that was just made opens with it.
+    /// Configures the room, and unlocks it if it is new. Fields that `form` omits keep their values.
     ///
     /// # Errors
     /// As [`Client::set`].
@@ -229,7 +230,7 @@ impl Room {
         self.client.set(Some(self.jid.clone().into()), &query.to_element()).await.map(drop)
     }
 
-    /// Ends the room for everybody.
+    /// Destroys the room.
     ///
     /// # Errors
     /// As [`Client::set`].
@@ -238,12 +239,12 @@ impl Room {
         self.client.set(Some(self.jid.clone().into()), &query.to_element()).await.map(drop)
     }
 
-    /// What was said in the room.
+    /// Starts a query of the room's archive.
     pub fn archive(&self) -> Archive {
         self.client.archive().of(self.jid.clone())
     }
 
-    /// Leaves the room. [`RoomEvent::Left`] says when we have.
+    /// Leaves the room. [`RoomEvent::Left`] confirms the departure.
     ///
     /// # Errors
     /// As [`Client::send`].

@@ -1,4 +1,4 @@
-//! Which rooms a client is in, and what their presence and messages mean. No I/O.
+//! Tracks the rooms that a client has joined, and converts their presence and messages into events. It does no I/O.
 
 use std::collections::HashMap;
 
@@ -19,7 +19,7 @@ use super::{Departure, Occupant, RoomEvent};
 use crate::Error;
 use crate::connection::Entering;
 
-/// See the module's documentation.
+/// The state of each joined room, by address.
 #[derive(Default)]
 pub(crate) struct Rooms(HashMap<BareJid, Known>);
 
@@ -28,34 +28,34 @@ struct Known {
     address: FullJid,
     join: Join,
     state: State,
-    /// The id that the room's archive gave to the last message that was told.
+    /// The archive id of the last message reported to the application.
     heard: Option<String>,
-    /// The same of those that were read there last: they may still come from the room.
+    /// The ids of the messages last read from the archive. The room may still send them live.
     read: Vec<String>,
 }
 
 enum State {
-    /// Whoever asked waits for us to be in.
+    /// The first join is in progress, and the caller is waiting for its result.
     Entering(oneshot::Sender<Result<(), Error>>),
-    /// The session was lost.
+    /// The client is rejoining after a lost session.
     EnteringAgain,
-    /// We are in again, and read what was said meanwhile.
+    /// The client has rejoined and is fetching missed messages.
     CatchingUp(Missed),
     In,
 }
 
-/// A message to all.
+/// A received groupchat message.
 pub(super) struct Heard {
     /// Its id in the room's archive.
     pub(super) id: Option<String>,
     event: RoomEvent,
 }
 
-/// An event of a room of ours.
+/// An event with the address of its room.
 pub(crate) type Told = (BareJid, RoomEvent);
 
 impl Rooms {
-    /// Begins to enter a room. Returns the presence that asks for it.
+    /// Starts joining a room. Returns the join presence to send.
     pub(crate) fn enter(&mut self, entering: Entering) -> Envelope {
         let Entering { address, join, reply } = entering;
         let known = Known { address, join, state: State::Entering(reply), heard: None, read: Vec::new() };
@@ -64,20 +64,20 @@ impl Rooms {
         presence
     }
 
-    /// The session was lost, and the rooms with it. Returns what is told, and the presence that enters them again.
+    /// Starts rejoining all rooms after a lost session. Returns the events to report and the join presences to send.
     pub(crate) fn enter_again(&mut self) -> (Vec<Told>, Vec<Envelope>) {
         self.0.retain(|_, known| !matches!(known.state, State::Entering(_)));
         let told = self.0.keys().map(|room| (room.clone(), RoomEvent::Lost)).collect();
         let again = self.0.values_mut().map(|known| {
             known.state = State::EnteringAgain;
-            // What was missed is in the archive, without gaps and without what came already.
+            // Prefer the archive to room history: it returns the missed messages without gaps or duplicates.
             known.join.history = if known.heard.is_some() { HistoryRequest::NONE } else { HistoryRequest::default() };
             known.presence()
         });
         (told, again.collect())
     }
 
-    /// What a presence means, if it is one of a room of ours.
+    /// Converts a presence from a tracked room into an event.
     pub(crate) fn presence(&mut self, presence: &Envelope) -> Option<Told> {
         let from = presence.from.as_ref()?;
         let room = from.to_bare();
@@ -90,7 +90,7 @@ impl Rooms {
                     return None; // Another nick, or another presence, that we do not get.
                 }
                 if let Some(Known { state: State::Entering(reply), .. }) = self.0.remove(&room) {
-                    // Whoever asked may have given up.
+                    // The caller may have stopped waiting.
                     let _ = reply.send(Err(error.clone().into()));
                 }
                 RoomEvent::Left(Departure::Refused(error))
@@ -116,7 +116,7 @@ impl Rooms {
         Some((room, event))
     }
 
-    /// What a message of type `groupchat` means now, if it is one of a room of ours.
+    /// Returns the events to report now for a `groupchat` message, or `None` if it is not from a tracked room.
     pub(crate) fn message(&mut self, message: &Envelope) -> Option<Vec<Told>> {
         if message.kind != StanzaType::Message(MessageType::Groupchat) {
             return None;
@@ -139,7 +139,7 @@ impl Rooms {
         self.0.get(occupant.bare_str()).is_some_and(|known| known.address.as_str() == occupant.as_str())
     }
 
-    /// Whether somebody's result of an archive is of what was missed in a room.
+    /// Collects an archive result if it belongs to a room's catch-up, and returns whether it did.
     pub(crate) fn collects(&mut self, from: Option<&Jid>, result: &ArchiveResult) -> bool {
         match from.and_then(|room| self.0.get_mut(room.as_str())) {
             Some(Known { state: State::CatchingUp(missed), .. }) => missed.collects(result),
@@ -147,7 +147,7 @@ impl Rooms {
         }
     }
 
-    /// What is to be asked of a room that we are in again.
+    /// Returns the next archive query for a room that is catching up.
     pub(crate) fn asks(&mut self, room: &BareJid) -> Option<Envelope> {
         match self.0.get_mut(room)? {
             Known { state: State::CatchingUp(missed), heard, .. } => missed.ask(room, heard.as_deref()?),
@@ -155,7 +155,7 @@ impl Rooms {
         }
     }
 
-    /// What an answer means, if it is one to [`Rooms::asks`].
+    /// Converts the response to a query from [`Rooms::asks`] into events. Returns `None` for any other stanza.
     pub(crate) fn answered(&mut self, answer: &Envelope) -> Option<(BareJid, Vec<Told>)> {
         let known = self.0.get_mut(answer.from.as_ref()?.as_str())?;
         let State::CatchingUp(missed) = &mut known.state else { return None };
@@ -181,7 +181,7 @@ impl Rooms {
 }
 
 impl Heard {
-    /// A message as the room sends it.
+    /// Parses a live message from the room.
     fn live(message: &Envelope, room: &BareJid) -> Option<Self> {
         let element = message.to_element().ok()?;
         let said_at = element.children().find_map(|child| Delay::parse(child).ok()).map(|delay| delay.stamp);
@@ -189,7 +189,7 @@ impl Heard {
         Some(Self { id, event: Self::event(message, &element, said_at) })
     }
 
-    /// A message as the room's archive has it.
+    /// Parses a message from the room's archive.
     pub(super) fn archived(result: ArchiveResult) -> Option<Self> {
         let ArchiveResult { id, forwarded, .. } = result;
         let element = forwarded.stanza.to_element().ok()?;
@@ -215,7 +215,7 @@ impl Known {
         presence
     }
 
-    /// What the room says, but for what was read in its archive.
+    /// Converts live messages into events, skipping those already read from the archive.
     fn hear<'a>(&'a mut self, heard: impl IntoIterator<Item = Heard> + 'a) -> impl Iterator<Item = RoomEvent> + 'a {
         heard.into_iter().filter_map(|heard| match heard.id.as_ref().is_some_and(|id| self.read.contains(id)) {
             true => None,
@@ -228,7 +228,7 @@ impl Known {
         heard.event
     }
 
-    /// Somebody is there; where that is us for the first time, we are in.
+    /// Handles an available presence. The client's first self-presence completes the join.
     fn available(&mut self, presence: &Envelope, user: &User) -> Option<RoomEvent> {
         let address = presence.from.as_ref()?.to_full()?;
         let nick = address.resource().to_owned();
@@ -238,7 +238,7 @@ impl Known {
             let is_new = user.statuses.contains(&Status::Created);
             match std::mem::replace(&mut self.state, State::In) {
                 State::Entering(reply) => {
-                    // Whoever asked may have given up: we are in all the same.
+                    // The join has succeeded even if the caller has stopped waiting.
                     let _ = reply.send(Ok(()));
                     return Some(RoomEvent::Entered { nick, is_new });
                 }
@@ -274,7 +274,7 @@ fn departure(user: &User) -> Departure {
         Status::Unreachable | Status::ServiceEnds => Some(Departure::Unreachable),
         _ => None,
     };
-    // XEP-0045 §11.1: what clients that know no better are told beside it does not count.
+    // XEP-0045 §11.1: this status takes precedence over the kick status that accompanies it for older clients.
     if user.statuses.contains(&Status::Unreachable) {
         return Departure::Unreachable;
     }
@@ -356,14 +356,14 @@ mod tests {
         assert_eq!(told(present("crone", "")), None, "we are there no longer");
     }
 
-    /// §11.1: a service says both, for clients that know only the first.
+    /// §11.1: a service sends both statuses, for clients that know only the kick status.
     #[test]
     fn who_is_unreachable_was_not_kicked() {
         let user = User { statuses: vec![Status::Kicked, Status::Unreachable], ..User::default() };
         assert_eq!(departure(&user), Departure::Unreachable);
     }
 
-    /// A new session: the room is entered again, and the archive has what was missed.
+    /// After a new session starts, the client rejoins the room and gets the missed messages from the archive.
     #[test]
     fn a_lost_room_is_entered_again() {
         let mut rooms = Rooms::default();
@@ -383,7 +383,7 @@ mod tests {
         assert_eq!(event, RoomEvent::Entered { nick: "hag".into(), is_new: false });
     }
 
-    /// The crone says something, and the room's archive gives it this id.
+    /// A groupchat message from the occupant `crone` with this archive id.
     fn said(id: &str) -> String {
         format!(
             "<message xmlns='jabber:client' type='groupchat' from='{ROOM}/crone'><body>{id}</body>\
@@ -404,7 +404,7 @@ mod tests {
         ArchiveResult::parse(&Element::parse(result.as_bytes()).expect("XML")).expect("a result")
     }
 
-    /// The bodies of what was told.
+    /// The message bodies of the reported events.
     fn bodies(told: Vec<Told>) -> Vec<String> {
         let body = |(_, event)| match event {
             RoomEvent::Message { message, .. } => crate::stanza::body(&message).unwrap_or_default(),
@@ -413,7 +413,7 @@ mod tests {
         told.into_iter().map(body).collect()
     }
 
-    /// Back in the room, with a question for its archive.
+    /// Rejoins the room after the message `id`, and returns the state and the archive query.
     fn away_since(id: &str) -> (Rooms, Envelope) {
         let mut rooms = Rooms::default();
         let _entered = entering(&mut rooms);
@@ -446,7 +446,7 @@ mod tests {
                 None => assert_eq!(page, ["4", "5"]),
             }
         }
-        // Another server may send what its archive has told already.
+        // Another server may send a live message that its archive has already returned.
         assert_eq!(bodies(rooms.message(&live("4")).expect("a message")), [""; 0]);
         assert_eq!(bodies(rooms.message(&live("6")).expect("a message")), ["6"]);
     }

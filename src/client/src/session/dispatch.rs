@@ -1,4 +1,4 @@
-//! What comes in: told, answered, or handed to whoever waits for it.
+//! Dispatches incoming stanzas to events, automatic replies and waiting requests.
 
 use vesta_xmpp::payload::roster::Roster;
 use vesta_xmpp::stanza_error::Condition;
@@ -11,7 +11,7 @@ use crate::extension::lock;
 use crate::rooms::Told;
 
 impl Session<'_> {
-    /// Tells of a stanza, answers it, or hands it to whoever waits for it.
+    /// Reports a stanza as an event, answers it, or passes it to the request that awaits it.
     pub(super) fn dispatch(&mut self, stanza: Envelope) -> Result<(), Error> {
         if !matches!(stanza.kind, StanzaType::Iq(_)) {
             let is_own = |from: &Jid| from.as_str() == self.own.as_str() || self.connection.rooms.is_own(from);
@@ -81,7 +81,8 @@ impl Session<'_> {
         request.error(error).map_or(Ok(()), |answer| self.send(answer))
     }
 
-    /// RFC 6121 §2.1.6: from anybody but the own account it must be ignored (T23), or the roster could be forged.
+    /// Handles a roster push. RFC 6121 §2.1.6: a push from anyone but the client's own account is ignored, so the roster cannot be forged
+    /// (T23).
     fn roster_push(&mut self, push: &Envelope) -> Result<(), Error> {
         if push.from.as_ref().is_some_and(|from| from.as_str() != self.own.bare_str()) {
             tracing::debug!(from = ?push.from, "a forged roster push");
