@@ -10,7 +10,7 @@ use vesta_xmpp::BareJid;
 /// An account or entity, with one of its values.
 #[derive(Clone, Debug)]
 pub struct AccountValue {
-    /// Its address.
+    /// The account's bare JID.
     pub account: String,
     /// When it was created, in milliseconds since 1970.
     pub created_at: u64,

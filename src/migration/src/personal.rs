@@ -1,4 +1,4 @@
-//! Everything about one account, as a ZIP archive.
+//! Exports all data of one account as a ZIP archive.
 //!
 //! | file | content |
 //! |---|---|

@@ -28,7 +28,7 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The module that applies a domain's lists of blocked and allowed addresses.
 pub struct AccessLists(pub Config);
 
 impl Module for AccessLists {

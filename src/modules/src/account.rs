@@ -1,4 +1,4 @@
-//! An account in the configuration.
+//! The type of a configuration value that names an account.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

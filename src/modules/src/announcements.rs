@@ -35,7 +35,7 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The module that sends the message of the day and the welcome message.
 pub struct Announcements(pub Config);
 
 impl Module for Announcements {

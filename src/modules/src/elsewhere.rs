@@ -1,8 +1,8 @@
-//! Specifications that are fulfilled outside of modules, by the tiers below: they stand in the table of supported XEPs too.
+//! Lists the specifications that lower layers implement outside any module, for the table of supported XEPs.
 
 use vesta_engine::module::{Spec, Status};
 
-/// In the order of their numbers.
+/// The specifications implemented outside modules, sorted by number.
 pub const ELSEWHERE: &[Spec] = &[
     Spec {
         number: 4,

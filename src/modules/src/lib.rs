@@ -1,13 +1,13 @@
-//! The XEPs, one file each, on the engine's hooks.
+//! The XEP modules, one per file, built on the engine's hooks.
 //!
-//! A file says all there is to say about its specification: what is fulfilled and what is left out, its configuration with
-//! its limits, its handlers, its tests as transcripts. [`all`] is the only list, in the order of running; nothing else
-//! names a module. A module reaches the world through [`vesta_engine::hooks::Context`] alone.
+//! Each file is self-contained: it states which parts of its specification are implemented and omitted, and holds its configuration and
+//! limits, its handlers and its transcript tests. [`all`] is the only list of modules and defines their run order; no other code names a
+//! module. A module does all its I/O through [`vesta_engine::hooks::Context`].
 //!
 //! | module | subject | key under `modules` |
 //! |---|---|---|
 //! | [`xep0030_disco`] | service discovery | `disco` |
-//! | [`xep0157_contact_addresses`] | whom to write to about the service | `contact_addresses` |
+//! | [`xep0157_contact_addresses`] | the service's contact addresses | `contact_addresses` |
 //! | [`xep0199_ping`] | ping | `ping` |
 //! | [`xep0092_version`] | software version | `version` |
 //! | [`xep0202_time`] | entity time | `time` |
@@ -46,9 +46,8 @@
 //! | [`access_lists`] | addresses that a domain blocks or allows | `access_lists` |
 //! | [`strangers`] | refuses messages from strangers, off by default | `strangers` |
 //!
-//! To add one: a file named `xepNNNN_name.rs` or a folder of that name, a field of [`Config`], a line in the list below, perhaps one in
-//! [`declare`], and
-//! `VESTA_UPDATE=1 tests/run tidy` for the manual's XEP table and `doap.xml`.
+//! To add a module, add a file or folder named like `xepNNNN_name.rs`, a field of [`Config`], a line in the list below and, if needed, one
+//! in [`declare`]. Then run `VESTA_UPDATE=1 tests/run tidy` to update the manual's XEP table and `doap.xml`.
 
 pub mod access_lists;
 mod account;
@@ -203,8 +202,7 @@ pub struct Config {
     pub strangers: strangers::Config,
 }
 
-/// The modules that `config` switches on, in the order of running. `started_at` is when this process began to serve, for
-/// those who ask how long it has been up.
+/// The modules that `config` enables, in run order. `started_at` is when this process started serving, for uptime queries.
 pub fn all(config: &Config, started_at: Timestamp) -> Vec<Arc<dyn Module>> {
     list(config, started_at).into_iter().filter_map(|(enabled, module)| enabled.then_some(module)).collect()
 }
@@ -245,7 +243,7 @@ impl Module for Disabled {
     }
 }
 
-/// Every specification that this server fulfils, by modules and elsewhere, in the order of numbers.
+/// Every specification that this server implements, in modules or elsewhere, sorted by number.
 pub fn supported() -> Vec<Spec> {
     let modules = list(&Config::default(), Timestamp::default());
     let of_modules = modules.iter().flat_map(|(_, module)| module.specs());
@@ -254,7 +252,7 @@ pub fn supported() -> Vec<Spec> {
     specs
 }
 
-/// The list: each module, and whether it is switched on.
+/// Every module, paired with whether it is enabled.
 fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> {
     let last_activity = xep0012_last_activity::LastActivity::new(&config.last_activity, started_at);
     let caps = Arc::new(xep0115_caps::Capabilities::default());

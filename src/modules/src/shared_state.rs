@@ -26,7 +26,7 @@ const SUBDOMAIN: &str = "shared-state";
 const NAMESPACE: &str = "urn:vesta:shared-state";
 const KEY: &str = "value";
 
-/// The module.
+/// The module that serves shared values and leases to connection managers.
 pub struct SharedState;
 
 impl Module for SharedState {

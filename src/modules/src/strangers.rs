@@ -27,7 +27,7 @@ pub struct Config {
     pub allowed_domains: Vec<String>,
 }
 
-/// The module.
+/// The module that rejects messages from strangers.
 pub struct Strangers(pub Config);
 
 impl Module for Strangers {

@@ -1,4 +1,4 @@
-//! The configuration of a module that can be switched on and off and has nothing else to be configured.
+//! The configuration of a module whose only setting is whether it is enabled.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -101,7 +101,7 @@ fn table(specs: &[Spec]) -> String {
     table
 }
 
-/// Description of a project, in the terms that the XMPP community reads.
+/// Renders the DOAP (Description of a Project) file, with the XMPP community's extensions.
 fn doap(specs: &[Spec]) -> String {
     let mut doap = String::from(DOAP_HEAD);
     for spec in specs {
@@ -153,7 +153,7 @@ fn source_files() -> Vec<String> {
     entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect()
 }
 
-/// 30 for `xep0030_disco.rs`, or a folder of that name.
+/// The XEP number in a file or folder name: 30 for `xep0030_disco.rs`.
 fn number_of(file: &str) -> Option<u16> {
     file.strip_prefix("xep")?.get(..4)?.parse().ok()
 }

@@ -1,10 +1,10 @@
 //! XEP-0012: Last Activity (version 2.0).
 //!
-//! The server tells for how long it has been up (§5), this router's process that is. An account tells how long ago its last
-//! available resource went and what that resource said as it went (§3), to its owner and to those who may see its presence.
+//! The server reports the uptime of the answering router's process (§5). An account reports how long ago its last available resource went
+//! offline, with that resource's final status text (§3). It answers its owner and the entities that may see its presence.
 //!
-//! Left out: §3 wants `forbidden` for everybody else. They get `service-unavailable`, the answer of an account that does
-//! not exist (T14, T31).
+//! Deviation: §3 requires `forbidden` for all other requesters. They get `service-unavailable` instead, as from an account that does not
+//! exist (T14, T31).
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use vesta_xmpp::payload::last_activity;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError, ns};
 
-/// What is fulfilled.
+/// This module's entry in the table of supported XEPs.
 pub const SPEC: Spec = Spec {
     number: 12,
     title: "Last Activity",
@@ -51,13 +51,13 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The module that answers last activity and uptime queries.
 pub struct LastActivity {
     status_bytes_max: usize,
     started_at: Timestamp,
 }
 
-/// What is kept of an account: when its last available resource went, and with which words.
+/// The stored record of an account: when its last available resource went offline, and its status text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Record {
     at: Timestamp,
@@ -65,7 +65,7 @@ struct Record {
 }
 
 impl LastActivity {
-    /// With `config`, in a process that was started at `started_at`.
+    /// Creates the module for a process that started at `started_at`.
     pub fn new(config: &Config, started_at: Timestamp) -> Self {
         Self { status_bytes_max: config.status_bytes_max, started_at }
     }
@@ -108,7 +108,7 @@ impl IqHandler for LastActivity {
 #[async_trait]
 impl Hook<SessionUnavailable> for LastActivity {
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionUnavailable) -> Flow {
-        // The last resource goes with its account, too.
+        // The last resource also goes offline when its account is removed. Record nothing in that case.
         if is_available(context) || context.account_exists().await == Ok(false) {
             return Flow::Continue;
         }
@@ -122,7 +122,7 @@ impl Hook<SessionUnavailable> for LastActivity {
     }
 }
 
-/// 0 while a resource is available (§3).
+/// The account's last activity: 0 seconds while a resource is available (§3).
 async fn last_of_account(context: &Context<'_>) -> Result<last_activity::LastActivity, StanzaError> {
     if is_available(context) {
         return Ok(last_activity::LastActivity { seconds: 0, status: None });
@@ -144,19 +144,19 @@ fn status_of(presence: &Envelope) -> Option<String> {
     Some(status).filter(|status| !status.is_empty())
 }
 
-/// At most `bytes_max` bytes of `text`, whole characters.
+/// Truncates `text` to at most `bytes_max` bytes, at a character boundary.
 fn cut(mut text: String, bytes_max: usize) -> String {
     text.truncate(text.floor_char_boundary(bytes_max));
     text
 }
 
 impl Record {
-    /// As somebody who asks at `now` is told.
+    /// The response to a query at time `now`.
     fn told(self, now: Timestamp) -> last_activity::LastActivity {
         last_activity::LastActivity { seconds: now.0.saturating_sub(self.at.0) / 1000, status: self.status }
     }
 
-    /// `milliseconds` or `milliseconds status`.
+    /// Encodes the record as `milliseconds` or `milliseconds status`.
     fn to_bytes(&self) -> Bytes {
         match &self.status {
             Some(status) => format!("{} {status}", self.at.0).into(),
@@ -196,7 +196,7 @@ mod tests {
         format!("<iq type='result' id='last1' from='{from}'>{query}</iq>")
     }
 
-    /// §5: the server tells for how long it has been up.
+    /// §5: the server reports its uptime.
     #[test]
     fn the_server_tells_its_uptime() {
         let world = world();
@@ -206,7 +206,7 @@ mod tests {
         romeo.receives(&result("example.com", "<query xmlns='jabber:iq:last' seconds='123456'/>"));
     }
 
-    /// §3: a contact asks how long ago an account was last there, and what it said as it went.
+    /// §3: a contact gets the time since the account was last online, and its last status text.
     #[test]
     fn a_contact_learns_when_the_last_resource_went_and_with_which_words() {
         let world = world();
@@ -227,7 +227,7 @@ mod tests {
         romeo.receives(&result("juliet@example.com", "<query xmlns='jabber:iq:last' seconds='903'>Good night</query>"));
     }
 
-    /// §3: a connection that is lost is a logout without words.
+    /// §3: a lost connection counts as a logout without status text.
     #[test]
     fn a_lost_session_counts_as_a_logout() {
         let world = world();
@@ -239,7 +239,7 @@ mod tests {
         juliet.receives(&result("juliet@example.com", "<query xmlns='jabber:iq:last' seconds='60'/>"));
     }
 
-    /// The sessions of a removed account end after it: nothing is left to be recorded for.
+    /// A removed account's sessions end after the removal, so there is no account to record anything for.
     #[test]
     fn nothing_is_recorded_for_a_removed_account() {
         let world = world();
@@ -249,7 +249,7 @@ mod tests {
         assert!(!world.store().take_asked().contains(&"write"));
     }
 
-    /// T31: who may not see the presence can't tell a hidden account from none.
+    /// T31: a requester who may not see the presence cannot distinguish an existing account from a missing one.
     #[test]
     fn a_stranger_is_told_nothing() {
         let world = world();

@@ -1,8 +1,8 @@
 //! XEP-0030: Service Discovery (version 2.5.0).
 //!
-//! Answers for the server and for accounts with what the modules have put into [`Hooks::server`] and [`Hooks::account`]. An
-//! account answers its owner and those who may see its presence, with its available resources as items. Everybody else gets
-//! `service-unavailable` for info and an empty list of items, whether or not the account exists (§8, T31).
+//! Answers for the server and for accounts from the data that modules have registered in [`Hooks::server`] and [`Hooks::account`]. An
+//! account answers its owner and the entities that may see its presence, and lists its available resources as items. All other requesters
+//! get `service-unavailable` for info and an empty list of items, whether or not the account exists (§8, T31).
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use vesta_xmpp::{StanzaError, ns};
 
 pub use crate::switch::Switch as Config;
 
-/// What is fulfilled.
+/// This module's entry in the table of supported XEPs.
 pub const SPEC: Spec = Spec {
     number: 30,
     title: "Service Discovery",
@@ -26,7 +26,7 @@ pub const SPEC: Spec = Spec {
     note: "strangers get the same answers whether or not an account exists: `service-unavailable` for info, and no items",
 };
 
-/// Forms beside identities and features.
+/// The entry for extended information: forms in addition to identities and features.
 const EXTENSIONS: Spec = Spec {
     number: 128,
     title: "Service Discovery Extensions",
@@ -36,7 +36,7 @@ const EXTENSIONS: Spec = Spec {
     note: "",
 };
 
-/// The module.
+/// The module that answers service discovery queries.
 pub struct ServiceDiscovery;
 
 /// Answers disco#info.
@@ -114,7 +114,7 @@ impl IqHandler for AnswerItems {
     }
 }
 
-/// What the server or the account tells of itself, if the sender may know.
+/// The disco data of the addressed server or account; `None` if the sender may not see it.
 async fn what_is_told<'a>(
     context: &mut Context<'a>,
     request: &IqRequest<'_>,
@@ -201,7 +201,7 @@ mod tests {
         format!("<iq type='result' id='d1' from='{from}'>{payload}</iq>")
     }
 
-    /// §3.1: who asks the server learns what it is and what it can do.
+    /// §3.1: the server reports its identity and features.
     #[test]
     fn the_server_tells_its_identity_and_its_features() {
         let world = World::new(vec![Arc::new(ServiceDiscovery), Arc::new(crate::xep0202_time::Time)]);
@@ -219,7 +219,7 @@ mod tests {
         romeo.receives(&result("example.com", ITEMS));
     }
 
-    /// §7: a node that is not there.
+    /// §7: a query for a node that does not exist.
     #[test]
     fn an_unknown_node_is_not_found() {
         let world = world();
@@ -246,7 +246,7 @@ mod tests {
         ));
     }
 
-    /// §8: a contact that may see the account's presence may see this as well.
+    /// §8: a contact that may see the account's presence may also query its disco data.
     #[test]
     fn a_contact_that_is_subscribed_is_answered() {
         let world = world();
@@ -258,7 +258,7 @@ mod tests {
         romeo.receives(&result("juliet@example.com", ITEMS));
     }
 
-    /// T31: for a stranger an account is as if it were not there, whatever is asked.
+    /// T31: every query from a stranger is answered as if the account did not exist.
     #[test]
     fn a_stranger_can_not_tell_a_hidden_account_from_none() {
         let world = world();

@@ -57,7 +57,7 @@ pub fn group_address(host: &str, name: Option<&str>) -> Option<BareJid> {
     address(name.map(hashed).as_deref(), SUBDOMAIN, host)
 }
 
-/// The module.
+/// The module that provides the groups shown in rosters.
 pub struct Groups {
     members_max: usize,
     cache: Mutex<HashMap<BareJid, Arc<Group>>>,
@@ -90,7 +90,7 @@ fn refusal(condition: Condition, text: String) -> StanzaError {
 }
 
 impl Groups {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         Self { members_max: config.members_max, cache: Mutex::default() }
     }

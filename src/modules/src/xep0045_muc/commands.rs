@@ -1,11 +1,11 @@
-//! What administrators ask of the service by commands (XEP-0050), which any client can show. What concerns a room the service asks of that room
-//! in its own name; who has asked gets the command's answer when the room has answered.
+//! Ad-hoc commands (XEP-0050) with which administrators manage the MUC service from any client. For a command that concerns a room, the
+//! service sends the room a request in its own name, and completes the command when the room responds.
 //!
-//! | command | asks for | does |
+//! | command | input | effect |
 //! |---|---|---|
-//! | `list` | nothing | tells of all rooms, hidden ones too |
-//! | `create` | an address, an owner, a name | makes a room that stays |
-//! | `destroy` | a room, a reason | ends it |
+//! | `list` | none | lists all rooms, including hidden ones |
+//! | `create` | an address, an owner, a name | creates a persistent room |
+//! | `destroy` | a room, a reason | destroys the room |
 
 use std::sync::Arc;
 
@@ -22,10 +22,10 @@ use super::discovery;
 use super::room::{Listing, OWNERS, ROOM};
 use super::service::answer;
 
-/// What the names of the commands begin with.
+/// The prefix of the commands' node names.
 const PREFIX: &str = "rooms:";
 
-/// The commands, each with its name for people.
+/// The commands, each with its human-readable name.
 const COMMANDS: [(&str, &str); 3] = [("list", "All rooms"), ("create", "Make a room"), ("destroy", "End a room")];
 
 const WHERE: &str = "room";
@@ -33,7 +33,7 @@ const OWNER: &str = "owner";
 const NAME: &str = "name";
 const REASON: &str = "reason";
 
-/// What disco lists of the commands (XEP-0050 §3.1).
+/// The disco items that list the commands (XEP-0050 §3.1).
 pub(super) fn items(service: &BareJid) -> Vec<Item> {
     let item = |(node, name): &(&str, &str)| Item {
         jid: service.clone().into(),
@@ -43,11 +43,11 @@ pub(super) fn items(service: &BareJid) -> Vec<Item> {
     COMMANDS.iter().map(item).collect()
 }
 
-/// Carries a command out, or asks for what it needs. `None`: a room is asked first.
+/// Executes a command, or returns the form for its input. `None` means that the response waits for a room to answer.
 ///
 /// # Errors
-/// `item-not-found` for a command that there is not, `bad-request` for a form that says too little, `jid-malformed`, `conflict` for the
-/// address of a room that there is.
+/// `item-not-found` for an unknown command, `bad-request` for an incomplete form, `jid-malformed`, or `conflict` if the room already
+/// exists.
 pub(super) async fn carry_out(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
@@ -84,9 +84,9 @@ pub(super) async fn carry_out(
     Ok(None)
 }
 
-/// A room has answered: so does the command.
+/// Completes a command with the room's response.
 pub(super) fn answered(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
-    // From a room itself: its occupants say what they like.
+    // Accept only responses from a room itself, because occupants can send arbitrary stanzas.
     let is_room = |from: &Jid| from.domain() == context.account.jid.domain() && from.resource().is_none();
     let is_of_room = stanza.from.as_ref().is_some_and(is_room);
     let Some(asker) = stanza.id.as_deref().and_then(Asker::from_id).filter(|_| is_of_room) else { return };
@@ -100,7 +100,7 @@ pub(super) fn answered(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     answer(context, stanza, Some(reply));
 }
 
-/// Who waits for a command's answer. It stands in the id of what a room is asked, so that nobody has to remember it.
+/// The requester that awaits a command's response. It is encoded in the id of the request to the room, so the service keeps no state.
 #[derive(Debug, PartialEq, Eq)]
 struct Asker {
     node: String,
@@ -114,7 +114,7 @@ impl Asker {
         Some(Self { node: command.node.clone(), jid: stanza.from.clone()?, id })
     }
 
-    /// The name of the command, which has no space, the length of the address in bytes, the address, the id.
+    /// Encodes the command name (which has no spaces), the address length in bytes, the address and the id.
     fn to_id(&self) -> String {
         format!("{} {} {}{}", self.node, self.jid.as_str().len(), self.jid, self.id)
     }
@@ -154,7 +154,7 @@ fn filled_in<'a>(form: &'a Form, field: &str) -> Result<&'a str, StanzaError> {
     form.value(field).filter(|value| !value.is_empty()).ok_or_else(missing)
 }
 
-/// A room that is not there is made by a configuration which names its owner.
+/// Builds the request that creates a room: a configuration that names its owner.
 async fn creation(context: &Context<'_>, form: &Form) -> Result<(BareJid, Query), StanzaError> {
     let address = format!("{}@{}", filled_in(form, WHERE)?, context.account.jid.domain());
     let room = BareJid::parse(&address).map_err(|_| Condition::JidMalformed)?;
@@ -171,7 +171,7 @@ async fn creation(context: &Context<'_>, form: &Form) -> Result<(BareJid, Query)
     Ok((room, Query::Configure(Some(configuration))))
 }
 
-/// Of very many the first ones. All are found by service discovery, page by page.
+/// Lists the rooms, or only the first ones if there are very many. Service discovery can page through all of them.
 async fn all_rooms(context: &Context<'_>, title: &str) -> Result<Form, StanzaError> {
     let (rooms, more) = discovery::first_rooms(context).await?;
     let row = |room: Item| vec![Field::new(WHERE, [room.jid.as_str()]), Field::new(NAME, room.name)];

@@ -1,5 +1,5 @@
-//! A client reads and changes its roster (RFC 6121 §2.1–2.6). What it may not change, `subscription` and `ask`, is not even read
-//! (T30).
+//! Handles a client's roster gets and sets (RFC 6121 §2.1–2.6). A client may not change `subscription` and `ask`, so their values are
+//! ignored (T30).
 
 use std::sync::Arc;
 
@@ -14,9 +14,9 @@ use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
 
-/// Bytes of a name or of a group's name.
+/// The maximum length of an item's name or a group name, in bytes.
 const NAME_BYTES_MAX: usize = 1023;
-/// Groups of one item.
+/// The maximum number of groups per item.
 const GROUPS_MAX: usize = 100;
 /// The average size of an item's address, name and groups in a full roster.
 const ITEM_BYTES: usize = 512;
@@ -40,7 +40,7 @@ impl IqHandler for RosterRequests {
         if !request.is_set() {
             return get(context, query).await;
         }
-        // §2.3.3: one item in each set.
+        // §2.3.3: a roster set contains exactly one item.
         let Ok([item]) = <[Item; 1]>::try_from(query.items) else {
             return Err(StanzaError::new(Condition::BadRequest).with_text("exactly one item is expected"));
         };
@@ -51,7 +51,7 @@ impl IqHandler for RosterRequests {
     }
 }
 
-/// §2.2, §2.6.2: the roster, or an empty result for a client that has its current version.
+/// Returns the roster, or an empty result if the client has the current version (§2.2, §2.6.2).
 async fn get(context: &mut Context<'_>, query: Query) -> IqAnswer {
     let ports = context.ports;
     let groups = groups::current(context).await?;
@@ -71,7 +71,7 @@ async fn get(context: &mut Context<'_>, query: Query) -> IqAnswer {
     Ok(Some(result.to_element()))
 }
 
-/// §2.3, §2.4: adds an item, or gives it another name and other groups.
+/// Adds an item, or updates its name and groups (§2.3, §2.4).
 async fn set(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAnswer {
     check(context, &wanted)?;
     let mut item = context.account.roster(context.ports).await?.item(&wanted.jid);
@@ -104,7 +104,7 @@ async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), 
     Ok(())
 }
 
-/// §2.3.3: what is refused.
+/// Validates a roster set (§2.3.3).
 fn check(context: &Context<'_>, wanted: &Item) -> Result<(), StanzaError> {
     let refused = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
     if wanted.jid.bare_str() == context.account.jid.as_str() {
@@ -122,7 +122,7 @@ fn check(context: &Context<'_>, wanted: &Item) -> Result<(), StanzaError> {
     Ok(())
 }
 
-/// §2.5: takes an item away; the subscriptions end.
+/// Removes an item and cancels its subscriptions (§2.5).
 async fn remove(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAnswer {
     let is_shared = groups::current(context).await?.contains(&wanted.jid);
     let roster = context.account.roster(context.ports).await?;

@@ -1,4 +1,4 @@
-//! One roster item is changed: first in the store, then in the cache, then before the client's eyes (RFC 6121 §2.1.6).
+//! Saves a change to one roster item: first to the store, then to the cache, then as a roster push to clients (RFC 6121 §2.1.6).
 
 use std::sync::Arc;
 
@@ -12,14 +12,14 @@ use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
 
-/// A change that the interested resources are to be told of, if it is one that they can see.
+/// A pending roster push to the interested resources. Empty if the change is not visible to clients.
 #[must_use]
 pub(crate) struct Push(Option<Jid>);
 
-/// Saves an item. A blank one is taken away.
+/// Saves an item, or deletes it if it is blank.
 ///
 /// # Errors
-/// The store's; nothing is changed then.
+/// The store failed. Nothing is changed.
 pub(crate) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<Push, StoreError> {
     groups::load(context).await?;
     let (ports, account) = (context.ports, context.account.jid.clone());
@@ -51,22 +51,23 @@ pub(crate) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<
 }
 
 impl Push {
-    /// Nothing to be told.
+    /// No push is needed.
     pub(crate) const NONE: Self = Self(None);
 
-    /// Where nothing has changed now, and `cause` is [repeated](Flags::REPEATED): the contact's item as it is, since it may have before.
+    /// Falls back to pushing the contact's current item if nothing changed and `cause` is [repeated](Flags::REPEATED), because its first
+    /// copy may have changed the item.
     pub(crate) fn or_again(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
         let again = || {
             let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::REPEATED))?;
             let shown = roster.get(contact).and_then(RosterItem::shown);
-            // No subscription stanza takes an item away.
+            // A subscription stanza never removes an item.
             let is_request = matches!(cause.kind, StanzaType::Iq(_));
             (shown.is_some() || is_request).then(|| contact.clone())
         };
         Self(self.0.or_else(again))
     }
 
-    /// Tells the account's interested resources.
+    /// Sends the push to the account's interested resources.
     pub(crate) fn send(self, context: &Context<'_>) {
         push_items(context, self.0.as_slice(), Flags::default());
     }
@@ -93,7 +94,7 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
     }
 }
 
-/// Refuses an item that would be listed anew in a full roster (T33).
+/// Rejects adding an item to a full roster (T33).
 pub(crate) async fn check_room(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let limit = context.settings.roster_items_max;
     if !item.listed && context.account.roster(context.ports).await?.count(true) >= limit {

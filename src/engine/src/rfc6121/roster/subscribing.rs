@@ -1,10 +1,11 @@
-//! Subscriptions (RFC 6121 §3): the four stanzas, from the user to the contact and back.
+//! Processes the four subscription stanzas (RFC 6121 §3), from the user to the contact and back.
 //!
-//! Each side keeps its own roster, on its own shard. What one side has decided it stores before anybody sees it, then tells the
-//! other with the stanza, and its own resources with a roster push.
+//! Each side keeps its own roster on its own shard. It stores its new state first, then sends the stanza to the other side and a roster
+//! push to its own resources.
 //!
-//! A leader may be lost between the two. Then the stanza is [repeated](Flags::REPEATED) at the next one, where it changes nothing, and by
-//! appendix A nobody would ever hear of it. So all is told that would follow if it had just led to this state: better twice than not at all.
+//! A leader may fail between storing and sending. The stanza is then [repeated](Flags::REPEATED) at the next leader, where it changes no
+//! state, so appendix A would notify nobody. A repeated stanza therefore sends all the notifications of a transition into the current
+//! state. A duplicate notification is better than a lost one.
 
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ use vesta_xmpp::{BareJid, Envelope, Flags, Jid, PresenceType, StanzaError, Stanz
 use vesta_xmpp::Element;
 use vesta_xmpp::envelope::Name;
 
-/// Content of a request above this size is not kept with it.
+/// A subscription request larger than this is stored without its content.
 const REQUEST_BYTES_MAX: usize = 4096;
 
 impl Request {
@@ -49,7 +50,7 @@ impl Request {
     }
 }
 
-/// From the user's client to a contact (§3.1.2, §3.1.5, §3.2.2, §3.3.2, §3.4.2).
+/// Handles a subscription stanza from the user's client to a contact (§3.1.2, §3.1.5, §3.2.2, §3.3.2, §3.4.2).
 pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
     let Some(request) = Request::of(stanza.kind) else { return Ok(()) };
     let contact = to.to_bare();
@@ -81,7 +82,7 @@ fn is_repeated(stanza: &Envelope) -> bool {
     stanza.flags.has(Flags::REPEATED)
 }
 
-/// The item after the user's stanza: what appendix A says, and pre-approval (§3.4).
+/// The item after the user's stanza, following appendix A and pre-approval (§3.4).
 fn decided(before: &RosterItem, request: Request, pass: Pass, next: State) -> RosterItem {
     let mut item = before.clone();
     item.enter(next, Bytes::new);
@@ -97,7 +98,7 @@ fn decided(before: &RosterItem, request: Request, pass: Pass, next: State) -> Ro
     item
 }
 
-/// From a contact to the user (§3.1.3, §3.1.6, §3.2.3, §3.3.3).
+/// Handles a subscription stanza from a contact to the user (§3.1.3, §3.1.6, §3.2.3, §3.3.3).
 pub(crate) async fn inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     let (Some(request), Some(contact)) = (Request::of(stanza.kind), stanza.from_bare()) else { return };
     if contact == context.account.jid {
@@ -118,7 +119,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     }
 }
 
-/// The contact asks to see the user (§3.1.3). An account that does not exist is as silent as one whose user has not answered.
+/// Handles a contact's subscription request (§3.1.3). A missing account sends no reply, just like a user who has not answered.
 async fn asked(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -> Result<(), StoreError> {
     let (limit, is_foreign) = (context.settings.roster_items_max, contact.domain() != context.account.jid.domain());
     let roster = context.account.roster(context.ports).await?;
@@ -162,7 +163,7 @@ async fn asked(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -
     Ok(())
 }
 
-/// The contact has approved or denied, or wants to see no longer.
+/// Handles a contact's `subscribed`, `unsubscribed` or `unsubscribe`.
 async fn informed(
     context: &mut Context<'_>,
     contact: BareJid,
@@ -189,7 +190,7 @@ async fn informed(
     Ok(())
 }
 
-/// Ends what there is between the account and a contact that has been removed (§2.5.2).
+/// Cancels the subscriptions and pending requests between the account and a removed contact (§2.5.2).
 pub(crate) fn cancel(context: &Context<'_>, item: &RosterItem) {
     let state = State::of(item);
     let Some(contact) = item.contact.as_bare() else { return };
@@ -202,7 +203,7 @@ pub(crate) fn cancel(context: &Context<'_>, item: &RosterItem) {
     update_visibility(context, &contact, state, State::None);
 }
 
-/// The same where an earlier leader may have removed the contact: nobody knows any more what there was.
+/// Like `cancel`, for when an earlier leader may have removed the contact and the previous state is unknown.
 pub(super) fn cancel_again(context: &Context<'_>, contact: &Jid) {
     let Some(contact) = contact.as_bare() else { return };
     answer_again(context, Request::Unsubscribe, &contact);
@@ -210,7 +211,7 @@ pub(super) fn cancel_again(context: &Context<'_>, contact: &Jid) {
     repeat_visibility(context, &contact, State::None);
 }
 
-/// A contact that has just been subscribed is shown the presence (§3.1.5); one that is so no longer sees it end (§3.2.2).
+/// Sends the current presence to a new subscriber (§3.1.5), and unavailable presence to a former one (§3.2.2).
 fn update_visibility(context: &Context<'_>, contact: &BareJid, before: State, now: State) {
     match (before.contact_sees_us(), now.contact_sees_us()) {
         (false, true) => {
@@ -221,7 +222,8 @@ fn update_visibility(context: &Context<'_>, contact: &BareJid, before: State, no
     }
 }
 
-/// The same where nobody knows the state before. The contact may never have seen the user, and must not learn of resources now (T31).
+/// Like `update_visibility`, for when the previous state is unknown. The contact may never have been subscribed, so it must not learn of
+/// the user's resources (T31).
 fn repeat_visibility(context: &Context<'_>, contact: &BareJid, now: State) {
     if now.contact_sees_us() || groups::cached(context).contains(contact) {
         show_to(context, contact);
@@ -230,12 +232,12 @@ fn repeat_visibility(context: &Context<'_>, contact: &BareJid, now: State) {
     }
 }
 
-/// A subscription stanza that the server sends on the user's behalf.
+/// Sends a subscription stanza on the user's behalf.
 fn answer(context: &Context<'_>, request: Request, contact: &BareJid) {
     on_behalf(context, Envelope::new(request.kind()), contact);
 }
 
-/// One that an earlier leader may have sent.
+/// Like `answer`, for a stanza that an earlier leader may already have sent.
 fn answer_again(context: &Context<'_>, request: Request, contact: &BareJid) {
     on_behalf(context, Envelope { flags: Flags::REPEATED, ..Envelope::new(request.kind()) }, contact);
 }

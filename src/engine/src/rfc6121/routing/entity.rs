@@ -53,7 +53,7 @@ pub(crate) fn post_failed(context: &mut Context<'_>, asked: &Envelope, entry: Lo
 }
 
 impl Context<'_> {
-    /// Sends stanzas of the entity, behind everything that it has sent so far. `asked` is what they follow from.
+    /// Sends stanzas from the entity, after all that it has sent so far. `asked` is the stanza that caused them.
     pub fn say(&mut self, asked: &Arc<Envelope>, outgoing: Vec<Outgoing>) {
         if outgoing.is_empty() {
             return;
@@ -64,11 +64,12 @@ impl Context<'_> {
         say(self, &outgoing);
     }
 
-    /// Puts a message into the entity's log and sends it when it is durable there, behind everything that was sent so far. `asked` is what
-    /// it was made of, `kept` what the log has of it: the same, and what only those who read it may learn. Returns the message as it is sent, bearing its id; `None`: `asked` has come before, and is seen to.
+    /// Stores a message of the entity and sends it once it is durable, after all stanzas sent so far. `asked` is the stanza that caused
+    /// it. `kept` is the stored form: the message plus data that only readers of the store may see. Returns the message as sent, with its
+    /// id, or `None` if `asked` is a duplicate.
     ///
     /// # Errors
-    /// What the sender of `asked` is to be told; nothing has happened.
+    /// The error to return to the sender of `asked`. Nothing was stored or sent.
     pub async fn post(
         &mut self,
         asked: &Arc<Envelope>,
@@ -80,7 +81,7 @@ impl Context<'_> {
     }
 }
 
-/// Hands stanzas to the world.
+/// Passes the stanzas to the router for delivery.
 pub(crate) fn say(context: &Context<'_>, outgoing: &[Outgoing]) {
     for Outgoing { stanza, to } in outgoing {
         context.ports.send(DeliveryClass::of_entity(stanza), stanza, to);

@@ -9,14 +9,14 @@ use vesta_xmpp::{Envelope, StanzaType, ns};
 use super::deliver::{bounce, reply};
 use crate::api::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 
-/// Registers what the engine answers itself.
+/// Registers the engine's own IQ handlers.
 pub(crate) fn register(hooks: &mut Hooks) {
     for scope in [Scope::Server, Scope::OwnAccount] {
         hooks.iq_set(ns::SESSION, "session", scope, Arc::new(SessionEstablishment));
     }
 }
 
-/// Answers a request (type `get` or `set`): with what its handler says, or `service-unavailable` where there is none.
+/// Answers a `get` or `set` request with its handler's response, or with `service-unavailable` if it has no handler.
 pub(crate) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) {
     let responder =
         context.hooks.responders.iter().find(|(namespace, _)| scope != Scope::Server && is_in(stanza, namespace));
@@ -57,7 +57,7 @@ pub(crate) async fn ask(context: &mut Context<'_>, stanza: &Envelope, scope: Sco
     let Some(handler) = context.hooks.iq_handler(kind, &payload.namespace, &payload.name, scope) else {
         return Err(Condition::ServiceUnavailable.into());
     };
-    // T14: an account that does not exist says what one says that serves nothing.
+    // T14: a missing account gives the same answer as an account without a handler for the request.
     if scope == Scope::OtherAccount
         && !handler.answers_for_missing_accounts()
         && !context.account.exists(context.ports).await?

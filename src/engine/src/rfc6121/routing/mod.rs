@@ -1,4 +1,4 @@
-//! The stages through which `message` takes a message to an account, by RFC 6121 §8:
+//! Routes stanzas to an account by RFC 6121 §8. `message` takes a message through these stages:
 //!
 //! | stage | files | does |
 //! |---|---|---|

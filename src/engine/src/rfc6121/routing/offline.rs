@@ -1,6 +1,6 @@
-//! Offline messages (XEP-0160), and how newer messages are kept from overtaking them (P3).
+//! Stores and flushes offline messages (XEP-0160), and keeps newer messages from being delivered before them (P3).
 //!
-//! | risk of overtaking | remedy |
+//! | risk of reordering | remedy |
 //! |---|---|
 //! | a message goes to a resource without presence | its sender's offline messages to the same full JID are sent first |
 //! | a session becomes available during writes | the writes complete, then everything is read from the store |
@@ -8,8 +8,7 @@
 //! | a session reads more slowly than the flush | new messages from the same senders are stored behind them |
 //! | the leader is lost during a flush | the next one asks the store before it delivers anything to the account |
 //!
-//! An unarchived message gets its id only when it is stored offline, so it may come after messages archived in the
-//! meantime.
+//! An unarchived message gets its id only when it is stored offline, so it may come after messages archived in the meantime.
 
 use std::sync::Arc;
 

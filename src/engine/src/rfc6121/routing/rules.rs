@@ -1,7 +1,7 @@
-//! RFC 6121 §8.5: who gets a stanza that is addressed to an account. One table.
+//! The delivery rules of RFC 6121 §8.5 for a stanza addressed to an account, as one table.
 //!
-//! Whether the account exists is no column of it: an account that does not exist has no resources, and is answered as one
-//! that has none just now (§8.5.1 allows it throughout; T14, T31).
+//! The table has no column for whether the account exists. A missing account is treated as one that currently has no resources (§8.5.1
+//! allows this in every case; T14, T31).
 
 use vesta_xmpp::IqType::{Get, Result, Set};
 use vesta_xmpp::MessageType::{Chat, Groupchat, Headline, Normal};
@@ -9,35 +9,35 @@ use vesta_xmpp::PresenceType::{Available, Probe, Subscribe, Subscribed, Unavaila
 use vesta_xmpp::StanzaType::{self, Iq, Message, Presence};
 use vesta_xmpp::{IqType, MessageType, PresenceType};
 
-/// What the address and the account's resources come to.
+/// How the stanza's address relates to the account's current resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Situation {
     /// A full JID, and that resource is connected.
     Match,
     /// A full JID, and no such resource is connected.
     NoMatch,
-    /// The bare JID, and resources that take such a stanza: for messages, available ones of non-negative priority; for
-    /// presence, available ones.
+    /// The bare JID, and some resources accept the stanza: available ones for presence, and available ones with non-negative priority for
+    /// messages.
     Takers,
-    /// The bare JID, and nobody takes such a stanza.
+    /// The bare JID, and no resource accepts the stanza.
     NoTakers,
 }
 use Situation::{Match, NoMatch, NoTakers, Takers};
 
-/// What becomes of the stanza.
+/// How the stanza is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// Delivered to the addressed resource.
     ToResource,
-    /// Delivered to every taker.
+    /// Delivered to every resource that accepts it.
     ToTakers,
     /// Handled as if it were addressed to the bare JID.
     AsBare,
-    /// Kept for later (the hook `undeliverable_message`), else answered with `service-unavailable`.
+    /// Stored offline by the hook `undeliverable_message`, or else answered with `service-unavailable`.
     Keep,
     /// Answered with `service-unavailable`.
     Bounce,
-    /// Dropped in silence.
+    /// Dropped silently.
     Ignore,
     /// The server answers on the account's behalf.
     Answer,
@@ -48,7 +48,7 @@ pub(crate) enum Verdict {
 }
 use Verdict::{Answer, AsBare, Bounce, Ignore, Keep, Subscription, ToResource, ToTakers};
 
-/// A row: these types in these situations, the verdict, the section that says so.
+/// A table row: the stanza types, the situations, the verdict, and the RFC section that requires it.
 pub(crate) type Rule = (&'static [StanzaType], &'static [Situation], Verdict, &'static str);
 
 const MESSAGE_ERROR: StanzaType = Message(MessageType::Error);
@@ -99,7 +99,7 @@ pub(crate) const RULES: &[Rule] = &[
     (IQ_RESPONSE,                        BARE,         Ignore,       "8.5.2.1.3, 8.5.2.2.3"),
 ];
 
-/// Looks the verdict up.
+/// Looks up the verdict in `RULES`.
 pub(crate) fn verdict(kind: StanzaType, situation: Situation) -> Verdict {
     RULES
         .iter()
