@@ -1,4 +1,4 @@
-//! TLS as a client: whom to trust, what was negotiated, and what the channel can be bound by (RFC 9266).
+//! Client-side TLS: trust roots, negotiated parameters and channel bindings (RFC 9266).
 
 use std::sync::Arc;
 
@@ -16,17 +16,17 @@ use vesta_xmpp::sasl::ChannelBindings;
 use crate::Error;
 use crate::config::Trust;
 
-/// The protocol that direct TLS asks for (XEP-0368).
+/// The ALPN protocol for direct TLS (XEP-0368).
 const ALPN: &[u8] = b"xmpp-client";
 
-/// What was negotiated.
+/// The negotiated TLS parameters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsInfo {
     /// The version of TLS.
     pub protocol: ProtocolVersion,
     /// The cipher suite.
     pub cipher_suite: CipherSuite,
-    /// The group of the key exchange: `X25519MLKEM768` is safe against quantum computers.
+    /// The key exchange group. `X25519MLKEM768` is post-quantum secure.
     pub group: Option<NamedGroup>,
     /// The protocol agreed on by ALPN, if there was one.
     pub alpn: Option<Vec<u8>>,
@@ -43,14 +43,15 @@ impl TlsInfo {
     }
 }
 
-/// RFC 9266 §2. Only for TLS 1.3: under 1.2 it is no safe binding without the extended master secret (§4.2).
+/// Exports the `tls-exporter` binding (RFC 9266 §2), for TLS 1.3 only. Under TLS 1.2 it is unsafe without the extended master secret
+/// (§4.2).
 pub(crate) fn channel_bindings(connection: &ClientConnection) -> ChannelBindings {
     let exported = (connection.protocol_version() == Some(ProtocolVersion::TLSv1_3))
         .then(|| connection.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(b"")));
     ChannelBindings { tls_exporter: exported.and_then(Result::ok), tls_server_end_point: None }
 }
 
-/// The configuration for a kind of trust. `direct`: with the ALPN of XEP-0368.
+/// Builds the TLS configuration for `trust`. `direct` adds the ALPN protocol of XEP-0368.
 pub(crate) fn client_config(trust: &Trust, direct: bool) -> Result<Arc<ClientConfig>, Error> {
     let mut config = match trust {
         Trust::Custom(config) => ClientConfig::clone(config),
@@ -112,7 +113,7 @@ fn unusable(error: rustls::Error) -> Error {
     Error::Tls(error.to_string())
 }
 
-/// Believes certificates by their fingerprints alone.
+/// Verifies certificates by fingerprint only.
 #[derive(Debug)]
 struct Pinned {
     fingerprints: Vec<[u8; 32]>,
@@ -135,7 +136,7 @@ impl ServerCertVerifier for Pinned {
         }
     }
 
-    // The certificate may be public: that the server has its key is what the signature shows.
+    // The certificate may be public, so only the signature proves that the server has the private key.
     fn verify_tls12_signature(
         &self,
         message: &[u8],

@@ -1,12 +1,12 @@
-//! What the parts of the server that talk to other systems share.
+//! Code shared by the parts of the server that talk to other systems.
 //!
 //! | module | subject |
 //! |---|---|
 //! | [`quantity`] | durations and sizes in the configuration |
 //! | [`secret`] | secrets in the configuration, and files that hold them |
 //! | [`address`] | address ranges, and which addresses are public |
-//! | [`client_address`], [`proxy_protocol`] | what every listener counts as one address, also behind a proxy |
-//! | [`rate`], [`per_address`] | token buckets, and the limits on one address's connections |
+//! | [`client_address`], [`proxy_protocol`] | how listeners identify a client's address, also behind a proxy |
+//! | [`rate`], [`per_address`] | token buckets, and per-address connection limits |
 //! | [`pool`] | limited resources, of which each party gets a share |
 //! | [`text`] | text from other systems |
 //! | [`tls`] | trust for outbound TLS |

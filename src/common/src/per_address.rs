@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::rate::{Bucket, Rate};
 
-/// The table's size at which it is first tidied.
+/// The table size that triggers the first cleanup.
 const TIDY_AT: usize = 1024;
 
 /// The limit that refuses a connection.

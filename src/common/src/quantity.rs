@@ -18,7 +18,7 @@ pub struct Period(pub Duration);
 #[serde(try_from = "Written", into = "String")]
 pub struct Size(pub u64);
 
-/// What stands in a file where a quantity should: who forgets the unit writes no text.
+/// The raw configuration value of a quantity. A value without a unit arrives as a number, not as a string.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Written {
@@ -40,7 +40,7 @@ impl From<Written> for String {
 const PERIODS: &[(&str, u64)] = &[("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
 const SIZES: &[(&str, u64)] = &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
-/// The greatest unit that divides the number.
+/// Formats `number` in the largest unit that divides it evenly.
 fn format(number: u64, units: &[(&str, u64)]) -> String {
     let (name, factor) = units
         .iter()
@@ -50,7 +50,7 @@ fn format(number: u64, units: &[(&str, u64)]) -> String {
 }
 
 impl Period {
-    /// So many seconds.
+    /// A period of `seconds` seconds.
     pub const fn seconds(seconds: u64) -> Self {
         Self(Duration::from_secs(seconds))
     }

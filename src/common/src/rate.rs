@@ -7,13 +7,13 @@ use tokio::time::Instant;
 /// A token bucket: a sustained rate per second, and a burst.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Rate {
-    /// Tokens that come back in a second.
+    /// Tokens added per second.
     pub per_second: f64,
-    /// The most that the bucket holds.
+    /// The bucket's capacity.
     pub burst: f64,
 }
 
-/// A token bucket that may be overdrawn: what was read has been read, the next read waits.
+/// A token bucket that can be overdrawn. A completed read cannot be undone, so the next read waits for the debt.
 #[derive(Debug)]
 pub struct Bucket {
     level: f64,
@@ -27,7 +27,7 @@ impl Bucket {
         Self { level: rate.burst, at: now }
     }
 
-    /// Takes `amount`, and says how long it is until the bucket is out of debt.
+    /// Takes `amount` tokens and returns the time until the bucket is out of debt.
     #[inline]
     pub fn take(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
         let wait = self.wait_for(rate, amount, now);
@@ -35,7 +35,7 @@ impl Bucket {
         wait
     }
 
-    /// What [`Bucket::take`] would say.
+    /// Returns the wait that [`Bucket::take`] would return, without taking tokens.
     #[inline]
     pub fn wait_for(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
         self.refill(rate, now);
@@ -43,7 +43,7 @@ impl Bucket {
         if debt <= 0.0 { Duration::ZERO } else { Duration::from_secs_f64(debt / rate.per_second.max(1e-3)) }
     }
 
-    /// Takes one if there is one.
+    /// Takes one token if one is available.
     #[inline]
     pub fn try_take(&mut self, rate: Rate, now: Instant) -> bool {
         self.refill(rate, now);

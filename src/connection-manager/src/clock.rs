@@ -1,10 +1,10 @@
-//! The manager's clock, at the rim of the process: seconds since its start, small enough to be kept per session.
+//! The connection manager's clock. It counts seconds since start-up, so a timestamp is small enough to store per session.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// See the module's documentation.
+/// A monotonic clock with a resolution of one second.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clock {
     start: Instant,
@@ -21,7 +21,7 @@ impl Clock {
     }
 }
 
-/// A time in whole seconds; one of more than a century is as good as the longest.
+/// Converts to whole seconds, saturating at `u32::MAX` (more than a century).
 pub(crate) fn seconds(time: Duration) -> u32 {
     u32::try_from(time.as_secs()).unwrap_or(u32::MAX)
 }

@@ -1,4 +1,4 @@
-//! What a connection manager is told at its start: plain values, built by whoever composes the server.
+//! A connection manager's start-up configuration: plain values, built by the code that assembles the server.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -11,16 +11,16 @@ use ipnet::IpNet;
 pub use vesta_common::rate::Rate;
 pub use vesta_xmpp::negotiation::receiving::HostOffer;
 
-/// Everything a connection manager needs to know.
+/// The configuration of a connection manager.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Its name in the cluster, the same at each start.
+    /// The manager's name in the cluster. It is stable across restarts.
     pub name: Arc<str>,
     /// The virtual hosts served, as prepared domainparts. The first is the default one.
     pub hosts: Vec<String>,
-    /// Where clients connect in clear and upgrade by STARTTLS (RFC 6120 §5).
+    /// Listen addresses for plaintext connections that upgrade with STARTTLS (RFC 6120 §5).
     pub starttls: Vec<SocketAddr>,
-    /// Where clients connect by TLS at once (XEP-0368).
+    /// Listen addresses for direct TLS (XEP-0368).
     pub direct_tls: Vec<SocketAddr>,
     /// The HTTP listeners and what they serve.
     pub web: crate::web::WebConfig,
@@ -32,15 +32,15 @@ pub struct Config {
     pub acme: Option<crate::AcmeConfig>,
     /// Peers that may begin a connection with a PROXY protocol header, or send `X-Forwarded-For`.
     pub trusted_proxies: Vec<IpNet>,
-    /// Connections that the kernel holds for us until they are accepted, per listener; no more than `net.core.somaxconn`. Beyond that
-    /// clients believe to be connected and are reset when they speak.
+    /// The accept backlog of each listener, capped by `net.core.somaxconn`. Beyond it, clients appear to connect and are reset when they
+    /// send data.
     pub backlog: u32,
-    /// `host:port` where routers are found, of one or more of them or a name that stands for all; one empty address where the router is in the same process. Others come
-    /// with the first router's welcome.
+    /// Seed routers as `host:port`: one or more routers, or a name that resolves to all of them. A single empty address means the
+    /// in-process router. The first router's welcome lists the others.
     pub routers: Vec<Arc<str>>,
-    /// Certificates.
+    /// The TLS certificates.
     pub tls: TlsConfig,
-    /// Whether SASL is offered inside TLS only. Off for development alone.
+    /// Whether SASL is offered only over TLS. Disable it only for development.
     pub require_tls: bool,
     /// Whether in-band registration is offered before authentication (XEP-0077).
     pub registration: bool,
@@ -50,17 +50,17 @@ pub struct Config {
     pub client_cas: BTreeMap<String, crate::ClientCa>,
     /// The session slot that each feature of Bind 2 sets, by its namespace.
     pub bind_flags: BTreeMap<String, u16>,
-    /// What bounds a peer.
+    /// Resource and rate limits for peers.
     pub limits: LimitsConfig,
-    /// When a silent peer is looked after.
+    /// Keepalives and timeouts for idle peers.
     pub liveness: LivenessConfig,
     /// Whether clients may resume their sessions.
     pub resumption: Resumption,
-    /// How long a request to a router may take before the client is told to try again later. Longer than a fail-over of the database,
+    /// Timeout for a request to a router, after which the client is told to retry later. It should be longer than a database failover and
     /// shorter than [`LimitsConfig::authentication_timeout`], which closes the stream.
     pub request_timeout: Duration,
-    /// How long no router within reach may lead the shard of a client's account before the client is asked to go on elsewhere. Longer than a
-    /// change of leader.
+    /// How long the shard of a client's account may have no reachable leader before the client is asked to reconnect elsewhere. It should
+    /// be longer than a leader change.
     pub leader_patience: Duration,
 }
 
@@ -102,9 +102,9 @@ impl Config {
 pub struct TlsConfig {
     /// Certificates from files. A host without one gets a self-signed one.
     pub certificates: Vec<HostCertificate>,
-    /// Where self-signed certificates are kept.
+    /// The directory for self-signed certificates.
     pub data: PathBuf,
-    /// How often the files are looked at for changes.
+    /// How often the files are checked for changes.
     pub reload_every: Duration,
 }
 
@@ -122,10 +122,10 @@ pub struct HostCertificate {
 /// Whether clients may resume their sessions (XEP-0198 §5).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resumption {
-    /// For how long after the loss of a connection; a client may wish for less. Zero: not at all. Until then the session's outbox is kept
-    /// in memory, at the router and here.
+    /// How long a session stays resumable after its connection is lost. A client may request less. Zero disables resumption. For this
+    /// period the router and the manager both keep the session's outbox in memory.
     pub within: Duration,
-    /// Where clients are told to come back to: `host:port`. They may come back anywhere.
+    /// The `host:port` advertised to clients for resumption. They may resume at any manager.
     pub location: Option<String>,
 }
 
@@ -135,55 +135,57 @@ impl Default for Resumption {
     }
 }
 
-/// What bounds peers. Where it says "slows", the peer's socket is read later and no error is sent.
+/// Resource and rate limits for peers. To throttle a peer, the manager delays reading its socket and sends no error.
 #[derive(Clone, Debug)]
 pub struct LimitsConfig {
-    /// Longest first-level element before authentication, in bytes. Four times as much may be sent in all before it.
+    /// Maximum size of a first-level element before authentication, in bytes. The total before authentication is limited to four times
+    /// this size.
     pub stanza_bytes_before: usize,
-    /// Longest stanza after authentication, in bytes.
+    /// Maximum stanza size after authentication, in bytes.
     pub stanza_bytes_after: usize,
-    /// Time that a client may take from the connection to a bound resource, whatever arrives (T10). While it waits for us its time stands
-    /// still.
+    /// Time limit for a client from connecting to binding a resource, regardless of traffic (T10). Time spent waiting for the server does
+    /// not count.
     pub authentication_timeout: Duration,
-    /// Time for a client's part of a TLS handshake, and for the rest of it (T8).
+    /// Timeout for the client's part of a TLS handshake, and again for the rest of the handshake (T8).
     pub handshake_timeout: Duration,
-    /// Logins that are worked at at once: handshakes, questions to routers (T8). More wait.
+    /// Maximum number of concurrent login steps, such as handshakes and router requests (T8). Further steps are queued.
     pub logins_at_once: usize,
-    /// How long a login may wait for its turn. One that would wait longer is refused at once.
+    /// How long a login may be queued. A login that would wait longer is refused immediately.
     pub login_wait: Duration,
-    /// Logins that begin. More wait.
+    /// Rate limit on new logins. Excess logins wait.
     pub login_rate: Rate,
-    /// Memory that the process may take, in bytes; `None`: what its container may take. When nine tenths are taken no login begins (F22).
+    /// The process's memory limit, in bytes. `None` uses the container's limit. New logins are refused above 90% of it (F22).
     pub memory: Option<u64>,
-    /// Connections in all. More are closed at once.
+    /// Maximum number of connections. Further ones are closed immediately.
     pub connections_max: usize,
-    /// Connections of one IPv4 address or IPv6 /64 network, at all connection managers that share their limits. More are closed at once.
+    /// Maximum number of connections per IPv4 address or IPv6 /64 network, across all connection managers that share their limits. Further
+    /// ones are closed immediately.
     pub connections_per_address: u32,
-    /// New connections of one address: more are closed at once.
+    /// Rate limit on new connections per address. Excess connections are closed immediately.
     pub connection_rate: Rate,
     /// Addresses to which no per-address limit or ban applies.
     pub exempt: Vec<IpNet>,
-    /// Stanzas of one session: more slows.
+    /// Stanza rate per session, above which the session is throttled.
     pub stanza_rate: Rate,
-    /// Bytes of one session: more slows.
+    /// Byte rate per session, above which the session is throttled.
     pub byte_rate: Rate,
     /// Failed authentications after which a stream ends (RFC 6120 §6.4.5).
     pub attempts_max: u32,
-    /// Failed authentications of one address, at whatever accounts, for which it is banned; they are forgotten ten minutes after the first
-    /// one (T11).
+    /// Number of failed authentications, across all accounts, at which an address is banned. The count resets ten minutes after the first
+    /// failure (T11).
     pub failures_max: u32,
-    /// How long that lasts.
+    /// Duration of an address ban.
     pub ban: Duration,
     /// Accounts that one address may register per hour (XEP-0077). 0: no limit.
     pub registrations_per_hour: u32,
     /// Whether that limit also applies to loopback addresses.
     pub limit_loopback_registrations: bool,
-    /// Bytes waiting for one client that does not read: more ends its stream with `resource-constraint` (T61).
+    /// Maximum bytes queued for a client that does not read. Exceeding it ends the stream with `resource-constraint` (T61).
     pub outgoing_bytes: usize,
-    /// Stanzas waiting for one client that does not read: more ends its stream. As many as a router may have for it: who enters many rooms at
-    /// once is told of thousands of people.
+    /// Maximum stanzas queued for a client that does not read. Exceeding it ends the stream. It matches the router's limit, because a
+    /// client that joins many rooms at once receives the presence of thousands of occupants.
     pub outgoing_stanzas: usize,
-    /// How long a stream that ends waits for its peer to take the last bytes and to close too.
+    /// How long a closing stream waits for the peer to read the final bytes and close its side.
     pub close_timeout: Duration,
 }
 
@@ -216,16 +218,16 @@ impl Default for LimitsConfig {
     }
 }
 
-/// When a silent peer is looked after. All times are counted from the last byte that came from it.
+/// Keepalives and timeouts for idle peers. All times count from the last byte received from the peer.
 #[derive(Clone, Copy, Debug)]
 pub struct LivenessConfig {
-    /// A space is sent after this much silence (RFC 6120 §4.6.1), so that a dead peer is found out by TCP.
+    /// Idle time after which a whitespace keepalive is sent (RFC 6120 §4.6.1), so that TCP detects a dead peer.
     pub ping_after: Duration,
     /// How long sent bytes may stay unacknowledged by the peer's TCP before the connection counts as lost.
     pub unacknowledged_max: Duration,
     /// A stream ends with `connection-timeout` after this much silence; advertised as XEP-0478 `idle-seconds`. `None`: never.
     pub close_after: Option<Duration>,
-    /// How often all connections are looked at.
+    /// Interval between liveness checks of all connections.
     pub sweep_every: Duration,
 }
 

@@ -1,17 +1,19 @@
-//! How a connection manager leaves a cluster (F19): its clients are asked in waves to go elsewhere, those first who have been silent the
-//! longest, so that the other managers and the routers get a steady stream of them and no storm.
+//! Drains a connection manager that leaves the cluster (F19). Clients are disconnected in waves, longest idle first, so that the other
+//! managers and the routers see a steady rate of reconnects instead of a burst.
 //!
 //! ```text
 //! SIGTERM ─► not ready, still accepting ─► accepts no more; waves ─► waits until the sessions go on elsewhere ─► links end
 //!            └──────── settle ────────┘                     └────────────── within ──────────────────────────┘
 //! ```
 //!
-//! Every stream ends with `<system-shutdown/>` and its end tag (RFC 6120 §4.9.3.20), whether its session can be resumed or not. One that
-//! can is detached before a byte of that is written, so that the end tag with which the client answers ends nothing (XEP-0198 §5), and
-//! its contacts see nothing. Clients need the error: by a bare end tag Smack takes its session for over and stays away, and Conversations
-//! notices nothing until its next ping; after an error both keep the session and connect again, Conversations at once. Where the
-//! connection is merely cut it waits for up to twelve seconds first. `<see-other-host/>` would name one place, which only clients that
-//! know of it go to; `location` in `<enabled/>` names it to all that resume (`Resumption::location`).
+//! Every stream ends with `<system-shutdown/>` and its end tag (RFC 6120 §4.9.3.20), whether or not its session is resumable. A resumable
+//! session is detached before any of this is written, so the client's answering end tag does not end it (XEP-0198 §5) and its contacts see
+//! no change.
+//!
+//! Clients need the error. After a bare end tag, Smack treats the session as ended and does not reconnect, and Conversations notices
+//! nothing until its next ping. After an error both keep the session and reconnect, Conversations immediately. If the connection is only
+//! cut, Conversations first waits up to twelve seconds. `<see-other-host/>` would name one host, and only clients that support it would go
+//! there. `location` in `<enabled/>` names the host to all clients that resume (`Resumption::location`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,32 +28,32 @@ use vesta_xmpp::stream_error::StreamCondition;
 use crate::connection::Shared;
 use crate::uplink::session::Session;
 
-/// How a connection manager leaves.
+/// The timing of a drain.
 #[derive(Clone, Copy, Debug)]
 pub struct Leaving {
-    /// All of it, whatever happens.
+    /// The hard limit on the whole drain.
     pub within: Duration,
-    /// How much of it new connections are still accepted, until whatever distributes them has noticed; half of it at most.
+    /// How long new connections are still accepted, so that the load balancer can notice the drain. At most half of `within`.
     pub settle: Duration,
 }
 
-/// Waves of a drain.
+/// The number of waves in a drain.
 const WAVES: u32 = 50;
-/// The part of the time after settling that the waves are spread over; in the rest the last clients come back elsewhere.
+/// The fraction of the time after settling that the waves span. The rest lets the last clients reconnect elsewhere.
 const SPREAD: f64 = 0.7;
-/// The part of all time that is kept for the last words to whoever is left, and to the routers.
+/// The fraction of the total time reserved for closing the remaining streams and the router links.
 const RESERVE: f64 = 0.1;
-/// How often it is looked whether sessions have gone.
+/// How often to check whether the sessions have left.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// When what is done.
+/// The deadlines of a drain.
 #[derive(Clone, Copy, Debug)]
 struct Schedule {
-    /// New connections are accepted until then.
+    /// New connections are accepted until this time.
     settled: Instant,
-    /// From one wave to the next.
+    /// The interval between waves.
     pause: Duration,
-    /// Nobody is waited for any longer.
+    /// The deadline for sessions to resume elsewhere.
     enough: Instant,
 }
 
@@ -63,7 +65,7 @@ impl Schedule {
     }
 }
 
-/// Ends all streams in waves, and waits until their sessions go on elsewhere or have ended. What is left is for [`shutdown`].
+/// Ends all streams in waves, and waits until their sessions have resumed elsewhere or ended. [`shutdown`] handles any that remain.
 #[tracing::instrument(skip_all, fields(xmpp.sessions = live(shared).len()))]
 pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, leaving: &Leaving) {
     let schedule = Schedule::new(leaving, Instant::now());
@@ -81,9 +83,9 @@ pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, l
         asked.extend(idlest);
         sleep_until(schedule.settled + schedule.pause * (wave + 1)).await;
     }
-    // Those that are not bound.
+    // End the unbound connections.
     shared.stop.cancel();
-    // The twin of what a client has not acknowledged is here until its session goes on elsewhere.
+    // The manager holds a session's unacked queue until the session resumes elsewhere.
     let gone = async {
         loop {
             let late = live(shared);
@@ -100,7 +102,7 @@ pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, l
     tracing::info!(asked = asked.len(), not_yet_back = left, "drain finished");
 }
 
-/// Ends the streams of a shard's share of this wave. Returns how many.
+/// Ends the streams of the idlest sessions of `shard` that are due in this wave. Returns their number.
 pub(crate) fn ask_idlest(shared: &Shared, shard: ShardId, waves: u32) -> usize {
     let now_s = shared.clock.now_s();
     let mut sessions = live(shared);
@@ -110,7 +112,7 @@ pub(crate) fn ask_idlest(shared: &Shared, shard: ShardId, waves: u32) -> usize {
     idlest.len()
 }
 
-/// The share of the sessions whose turn it is when so many waves are left, this one included: those that were silent the longest.
+/// Selects the longest-idle sessions for this wave. `waves` is the number of remaining waves, including this one.
 fn idlest<T>(mut sessions: Vec<T>, waves: u32, silent_s: impl Fn(&T) -> u32) -> Vec<T> {
     let share = sessions.len().div_ceil(waves as usize);
     sessions.sort_by_cached_key(|session| std::cmp::Reverse(silent_s(session)));
@@ -118,18 +120,18 @@ fn idlest<T>(mut sessions: Vec<T>, waves: u32, silent_s: impl Fn(&T) -> u32) -> 
     sessions
 }
 
-/// Ends all streams at once, and gives them and the routers the time that a close may take.
+/// Ends all streams at once, and waits up to the close timeout for them and the routers.
 #[tracing::instrument(name = "end all streams", skip_all, fields(xmpp.sessions = live(shared).len()))]
 pub(crate) async fn shutdown(shared: &Arc<Shared>) {
     shared.stop.cancel();
     shared.connections.close();
     let closed = async {
         while !shared.connections.is_empty() {
-            // Again, for one that was bound just now.
+            // Repeat, in case a session was bound in the meantime.
             live(shared).iter().for_each(|session| end(session));
             let _ = timeout(LOOK_EVERY, shared.connections.wait()).await;
         }
-        // A router keeps what a parked session needs.
+        // Once a session is parked, a router holds all the state that it needs.
         while !sessions(shared).iter().all(|session| session.is_parked()) {
             sleep(LOOK_EVERY).await;
         }
@@ -148,7 +150,7 @@ fn sessions(shared: &Shared) -> Vec<Arc<Session>> {
     sessions
 }
 
-/// Those that have a stream which was not asked to end.
+/// The sessions whose streams have not been asked to end.
 fn live(shared: &Shared) -> Vec<Arc<Session>> {
     let mut sessions = sessions(shared);
     sessions.retain(|session| session.is_live());

@@ -1,20 +1,20 @@
-//! The tier that holds sockets: listeners, TLS, streams and their limits.
+//! The connection manager, which owns client sockets: listeners, TLS, streams and their limits.
 //!
-//! A connection manager faces the Internet. It checks what comes in ([`vesta_xmpp::scan`]), stamps it, and hands it to the
-//! router that leads the session's shard; it holds no database credentials and no password verifiers. It knows routers
-//! only through [`vesta_wire::link::AttachDialer`] and the frames of [`vesta_wire::attach`].
+//! A connection manager faces the Internet. It validates input ([`vesta_xmpp::scan`]), stamps the sender and forwards it to the router
+//! that leads the session's shard. It holds no database credentials and no password verifiers. It reaches routers only through
+//! [`vesta_wire::link::AttachDialer`] and the frames of [`vesta_wire::attach`].
 //!
 //! | module | subject |
 //! |---|---|
-//! | [`config`] | what it is told at its start |
-//! | [`metrics`] | what it counts |
-//! | `listener`, `tls`, `connection` | from the accepted socket to the bound session, and on to its end |
+//! | [`config`] | start-up configuration |
+//! | [`metrics`] | metrics |
+//! | `listener`, `tls`, `connection` | a connection from accept through binding to close |
 //! | [`web`] | the HTTP listener: WebSocket, BOSH, discovery, files, the chat page |
 //! | `bytestreams` | the SOCKS5 proxy for file transfers |
 //! | `acme`, `shared_state` | certificates from an ACME server; values and leases that all managers share |
-//! | [`reputation`] | what is remembered of addresses, by one connection manager or by all |
+//! | [`reputation`] | per-address records, local to one manager or shared by all |
 //! | `uplink` | links to routers, and the sessions on them |
-//! | `sweeper`, `drain`, `stranded` | silent peers, how to leave, and what becomes of clients whose routers are out of reach |
+//! | `sweeper`, `drain`, `stranded` | idle peers, draining, and clients whose routers are unreachable |
 
 mod acme;
 mod budgets;

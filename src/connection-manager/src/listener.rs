@@ -1,4 +1,4 @@
-//! Listening sockets: what they accept is let in by [`Admission`](crate::connection::limits::Admission), or closed at once.
+//! Listening sockets. Each accepted connection passes [`Admission`](crate::connection::limits::Admission) or is closed immediately.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -16,7 +16,7 @@ use crate::metrics::{LimitLabel, TransportLabel};
 use crate::peers;
 use crate::web::{self, Web};
 
-/// The pause after an error that more attempts would only repeat: no descriptors, no memory.
+/// The pause after an accept error that a retry would repeat, such as running out of descriptors or memory.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The protocol that a listener's clients begin with.
@@ -36,10 +36,10 @@ pub(crate) struct Listener {
 }
 
 impl Listener {
-    /// Listens at `address`. Bytes sent to a peer may stay unacknowledged by its TCP for `unacknowledged_max`.
+    /// Listens on `address`. `unacknowledged_max` is how long sent bytes may remain unacknowledged by the peer's TCP.
     ///
     /// # Errors
-    /// The operating system's.
+    /// Returns the operating system's error.
     pub(crate) fn bind(
         address: SocketAddr,
         protocol: Protocol,
@@ -53,7 +53,7 @@ impl Listener {
         }
         socket.set_reuse_address(true)?;
         socket.set_nonblocking(true)?;
-        // Each connection has what its listener has (tcp(7)).
+        // Accepted connections inherit these options from the listener (tcp(7)).
         socket.set_tcp_nodelay(true)?;
         socket.set_tcp_user_timeout(Some(unacknowledged_max))?;
         socket.bind(&address.into())?;
@@ -61,12 +61,12 @@ impl Listener {
         Ok(Self { socket: TcpListener::from_std(socket.into())?, protocol })
     }
 
-    /// Where it listens.
+    /// The local address.
     pub(crate) fn address(&self) -> io::Result<SocketAddr> {
         self.socket.local_addr()
     }
 
-    /// Accepts until `stop`.
+    /// Accepts connections until `stop`.
     pub(crate) async fn run(self, web: Arc<Web>, stop: CancellationToken) {
         while let Some(accepted) = stop.run_until_cancelled(self.socket.accept()).await {
             match accepted {
@@ -118,7 +118,7 @@ fn serve(web: &Arc<Web>, stream: TcpStream, client: IpAddr, protocol: Protocol) 
     shared.serve(Transport::Tcp(stream), admitted, encryption);
 }
 
-/// Errors of the connection that was to be accepted, not of the listener.
+/// Whether the error concerns only the connection being accepted, not the listener.
 fn is_passing(error: &io::Error) -> bool {
     matches!(
         error.kind(),

@@ -1,4 +1,4 @@
-//! The connection manager as a whole: started, asked, drained, stopped.
+//! The connection manager's lifecycle: start, status queries, drain and shutdown.
 
 use std::io;
 use std::net::SocketAddr;
@@ -28,16 +28,16 @@ use crate::web::{Scheme, Web};
 #[derive(Debug)]
 pub struct ConnectionManager;
 
-/// Why a connection manager can't start. The operator is to put it right.
+/// Why a connection manager cannot start. The operator must fix the cause.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// No virtual host is configured.
     #[error("no virtual host is configured: name at least one")]
     NoHost,
-    /// An address can't be listened at.
+    /// A listen address cannot be bound.
     #[error("cannot listen at {address}: {source}")]
     Listen {
-        /// Which one.
+        /// The listen address.
         address: SocketAddr,
         /// Why.
         source: io::Error,
@@ -50,12 +50,12 @@ pub enum StartError {
     Files(String),
 }
 
-/// Where a connection manager listens: with the ports that the system chose, where port 0 was asked for.
+/// The addresses that a connection manager listens on. Port 0 is replaced by the port that the system chose.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Addresses {
-    /// With STARTTLS.
+    /// The STARTTLS listeners.
     pub starttls: Vec<SocketAddr>,
-    /// With TLS from the first byte.
+    /// The direct TLS listeners.
     pub direct_tls: Vec<SocketAddr>,
     /// The web listener without TLS.
     pub http: Vec<SocketAddr>,
@@ -64,9 +64,9 @@ pub struct Addresses {
 }
 
 impl ConnectionManager {
-    /// Starts one: reads certificates, listens, links to the routers. Clients are accepted at once; they are told to try
-    /// again later until a router answers. `shared` is the memory of addresses that all connection managers of a cluster have in common;
-    /// without one, limits are this one's alone.
+    /// Starts a connection manager: reads certificates, opens the listeners and connects to the routers. Clients are accepted immediately,
+    /// but are told to retry later until a router answers. `shared` is the reputation store common to all connection managers of a
+    /// cluster. Without it, limits apply to this manager alone.
     ///
     /// # Errors
     /// See [`StartError`].
@@ -126,7 +126,7 @@ fn listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
     for (protocol, address) in all {
         match Listener::bind(address, protocol, config.backlog, config.liveness.unacknowledged_max) {
             Ok(listener) => listeners.push(listener),
-            // A machine without IPv6 has no such address family; "any address" means those that there are.
+            // A machine without IPv6 lacks this address family. A wildcard address covers only the available families.
             Err(error) if address.is_ipv6() && address.ip().is_unspecified() && is_without_ipv6(&error) => {
                 tracing::info!(%address, %error, "IPv6 is unavailable; skipping this address");
             }
@@ -158,16 +158,16 @@ fn addresses(listeners: &[Listener]) -> Addresses {
     }
 }
 
-/// A running connection manager. It is to be ended with [`Handle::leave`] or [`Handle::shutdown`].
+/// A running connection manager. Stop it with [`Handle::leave`] or [`Handle::shutdown`].
 #[derive(Debug)]
 pub struct Handle {
     shared: Arc<Shared>,
     web: Arc<Web>,
     acme: Option<Arc<Acme>>,
     addresses: Addresses,
-    /// Cancelled when no more clients are to be sent here.
+    /// Cancelled when no new clients should be routed to this manager.
     leaving: CancellationToken,
-    /// Cancelled when none are accepted any more.
+    /// Cancelled when the manager stops accepting connections.
     accepting: CancellationToken,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -190,13 +190,13 @@ impl Handle {
         self.tasks.spawn(certificates.watch(config.tls.reload_every, self.stop.clone()));
     }
 
-    /// Where it listens.
+    /// The listen addresses.
     pub fn addresses(&self) -> &Addresses {
         &self.addresses
     }
 
-    /// Tells whether clients are to be sent here: it is not about to leave, and the leaders of the shards are known and linked. All of them at
-    /// first; later most: where a shard has no leader, no other connection manager has one for it either.
+    /// Returns the readiness check. The manager is ready if it is not leaving and the shard leaders are known and linked. At first this
+    /// requires all shards. Later most are enough, because a leaderless shard is equally unavailable from every other manager.
     pub fn readiness(&self) -> impl Fn() -> bool + Send + Sync + 'static {
         let (shared, leaving, acme) = (self.shared.clone(), self.leaving.clone(), self.acme.clone());
         let was_complete = AtomicBool::new(false);
@@ -219,15 +219,15 @@ impl Handle {
         crate::Control { shared: self.shared.clone(), acme: self.acme.clone() }
     }
 
-    /// Open connections.
+    /// The number of open connections.
     pub fn connections(&self) -> usize {
         self.shared.connections.len()
     }
 
-    /// A connection in memory, as if it came in clear from this machine. One that is not let in is closed at once.
+    /// Opens an in-memory connection that counts as plaintext from localhost. If it is not admitted, it is closed immediately.
     #[cfg(feature = "testing")]
     pub fn connect(&self) -> tokio::io::DuplexStream {
-        /// What may be under way in each direction.
+        /// The buffer size in each direction.
         const BYTES_MAX: usize = 1024 * 1024;
         let (near, far) = tokio::io::duplex(BYTES_MAX);
         let admitted = self.shared.admission.admit(
@@ -245,7 +245,7 @@ impl Handle {
         near
     }
 
-    /// What the tests look into.
+    /// Visits every session, for tests.
     #[cfg(test)]
     pub(crate) fn for_each_session(&self, act: impl FnMut(&Arc<crate::uplink::session::Session>)) {
         self.shared.uplink.for_each_session(act);
@@ -256,7 +256,7 @@ impl Handle {
         crate::HttpsCertificates(self.shared.certificates.clone())
     }
 
-    /// Reads certificates whose files have changed now, rather than at the next look.
+    /// Reloads changed certificate files now instead of at the next periodic check.
     pub fn reload_certificates(&self) {
         self.shared.certificates.reload_changed();
     }
@@ -279,7 +279,7 @@ impl Handle {
         move || connections.len()
     }
 
-    /// Leaves a cluster: clients are asked in waves to go on elsewhere, then all ends.
+    /// Leaves the cluster: asks clients in waves to reconnect elsewhere, then shuts down.
     pub async fn leave(self, leaving: Leaving) {
         self.leaving.cancel();
         self.shared.metrics.draining.set(1);
@@ -294,7 +294,7 @@ impl Handle {
         }
     }
 
-    /// Ends everything: streams that are left with `system-shutdown`, then the links to the routers.
+    /// Ends the remaining streams with `system-shutdown`, then closes the links to the routers.
     pub async fn shutdown(self) {
         self.leaving.cancel();
         self.accepting.cancel();

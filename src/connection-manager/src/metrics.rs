@@ -1,4 +1,4 @@
-//! What a connection manager counts. Handles are held where they are used: no label is looked up per stanza.
+//! The connection manager's metrics. Callers hold their metric handles, so no label is looked up per stanza.
 
 use std::time::Duration;
 
@@ -63,7 +63,7 @@ fn index_of(kind: StanzaType) -> usize {
 /// How a client is connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 pub enum TransportLabel {
-    /// TCP, in clear or upgraded by STARTTLS.
+    /// TCP, plaintext or upgraded by STARTTLS.
     Starttls,
     /// TLS from the first byte.
     DirectTls,
@@ -79,57 +79,57 @@ pub enum TransportLabel {
     Component,
 }
 
-/// Label of connections.
+/// The label set of connection metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ByTransport {
     /// How the client is connected.
     pub transport: TransportLabel,
 }
 
-/// How something went.
+/// The outcome of a handshake or an authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 pub enum ResultLabel {
     /// Well.
     Success,
     /// The peer is at fault.
     Failure,
-    /// We could not tell in time.
+    /// The server could not decide in time.
     Unavailable,
 }
 
-/// Label of handshakes and authentications.
+/// The label set of handshake and authentication metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ByResult {
-    /// How it went.
+    /// The outcome.
     pub result: ResultLabel,
 }
 
 /// A limit that was hit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 pub enum LimitLabel {
-    /// Connections in all.
+    /// Total connections.
     Connections,
-    /// Connections of one address.
+    /// Connections per address.
     ConnectionsPerAddress,
-    /// New connections of one address per second.
+    /// New connections per address and second.
     ConnectionRate,
     /// The address is banned.
     Banned,
-    /// Time to authenticate, or bytes before it.
+    /// The authentication timeout, or the byte limit before authentication.
     Authentication,
-    /// Time for a TLS handshake.
+    /// The TLS handshake timeout.
     Handshake,
-    /// Time to wait for one's turn to log in.
+    /// The maximum wait for login admission.
     Logins,
     /// Memory for new sessions.
     Memory,
-    /// Bytes or stanzas per second: reading was slowed.
+    /// Bytes or stanzas per second: reading was throttled.
     Rate,
     /// Stanzas not yet accepted by a router: reading was stopped.
     Window,
     /// Bytes or stanzas waiting for a client that does not read: the stream was ended.
     Outgoing,
-    /// Silence: the stream was ended.
+    /// The idle timeout: the stream was ended.
     Idle,
     /// New accounts of one address per hour.
     Registrations,
@@ -139,10 +139,10 @@ pub enum LimitLabel {
     Share,
 }
 
-/// Label of limits.
+/// The label set of the limit metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ByLimit {
-    /// Which one.
+    /// The limit that was hit.
     pub limit: LimitLabel,
 }
 
@@ -176,9 +176,9 @@ pub struct Metrics {
     pub bytes_out: Counter,
     /// Limits hit.
     pub limits: Family<ByLimit, Counter>,
-    /// Logins that wait for their turn.
+    /// Logins waiting for admission.
     pub logins_waiting: Gauge,
-    /// The most that have waited lately.
+    /// The recent peak of logins waiting for admission.
     pub logins_waiting_peak: Gauge,
     /// 1 while limits are shared with the other connection managers.
     pub limits_shared: Gauge,
@@ -192,7 +192,7 @@ pub struct Metrics {
     pub resumptions_refused: Family<ByReason, Counter>,
     /// Links to routers that are up.
     pub links: Gauge,
-    /// Frames that were refused: of an older term, twice, or behind a gap.
+    /// Frames refused as outdated (older term), duplicate or out of order.
     pub frames_refused: Counter,
     /// Shards whose leader is unknown or not linked.
     pub unreachable_shards: Gauge,

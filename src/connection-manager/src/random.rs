@@ -1,6 +1,6 @@
-//! Chance, at the rim of the process: drawn here and handed to whatever needs it.
+//! The connection manager's source of randomness. All random values are drawn here and passed to the code that needs them.
 
-/// Eight random bytes.
+/// A random 64-bit number.
 pub(crate) fn number() -> u64 {
     u64::from_be_bytes(bytes())
 }
@@ -36,7 +36,7 @@ thread_local! {
     static REPEATED: std::cell::Cell<Option<fn() -> u8>> = const { std::cell::Cell::new(None) };
 }
 
-/// From now on connection managers on this thread have their chance from `byte`, also for secrets: a simulation has to be repeatable.
+/// Makes connection managers on this thread draw all randomness, including secrets, from `byte`, so that a simulation is reproducible.
 #[cfg(feature = "testing")]
 pub fn repeat(byte: fn() -> u8) {
     REPEATED.set(Some(byte));

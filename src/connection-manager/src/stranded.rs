@@ -1,8 +1,8 @@
-//! Clients whose shard no router leads within reach: this connection manager is cut off, or a part of the cluster is. After a while
-//! they are asked to go on elsewhere, as in [`crate::drain`]; those that can resume their sessions miss nothing.
+//! Disconnects clients whose shard has no reachable leader, because this connection manager or a part of the cluster is partitioned. After
+//! a timeout they are asked to reconnect elsewhere, as in [`crate::drain`]. Clients that can resume lose nothing.
 //!
-//! Leaders are away for some seconds whenever a router dies. Until then clients stay, and what they send waits. Who comes later
-//! is told after a moment that it can't log in here: another connection manager may be able to serve it.
+//! Shards are leaderless for a few seconds whenever a router dies, so until the timeout clients stay connected and their stanzas are
+//! queued. After it, new logins are refused after a short wait, because another connection manager may be able to serve them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,9 +15,9 @@ use vesta_xmpp::hash::HashMap;
 use crate::connection::Shared;
 use crate::drain;
 
-/// How often it is looked which shards are led.
+/// How often to check for shards without a reachable leader.
 const EVERY: Duration = Duration::from_millis(500);
-/// The clients of a shard are let go in so many waves, so that the other connection managers get no storm.
+/// A shard's clients are disconnected in this many waves, to avoid a burst of reconnects at the other managers.
 const WAVES: u32 = 10;
 
 /// A shard without a leader.
@@ -27,7 +27,7 @@ struct Away {
     waves_left: u32,
 }
 
-/// Lets clients go whose shard was led by nobody within reach for `patience`, until `stop`.
+/// Disconnects clients whose shard has had no reachable leader for `patience`. Runs until `stop`.
 pub(crate) async fn run(shared: Arc<Shared>, patience: Duration, stop: CancellationToken) {
     let mut ticks = tokio::time::interval(EVERY);
     let mut away: HashMap<ShardId, Away> = HashMap::default();
@@ -39,7 +39,7 @@ pub(crate) async fn run(shared: Arc<Shared>, patience: Duration, stop: Cancellat
             away.entry(shard).or_insert(Away { since: now, waves_left: WAVES });
         }
         let is_overdue = |away: &Away| now.duration_since(away.since) >= patience;
-        // First: who is asked to leave may be back at once.
+        // Mark the shards first, because a disconnected client may reconnect immediately.
         shared.uplink.give_up(away.iter().filter(|(_, away)| is_overdue(away)).map(|(shard, _)| *shard).collect());
         let mut asked = 0;
         for (shard, away) in away.iter_mut().filter(|(_, away)| is_overdue(away)) {

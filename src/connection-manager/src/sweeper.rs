@@ -1,4 +1,4 @@
-//! One task that looks after all silent peers: no connection has a timer of its own, and no session that waits for its client.
+//! One task that handles all idle peers, so that connections and detached sessions need no timers of their own.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::metrics::{CLIENT_OUTPUT, CLIENT_WINDOW, LimitLabel};
 use crate::uplink::session::{Session, Waiting};
 use crate::uplink::window;
 
-/// Looks at all sessions every now and then until `stop`.
+/// Sweeps all sessions periodically until `stop`.
 pub(crate) async fn run(shared: Arc<Shared>, config: LivenessConfig, stop: CancellationToken) {
     let mut ticks = tokio::time::interval(config.sweep_every);
     while stop.run_until_cancelled(ticks.tick()).await.is_some() {
@@ -34,7 +34,7 @@ fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
         all.outgoing_bytes += waiting.outgoing_bytes;
         all.detached += waiting.detached;
         if waiting.detached > 0 {
-            // No router has said that its time is over, for long after that.
+            // Drop a session that expired long ago without any router ending it.
             if session.is_forgotten(now_s) {
                 shared.uplink.forget(session);
             }
@@ -54,7 +54,7 @@ fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
     shared.uplink.report();
 }
 
-/// Whether the stream is ended for its silence.
+/// Pings an idle session or ends its stream. Returns whether the stream was ended.
 fn look_after(session: &Session, config: &LivenessConfig, now_s: u32) -> bool {
     let silent = u64::from(session.silent_s(now_s));
     if config.close_after.is_some_and(|after| silent >= after.as_secs()) {

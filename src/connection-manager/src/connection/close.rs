@@ -1,5 +1,5 @@
-//! The last words on a connection (RFC 6120 §4.4, §4.9.1.1): what is still to be said, the end tag, TLS's close_notify, and
-//! the peer's chance to read it all.
+//! Graceful close of a connection (RFC 6120 §4.4, §4.9.1.1). Sends the pending output, the end tag and TLS close_notify, then gives the
+//! peer time to read them.
 
 use std::io;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::transport::Transport;
 
 /// The end tag of a stream.
 pub(super) const END_TAG: &[u8] = b"</stream:stream>";
-/// What is read and thrown away while the peer closes its side.
+/// Maximum bytes to read and discard while the peer closes its side.
 const IGNORED_BYTES_MAX: usize = 1024 * 1024;
 
 /// Appends the error and the end tag.
@@ -21,10 +21,10 @@ pub(super) fn write_error(out: &mut Vec<u8>, error: &StreamError) {
     out.extend_from_slice(END_TAG);
 }
 
-/// Sends `last`, closes our side and waits until the peer has closed its own: a socket closed with unread input would be
-/// reset, and the peer would never read why. All within `timeout`.
+/// Sends `last`, closes our side and waits for the peer to close, all within `timeout`. Closing a socket with unread input would reset it,
+/// and the peer would never read the error.
 pub(super) async fn close(transport: Transport, last: Vec<u8>, timeout: Duration) {
-    // Whether it worked makes no difference: the connection is over.
+    // The result is irrelevant, because the connection is closed either way.
     let _ = tokio::time::timeout(timeout, say_and_wait(transport, last)).await;
 }
 

@@ -1,4 +1,4 @@
-//! A bound session's connection. It waits for whichever comes first: bytes from the client, bytes for it, an end.
+//! The connection of a bound session. It waits for input from the client, output for the client or the end of the session.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -17,11 +17,11 @@ use super::transport::Transport;
 use crate::uplink::BoundHandle;
 use crate::uplink::session::Ending;
 
-/// Reads of one poll; then others get their turn.
+/// Maximum reads per poll before yielding to other tasks.
 const READS_AT_ONCE: usize = 16;
 
-/// The task of a session's connection. Written out: as an `async fn` it would hold the connection twice, once as its argument,
-/// and all its life the room for the last words.
+/// The task of a session's connection, as an explicit future. An `async fn` would store the connection twice (once as its argument) and
+/// would reserve space for the closing state for its whole lifetime.
 #[allow(clippy::large_enum_variant, reason = "the large one is what nearly all of them are")]
 pub(super) enum Serving {
     Established(Established),
@@ -29,7 +29,7 @@ pub(super) enum Serving {
     Over,
 }
 
-/// See the module's documentation.
+/// The state of a bound session's connection.
 #[derive(Debug)]
 pub(super) struct Established {
     shared: Arc<Shared>,
@@ -37,7 +37,7 @@ pub(super) struct Established {
     handle: BoundHandle,
     input: Input,
     output: Output,
-    /// The connection's place among those that were let in.
+    /// Counts the connection against the admission limits until dropped.
     _admitted: Admitted,
 }
 
@@ -128,7 +128,7 @@ impl Future for Serving {
 mod tests {
     use super::*;
 
-    /// Every session has one, for as long as it lasts.
+    /// Every session holds one such task for its whole lifetime.
     #[test]
     fn the_task_of_an_idle_session_stays_small() {
         let bytes = size_of::<Serving>();

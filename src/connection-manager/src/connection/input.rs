@@ -1,5 +1,5 @@
-//! From the socket to the routers: read, scan, stamp, submit. Bytes are read into a buffer that belongs to the thread, so
-//! an idle connection owns none.
+//! The inbound path from the socket to the routers: read, scan, stamp the sender and submit. Reads use a thread-local buffer, so an idle
+//! connection owns no buffer.
 
 use std::cell::RefCell;
 use std::future::Future;
@@ -24,15 +24,15 @@ use super::transport::{Transport, framing_error};
 use crate::metrics::LimitLabel;
 use crate::uplink::session::{Ending, Session};
 
-/// What a thread reads at once: more than one TLS record holds.
+/// Size of the thread-local read buffer. It is larger than one TLS record.
 const BUFFER_BYTES: usize = 32 * 1024;
 
 thread_local! {
     static BUFFER: RefCell<Box<[u8]>> = RefCell::new(vec![0; BUFFER_BYTES].into());
 }
 
-/// Reads once into the thread's buffer and has `take` use the bytes before anybody else does. No bytes: the peer has
-/// closed.
+/// Reads once into the thread-local buffer and passes the bytes to `take` before the buffer is reused. An empty slice means that the peer
+/// has closed.
 pub(crate) fn poll_read<R>(
     transport: &mut (impl AsyncRead + Unpin),
     cx: &mut Context<'_>,
@@ -45,14 +45,14 @@ pub(crate) fn poll_read<R>(
     })
 }
 
-/// How a connection comes to its end.
+/// Why a connection ends.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum End {
     /// The client sent its end tag.
     Closed,
-    /// The socket is gone.
+    /// The socket was closed or failed.
     Lost,
-    /// We end it.
+    /// The server ends the stream.
     Failed(Ending),
 }
 
@@ -68,14 +68,14 @@ pub(super) struct Input {
     scanner: Scanner,
     bytes: Bucket,
     stanzas: Bucket,
-    /// Only while the client is ahead of its rate.
+    /// Set only while the client is throttled for exceeding its rate limit.
     pause: Option<Pin<Box<Sleep>>>,
-    /// Bytes behind the stanza that filled the window, or behind the negotiation. Mostly empty.
+    /// Bytes received after the stanza that filled the window, or after the negotiation. Usually empty.
     leftover: Vec<u8>,
 }
 
 impl Input {
-    /// Reads on where the negotiation stopped.
+    /// Continues reading where the negotiation stopped.
     pub(super) fn new(shared: &Shared, scanner: Scanner, leftover: Vec<u8>) -> Self {
         let now = Instant::now();
         Self {
@@ -87,7 +87,7 @@ impl Input {
         }
     }
 
-    /// Reads and handles what comes at once. `Ready(None)`: something came, there may be more.
+    /// Reads once and handles the input. `Ready(None)` means that input was handled and more may be available.
     pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
@@ -141,7 +141,7 @@ impl Input {
         None
     }
 
-    /// Charges what was read; where that is more than the rates allow, nothing is read for a while.
+    /// Charges the input to the rate limits, and pauses reading if one is exceeded.
     fn pace(&mut self, bytes: usize, stanzas: u32, shared: &Shared) {
         let now = Instant::now();
         let wait = self.bytes.take(shared.limits.byte_rate, bytes as f64, now);
@@ -157,12 +157,12 @@ fn handle(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<End> {
     match item {
         Item::Stanza(mut stanza) => {
             shared.metrics.stanza_read(stanza.kind);
-            // In its own name a client may say when something was said (XEP-0045 §7.9).
+            // A client may add a delay stamp in its own name (XEP-0045 §7.9).
             let is_ours = |entity: &Jid| shared.is_ours(entity) && *entity != *session.jid;
             if let Err(error) = stanza.take_out_asserted(is_ours) {
                 return Some(End::failed(error));
             }
-            // RFC 6120 §8.1.2.1: whatever the client wrote there (T21).
+            // RFC 6120 §8.1.2.1: overwrite any `from` that the client set (T21).
             stanza.from = Some(session.jid.clone().into());
             let trace = begin_trace(&stanza, &session.jid);
             session.submit(Inbound::Stanza(Arc::new(stanza), trace));
@@ -173,7 +173,7 @@ fn handle(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<End> {
             None
         }
         Item::Close => Some(End::Closed),
-        // RFC 6120 §4.9.1.1: it is over on the client's side; an error is not answered with another one.
+        // RFC 6120 §4.9.1.1: the client has ended the stream. A stream error is not answered with another one.
         Item::Element(error) if error.is(ns::STREAM, "error") => Some(End::Closed),
         Item::Element(element) if element.namespace() == ns::CLIENT_STATE => match ClientState::read(&element) {
             Some(state) => {
@@ -200,7 +200,7 @@ fn begin_trace(stanza: &Envelope, sender: &Jid) -> Trace {
     stanza.to.as_ref().map_or(trace, |to| trace.involving(to.bare_str()))
 }
 
-/// The error that answers what would be a stanza but for an address or attribute; errors and results get none.
+/// Builds the error reply to a stanza that was rejected for an invalid address or attribute. Errors and results get no reply.
 fn answer(rejected: Rejected, client: &Jid) -> Option<Envelope> {
     let mut stanza = Envelope::new(rejected.kind);
     stanza.id = rejected.id;

@@ -18,7 +18,7 @@ use crate::config::LimitsConfig;
 use crate::metrics::{ByTransport, LimitLabel, Metrics, TransportLabel};
 use crate::reputation::{Failures, Watch, network_of};
 
-/// Lets connections in and remembers, per address, how many there are; the other connection managers' are known from [`Watch`].
+/// Admits connections and counts them per address. [`Watch`] supplies the counts of the other connection managers.
 #[derive(Debug)]
 pub(crate) struct Admission {
     limits: LimitsConfig,
@@ -35,9 +35,9 @@ struct Table {
     addresses: PerAddress,
 }
 
-/// An address with this part of the connections that it may have is told to the other connection managers.
+/// An address is reported to the other connection managers once it uses 1/`BUSY_PART` of its connection limit.
 const BUSY_PART: u32 = 32;
-/// So many of them are told, the busiest.
+/// Maximum number of addresses to report. The busiest are chosen.
 const BUSY_MAX: usize = 1024;
 
 impl Admission {
@@ -53,12 +53,12 @@ impl Admission {
         (!is_in(&self.limits.exempt, ip)).then(|| network_of(ip))
     }
 
-    /// Keeps the limits that connection managers share until `stop`.
+    /// Synchronizes the shared limits with the other connection managers until `stop`.
     pub(crate) async fn share(self: Arc<Self>, stop: CancellationToken) {
         self.watch.run(|| self.busy(), stop).await;
     }
 
-    /// The addresses with the most connections, and how many.
+    /// The addresses with the most connections, with their counts.
     fn busy(&self) -> Vec<(IpAddr, u32)> {
         let least = (self.limits.connections_per_address / BUSY_PART).max(1);
         let table = self.table.lock();
@@ -70,7 +70,7 @@ impl Admission {
         busy
     }
 
-    /// Lets a connection in, or `None` where a limit stands against it: it is to be closed without a word.
+    /// Admits a connection. Returns `None` if a limit is exceeded, and the caller then closes the connection silently.
     pub(crate) fn admit(self: &Arc<Self>, ip: IpAddr, transport: TransportLabel, now: Instant) -> Option<Admitted> {
         let (ip, network) = (ip.to_canonical(), network_of(ip));
         let is_exempt = is_in(&self.limits.exempt, ip);
@@ -166,7 +166,7 @@ impl Table {
     }
 }
 
-/// A connection that was let in. Dropping it makes room.
+/// An admitted connection. Dropping it releases its slot.
 #[derive(Debug)]
 pub(crate) struct Admitted {
     admission: Arc<Admission>,
@@ -212,14 +212,14 @@ impl Admitted {
         self
     }
 
-    /// How long an attempt at an account has to wait for its outcome (T11).
+    /// How long to delay the result of a login attempt for `account` (T11).
     pub(crate) async fn delay(&self, account: &BareJid) -> Duration {
         let failures = self.admission.watch.failures(self.network, account).await;
         // Password guessing at one account is slowed even from an exempt address.
         if self.is_exempt { Failures { of_address: 0, ..failures } } else { failures }.delay()
     }
 
-    /// An attempt at an account has failed. An address that never stops is banned for a while.
+    /// Records a failed login for `account`. Repeated failures ban the address temporarily.
     pub(crate) async fn failed(&self, account: &BareJid) {
         let Admission { limits, watch, .. } = &*self.admission;
         let Failures { of_address, .. } = watch.failed(self.network, account).await;
@@ -253,7 +253,7 @@ impl Admitted {
             && (!self.is_loopback || limits.limit_loopback_registrations)
     }
 
-    /// An attempt at an account was right.
+    /// Records a successful login for `account`.
     pub(crate) async fn succeeded(&self, account: &BareJid) {
         self.admission.watch.succeeded(self.network, account).await;
     }
@@ -318,7 +318,7 @@ mod tests {
         assert!(admit(&admission, BALCONY, now + Duration::from_secs(1)).is_some());
     }
 
-    /// The /64 of a subscriber is one guesser, the next one's is another.
+    /// All addresses in one /64 share a failure count. Another /64 has its own.
     #[tokio::test]
     async fn t11_connections_of_one_network_guess_together() {
         let admission = admission(|_| ());

@@ -1,5 +1,5 @@
-//! Whether the process may still grow (F22). A container that takes more memory than it may is killed with all its sessions; before that
-//! happens nobody new is let in.
+//! Detects when the process is near its memory limit (F22). A container that exceeds the limit is killed with all its sessions, so the
+//! manager refuses new logins before that.
 
 use std::fs;
 use std::time::Duration;
@@ -7,24 +7,24 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// How old an answer may be.
+/// How long a measurement is cached.
 const FRESH: Duration = Duration::from_millis(100);
 
-/// See the module's documentation.
+/// A cached check of memory use against the limit.
 #[derive(Debug)]
 pub(super) struct Memory {
-    /// In bytes; `None` where nothing limits it.
+    /// The threshold in bytes, or `None` if memory is unlimited.
     most: Option<u64>,
     answer: Mutex<Option<(Instant, bool)>>,
 }
 
 impl Memory {
-    /// `limit` in bytes; `None`: what the process's container may take.
+    /// `limit` is in bytes. `None` uses the container's limit.
     pub(super) fn new(limit: Option<u64>) -> Self {
         Self { most: self::limit(limit).map(|bytes| bytes / 10 * 9), answer: Mutex::default() }
     }
 
-    /// Whether nine tenths of the limit are taken.
+    /// Whether more than 90% of the limit is in use.
     pub(super) fn is_short(&self, now: Instant) -> bool {
         let Some(most) = self.most else { return false };
         let mut answer = self.answer.lock();
@@ -44,13 +44,13 @@ pub(crate) fn limit(configured: Option<u64>) -> Option<u64> {
     configured.or_else(container).filter(|bytes| *bytes < 1 << 60)
 }
 
-/// What the process's control group may take: version 2, then version 1. A machine's own processes have no such limit.
+/// Reads the memory limit of the process's cgroup, trying version 2 and then version 1. Processes outside a container have no such limit.
 fn container() -> Option<u64> {
     let places = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"];
     places.iter().find_map(|place| fs::read_to_string(place).ok()?.trim().parse().ok())
 }
 
-/// Bytes that nobody can take back from the process; `None` where the system does not tell.
+/// The process's non-reclaimable memory in bytes, or `None` if the system does not report it.
 fn taken() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;

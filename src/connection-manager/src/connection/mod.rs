@@ -1,18 +1,18 @@
-//! A client's connection, from the accepted socket to its end: one task, which changes its shape once.
+//! A client connection, from accept to close. One task negotiates the stream and then hands it to a smaller task.
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`limits`] | who is let in, how fast is read |
+//! | [`limits`] | connection admission and rate limits |
 //! | [`registrations`] | the rate limit on new accounts |
-//! | [`turns`] | whose turn it is while many log in |
-//! | [`memory`] | whether there is room for more |
+//! | [`turns`] | login admission under load |
+//! | [`memory`] | the memory limit check |
 //! | [`transport`] | TCP, TLS, WebSocket or a pipe |
 //! | [`websocket`] | RFC 7395 frames, as a byte stream |
-//! | [`negotiate`] | until a resource is bound: everything that costs memory lives here |
+//! | [`negotiate`] | the stream until a resource is bound, with all the memory-intensive state |
 //! | [`whitespace`] | whitespace between negotiation steps |
-//! | [`established`] | from then on: small, because most sessions are idle most of the time |
-//! | [`input`], [`output`] | its two halves |
-//! | [`close`] | the last words |
+//! | [`established`] | the stream after binding, kept small because most sessions are idle most of the time |
+//! | [`input`], [`output`] | the read and write halves of an established stream |
+//! | [`close`] | graceful close |
 
 mod close;
 mod established;
@@ -50,7 +50,7 @@ pub(crate) use transport::{Encryption, Transport};
 use turns::{Step, Turns};
 pub(crate) use websocket::WebSocket;
 
-/// What all connections share.
+/// State shared by all connections.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) limits: LimitsConfig,
@@ -66,11 +66,11 @@ pub(crate) struct Shared {
     pub(crate) admission: Arc<Admission>,
     pub(crate) turns: Turns,
     pub(crate) clock: Clock,
-    /// What clients that would like to resume their sessions are granted.
+    /// The resumption settings granted to clients that request resumption.
     pub(crate) resumption: ResumptionConfig,
     /// The tasks of all connections.
     pub(crate) connections: TaskTracker,
-    /// Ends connections that are not bound; the others are told through their sessions.
+    /// Ends unbound connections. Bound connections are ended through their sessions.
     pub(crate) stop: CancellationToken,
 }
 
@@ -121,13 +121,13 @@ impl Shared {
         self.offer.store(Arc::new(offer(config)));
     }
 
-    /// Takes a connection that was let in.
+    /// Spawns the task that serves an admitted connection.
     pub(crate) fn serve(self: &Arc<Self>, transport: Transport, admitted: Admitted, encryption: Encryption) {
         let shared = self.clone();
         self.connections.spawn(async move {
             let negotiation = Negotiation::new(shared.clone(), transport, admitted);
             if let Some(established) = Box::pin(negotiation.run(encryption)).await {
-                // A task of its own: a task keeps the size of the largest shape that it ever has.
+                // Spawn a new task, because a task's allocation stays as large as its largest state.
                 shared.connections.spawn(established.run());
             }
         });
@@ -146,7 +146,8 @@ impl Shared {
         vesta_common::client_address::is_in(&self.trusted_proxies, address)
     }
 
-    /// Whether an entity is of a virtual host, or of a service below one: only a server speaks in its name (T25).
+    /// Whether `entity` belongs to a virtual host or to a service on a subdomain of one. Only the server may assert data in such an
+    /// entity's name (T25).
     fn is_ours(&self, entity: &Jid) -> bool {
         let domain = entity.domain();
         self.offer.load().hosts.iter().any(|host| {

@@ -1,4 +1,4 @@
-//! From the routers to the socket: everything that waits goes out in one write, and is acknowledged when it is out.
+//! The outbound path from the routers to the socket. All queued output is sent in one write and acknowledged once it is written.
 
 use std::io;
 use std::pin::Pin;
@@ -12,7 +12,7 @@ use super::transport::Transport;
 use crate::uplink::outgoing::Batch;
 use crate::uplink::session::Session;
 
-/// The writing half of an established stream. Owns no buffer while nothing waits.
+/// The writing half of an established stream. It owns no buffer while the queue is empty.
 #[derive(Debug, Default)]
 pub(super) struct Output {
     batch: Option<Batch>,
@@ -20,7 +20,7 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// Writes until nothing waits or the socket takes no more.
+    /// Writes until the queue is empty or the socket would block.
     pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
@@ -52,7 +52,7 @@ impl Output {
         }
     }
 
-    /// What is not written yet, in order, for the last words.
+    /// Returns the unwritten output, in order, to be sent on close.
     pub(super) fn rest(self, session: &Session) -> Vec<u8> {
         let mut rest = self.batch.map(|batch| batch.bytes[self.written..].to_vec()).unwrap_or_default();
         if let Some(batch) = session.take_outgoing() {

@@ -28,7 +28,7 @@ pub(super) fn framing_error(error: &io::Error) -> Option<StreamError> {
     error.get_ref()?.downcast_ref().cloned()
 }
 
-/// A client's socket. The TLS state lives on the heap: it is larger than everything else of an idle session.
+/// A client's socket. The TLS state is boxed, because it is larger than the rest of an idle session.
 #[derive(Debug)]
 pub(crate) enum Transport {
     Tcp(TcpStream),
@@ -38,7 +38,7 @@ pub(crate) enum Transport {
     Memory(tokio::io::DuplexStream),
 }
 
-/// How often it is looked whether a peer has gone that has sent something before.
+/// How often to check whether a peer with unread input has closed.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 impl Transport {

@@ -1,12 +1,12 @@
-//! Whose turn it is while more clients log in than can be served at once, as after the loss of a connection manager (F21).
+//! Login admission: queues logins when more arrive than can be served at once, as after the loss of a connection manager (F21).
 //!
-//! Each piece of work at a login needs a place: a TLS handshake, a question to a router, a session. Where no place is free it waits, and
-//! who has come further goes first: what was begun is finished, and sessions that are resumed go before new ones, which cost the routers
-//! more. So clients are served one after the other in good time, not all at once too late, and wait at the door, where they cost
-//! next to nothing. Who would wait there longer than [`LimitsConfig::login_wait`] is told so when it comes ([`Turns::enter`]).
+//! Each login step needs a slot: a TLS handshake, a router request or a session start. If no slot is free, the step is queued. Later steps
+//! have priority, so started logins finish first. Resumptions go before new sessions, which cost the routers more. Clients are therefore
+//! served in sequence and in time, instead of all timing out together, and they wait before their first step, where they cost almost
+//! nothing. A client that would wait longer than [`LimitsConfig::login_wait`] is refused on arrival ([`Turns::enter`]).
 //!
-//! A place is for work, not for waiting: whoever waits for its client, or for a router that does not answer, gives it back after a while
-//! (T8): when it has had it for [`USUAL_TIMES`] as long as such work has taken lately, and for [`HELD_MIN`].
+//! A step that stalls on its client or on an unresponsive router loses its slot (T8). That happens once it has held the slot for
+//! [`USUAL_TIMES`] times the recent average for such a step, and for at least [`HELD_MIN`].
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -22,21 +22,21 @@ use super::memory::Memory;
 use crate::config::LimitsConfig;
 use crate::metrics::{LimitLabel, Metrics};
 
-/// How long any work may keep its place.
+/// The minimum time for which a step may hold its slot.
 const HELD_MIN: Duration = Duration::from_secs(1);
 const HELD_OVER_SHARE: Duration = Duration::from_millis(50);
-/// How many times as long as usual. All work takes longer while much is done: then it has to keep its place, or everything would be under
-/// way at once again.
+/// How long a step may hold its slot, as a multiple of the recent average. Under load all steps take longer and must keep their slots, or
+/// concurrency would be unbounded again.
 const USUAL_TIMES: f64 = 4.0;
-/// The weight of the newest time in an average.
+/// The weight of the newest sample in a moving average.
 const NEWEST: f64 = 0.1;
 
-/// Work at a login, the most advanced first.
+/// The steps of a login, highest priority first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// A session goes on.
+    /// Resuming a session.
     Resume,
-    /// A session begins.
+    /// Binding a new session.
     Bind,
     /// A step of SASL, or a registration.
     Authenticate,
@@ -46,11 +46,11 @@ pub(crate) enum Step {
 
 const STEPS: usize = 4;
 
-/// There is no room for it, or no turn in good time: its client is to come back later.
+/// The login was refused because memory is short or the queue is too slow. The client should retry later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Crowded;
 
-/// See the module's documentation.
+/// The login slots and the queues for them.
 #[derive(Debug)]
 pub(crate) struct Turns {
     limits: LimitsConfig,
@@ -62,21 +62,21 @@ pub(crate) struct Turns {
 #[derive(Debug)]
 struct State {
     free: usize,
-    /// In the order of [`Step`]. Somebody waits only while no place is free.
+    /// One queue per [`Step`], in the same order. All are empty while a slot is free.
     waiting: [Line; STEPS],
-    /// Logins that may begin.
+    /// The rate limit on new logins.
     logins: Bucket,
-    /// The most that have waited since it was last asked.
+    /// The peak number of queued steps since the last report.
     peak: usize,
 }
 
-/// Those who wait for the same kind of work.
+/// The queue for one kind of step.
 #[derive(Debug, Default)]
 struct Line {
     waiting: VecDeque<Waiting>,
-    /// By how much the wait has grown with each place in the line, lately, in seconds.
+    /// Moving average of the wait per queue position, in seconds.
     per_place: f64,
-    /// How long such work has taken, lately, in seconds.
+    /// Moving average of the duration of this step, in seconds.
     usual: f64,
 }
 
@@ -84,12 +84,12 @@ struct Line {
 struct Waiting {
     called: oneshot::Sender<()>,
     since: Instant,
-    /// Its place in the line when it came, from 1.
+    /// The queue position on arrival, starting at 1.
     place: usize,
 }
 
 impl Line {
-    /// How long who comes now will wait.
+    /// The expected wait for a new arrival.
     fn expected(&self) -> Duration {
         Duration::from_secs_f64(self.per_place * (self.waiting.len() + 1) as f64)
     }
@@ -114,7 +114,8 @@ impl Turns {
         Self { limits, metrics, memory, state: Mutex::new(state) }
     }
 
-    /// Lets a login begin, as fast as they may, unless there is no memory for it or it would wait in vain at its first `step`.
+    /// Admits a login, subject to the login rate limit. Refuses it if memory is short or it would time out in the queue for its first
+    /// `step`.
     pub(super) async fn enter(&self, step: Step) -> Result<(), Crowded> {
         if self.memory.is_short(Instant::now()) {
             self.metrics.limit(LimitLabel::Memory);
@@ -129,14 +130,14 @@ impl Turns {
             }
             state.logins.take(rate, 1.0, now)
         };
-        // Timers are as fine as a millisecond: one of no length would last until the next one begins.
+        // Timers have millisecond resolution, so a zero sleep would last until the next tick.
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
         }
         Ok(())
     }
 
-    /// Does `work` when it is its turn.
+    /// Runs `work` once a slot is free.
     pub(crate) async fn work<T>(&self, step: Step, work: impl Future<Output = T>) -> Result<T, Crowded> {
         self.work_if(step, || Some(()), work).await
     }
@@ -187,7 +188,8 @@ impl Turns {
         }
     }
 
-    /// How long who comes now will wait. A line no longer than the places are is never too long: it shows how fast it moves.
+    /// The expected wait for a new arrival. A queue shorter than the number of slots counts as no wait, so that its speed keeps being
+    /// measured.
     fn expected(&self, state: &State, step: Step) -> Duration {
         let line = &state.waiting[step as usize];
         if line.waiting.len() < self.limits.logins_at_once { Duration::ZERO } else { line.expected() }
@@ -198,12 +200,12 @@ impl Turns {
         Crowded
     }
 
-    /// A place is free.
+    /// Passes a released slot to the next waiter, or marks it free.
     fn release(&self) {
         let mut state = self.state.lock();
         let now = Instant::now();
         while let Some(next) = state.waiting.iter_mut().find_map(|line| line.next(now)) {
-            // Some have gone meanwhile.
+            // Skip waiters that were cancelled.
             if next.called.send(()).is_ok() {
                 return;
             }
@@ -211,7 +213,7 @@ impl Turns {
         state.free += 1;
     }
 
-    /// Tells how many wait, and how many have waited at most since it was last asked.
+    /// Reports the current queue length, and its peak since the last report.
     pub(crate) fn report(&self) {
         let mut state = self.state.lock();
         let waiting = state.waiting();
@@ -244,7 +246,7 @@ impl State {
     }
 }
 
-/// A place at work. Dropping it calls the next one.
+/// A login slot. Dropping it wakes the next waiter.
 #[derive(Debug)]
 struct Place<'a>(&'a Turns);
 
@@ -254,7 +256,7 @@ impl Drop for Place<'_> {
     }
 }
 
-/// Waits to be called. Dropped when it was called just now, it calls the next one.
+/// Waits for a slot. If dropped just after a slot was granted, it passes the slot to the next waiter.
 struct Call<'a> {
     turns: &'a Turns,
     called: oneshot::Receiver<()>,
@@ -284,7 +286,7 @@ mod tests {
         Arc::new(Turns::new(limits, Metrics::default()))
     }
 
-    /// Takes the only place for as long as the result lives.
+    /// Holds the only slot until the result is dropped.
     async fn occupied(turns: &Turns) -> Place<'_> {
         turns.place(Step::Handshake).await.expect("a place is free")
     }
@@ -320,7 +322,7 @@ mod tests {
         assert_eq!(begun.elapsed(), Duration::from_secs(3), "by a paused clock");
     }
 
-    /// Each piece of work takes half a second: within ten there is time for twenty.
+    /// Each step takes half a second, so twenty fit into ten seconds.
     #[tokio::test(start_paused = true)]
     async fn who_would_wait_in_vain_is_told_at_once() {
         let turns = turns(|limits| limits.login_wait = Duration::from_secs(10));
@@ -331,7 +333,7 @@ mod tests {
                 turns.work(Step::Handshake, async { tokio::time::sleep(HELD_MIN / 2).await }).await.is_ok()
             });
         }
-        // Until the line has shown how fast it moves.
+        // Wait until the queue's speed has been measured.
         tokio::time::sleep(5 * HELD_MIN).await;
         let now = Instant::now();
         assert_eq!(turns.enter(Step::Handshake).await, Err(Crowded));
@@ -360,7 +362,7 @@ mod tests {
         tasks.spawn(async move { other.work(Step::Bind, std::future::pending::<()>()).await });
         yield_now().await;
         drop(place);
-        // Called, and gone before it has heard.
+        // The waiter is cancelled after it was granted the slot, but before it was polled.
         tasks.shutdown().await;
         assert_eq!(turns.work(Step::Bind, async {}).await, Ok(()));
     }

@@ -38,7 +38,7 @@ pub trait Domains: std::fmt::Debug + Send + Sync {
     fn greeting(&self, component: &str) -> Option<Vec<Envelope>>;
 }
 
-/// A place to connect to.
+/// An endpoint to connect to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
     /// A host name or an IP address.
@@ -52,7 +52,7 @@ pub struct Route {
 /// Listeners and policy.
 #[derive(Clone, Debug)]
 pub struct PeersConfig {
-    /// Where to listen.
+    /// The listen addresses.
     pub listeners: Vec<(Listening, SocketAddr)>,
     /// The domains.
     pub domains: Arc<dyn Domains>,

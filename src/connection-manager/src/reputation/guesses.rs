@@ -1,11 +1,11 @@
-//! How failed logins are counted, and how soon one may guess a password again (threat T11).
+//! Counts failed logins and computes the delay that slows password guessing (threat T11).
 //!
-//! Failed authentications are counted twice: by address and account, where few are free, and by address alone, where many
-//! are. So one who has forgotten a password slows nobody else behind the same router, and one who tries a password on many
-//! accounts is slowed all the same. Nobody waits for what comes from other addresses: guessing locks no account.
+//! Failures are counted twice: per address and account, with a small allowance, and per address alone, with a large one. A user who forgot
+//! a password therefore does not slow others behind the same NAT, while an attacker who tries one password on many accounts is still
+//! slowed. Failures from other addresses cause no delay, so guessing cannot lock an account.
 //!
-//! A delay is the time that each attempt waits for its outcome, right or wrong. Attempts that are made at once wait at once:
-//! how many those can be is bounded by the connections of an address.
+//! The delay applies to the result of every attempt, right or wrong. Concurrent attempts wait concurrently, and the per-address connection
+//! limit bounds their number.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash, RandomState};
@@ -18,21 +18,21 @@ use vesta_xmpp::BareJid;
 
 use super::Failures;
 
-/// Failures by one address at one account that cost nothing.
+/// Failures per address and account that cause no delay.
 const FREE_AT_ACCOUNT: u32 = 3;
-/// Failures by one address, at whatever accounts, that cost nothing: those of a large network on a Monday morning.
+/// Failures per address, across all accounts, that cause no delay. Sized for a large network at its login peak.
 const FREE_OF_ADDRESS: u32 = 100;
-/// The longest that an attempt waits.
+/// The maximum delay of an attempt.
 const DELAY_MAX: Duration = Duration::from_secs(8);
-/// How many failures of each kind are remembered, in 4 MiB. What finds no room is not remembered: an attacker with so
-/// many addresses that they fill both tables is slowed at those that came first. One with few addresses fills only the table
-/// of the accounts, and is slowed by the other.
+/// The capacity of each failure table, which fits in 4 MiB. A full table drops new entries, so an attacker with enough addresses to fill
+/// both tables is slowed only on the earliest ones. An attacker with few addresses fills only the per-account table and is slowed by the
+/// per-address table.
 const REMEMBERED_MAX: usize = 65_536;
-/// How often a full table is searched for what can be forgotten.
+/// How often a full table is scanned for expired entries.
 const TIDY_EVERY: Duration = Duration::from_secs(10);
 
 impl Failures {
-    /// How long an attempt has to wait for its outcome: nothing after the first failures, then twice as long with each.
+    /// The delay before an attempt's result: zero within the allowance, then doubling with each failure.
     pub fn delay(self) -> Duration {
         let beyond =
             self.at_account.saturating_sub(FREE_AT_ACCOUNT).max(self.of_address.saturating_sub(FREE_OF_ADDRESS));
@@ -43,8 +43,7 @@ impl Failures {
     }
 }
 
-/// The failed logins that count. An entry is of the same size whatever the names: its key is their hash, by a function that nobody
-/// outside can know.
+/// The recent failed logins. Keys are hashed with a secret key, so an entry's size does not depend on the names.
 #[derive(Debug)]
 pub(super) struct Guesses {
     hasher: RandomState,
@@ -63,7 +62,7 @@ impl Guesses {
         }
     }
 
-    /// What is remembered.
+    /// The current failure counts of `address`, in total and at `account`.
     pub(super) fn failures(&self, address: IpAddr, account: &BareJid, now: Instant) -> Failures {
         Failures {
             at_account: self.at_accounts.lock().failures(self.key((address, account)), self.forgotten_after, now),
@@ -71,13 +70,13 @@ impl Guesses {
         }
     }
 
-    /// Remembers a failed attempt.
+    /// Records a failed attempt.
     pub(super) fn failed(&self, address: IpAddr, account: &BareJid, now: Instant) {
         self.at_accounts.lock().add(self.key((address, account)), self.forgotten_after, now);
         self.of_addresses.lock().add(self.key(address), self.forgotten_after, now);
     }
 
-    /// Failures of this address at this account were slips.
+    /// Clears the failures of this address at this account after a successful login.
     pub(super) fn succeeded(&self, address: IpAddr, account: &BareJid) {
         self.at_accounts.lock().entries.remove(&self.key((address, account)));
     }
@@ -96,7 +95,7 @@ struct Table {
 #[derive(Debug)]
 struct Entry {
     count: u32,
-    /// Counted from the first one, so that a phone that tries an old password now and then never adds up to a ban.
+    /// Time of the first failure. Expiry counts from it, so a phone that occasionally retries an old password never accumulates a ban.
     first: Instant,
 }
 
@@ -122,7 +121,7 @@ impl Table {
         entry.count = entry.count.saturating_add(1);
     }
 
-    /// Whether there is room for another entry, if need be after a search for old ones.
+    /// Whether another entry fits, after removing expired entries if necessary.
     fn has_room(&mut self, forgotten_after: Duration, now: Instant) -> bool {
         let is_due = self.tidied.is_none_or(|tidied| now.saturating_duration_since(tidied) >= TIDY_EVERY);
         if self.entries.len() >= REMEMBERED_MAX && is_due {

@@ -1,13 +1,14 @@
-//! What is remembered of addresses: failed logins, connections, bans (threats T10, T11).
+//! Per-address reputation: failed logins, connection counts and bans (threats T10, T11).
 //!
 //! | file | subject |
 //! |---|---|
-//! | `guesses` | how failed logins are counted and forgotten |
-//! | `own` | what this process remembers by itself |
-//! | `watch` | asks the memory that all connection managers share, and the own one while that is away |
+//! | `guesses` | counting and expiry of failed logins |
+//! | `own` | this process's local store |
+//! | `watch` | uses the store shared by all connection managers, or the local one while that is unavailable |
 //!
-//! [`Reputation`] is a port: whoever composes the server may give a memory that is shared. Nothing in it must last, and nothing waits for
-//! it: connections are let in by what was exchanged a moment ago, and a login goes by the own memory when the shared one is slow.
+//! [`Reputation`] is a port: the code that assembles the server may supply a shared store. The store need not be durable, and nothing
+//! blocks on it. Connections are admitted from the most recently exchanged data, and a login falls back to the local store when the shared
+//! one is slow.
 
 mod guesses;
 mod own;
@@ -25,50 +26,50 @@ pub use own::OwnReputation;
 pub use vesta_common::client_address::network_of;
 pub(crate) use watch::Watch;
 
-/// So long after the first failed login it and those since are forgotten.
+/// Failed logins expire together, this long after the first one.
 pub const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 
-/// A memory of addresses. An address is what [`network_of`] makes of it.
+/// A store of per-address reputation. Addresses are normalized by [`network_of`].
 #[async_trait]
 pub trait Reputation: fmt::Debug + Send + Sync {
-    /// The failed logins that are remembered, by an address at an account.
+    /// Returns the failure counts of an address, in total and at an account.
     async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable>;
 
-    /// Remembers one more, and gives all.
+    /// Records a failed login and returns the new counts.
     async fn failed(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable>;
 
-    /// Somebody at this address has shown to know the account's password: failures there were slips.
+    /// Clears the failures of this address at this account after a successful login.
     async fn succeeded(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable>;
 
-    /// Says how many connections addresses have at this connection manager, and learns what the others have said lately.
+    /// Publishes this manager's per-address connection counts, and returns the other managers' recent reports.
     async fn exchange(&self, here: &[(IpAddr, u32)]) -> Result<News, Unavailable>;
 
-    /// Bans an address for a while; one that is banned already, for as long from now.
+    /// Bans an address for `lasts`. An existing ban is reset to last that long from now.
     async fn ban(&self, address: IpAddr, lasts: Duration) -> Result<(), Unavailable>;
 
     /// Ends a ban.
     async fn lift(&self, address: IpAddr) -> Result<(), Unavailable>;
 }
 
-/// The memory can't be reached, or does not answer in time.
+/// The store is unreachable or timed out.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Unavailable(pub String);
 
-/// Failed logins.
+/// Counts of failed logins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Failures {
-    /// By one address at one account.
+    /// Failures of one address at one account.
     pub at_account: u32,
-    /// By one address, at whatever accounts.
+    /// Failures of one address across all accounts.
     pub of_address: u32,
 }
 
-/// What connection managers tell each other.
+/// The data that connection managers exchange.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct News {
-    /// How many connections addresses have at the others.
+    /// Connections per address at the other managers.
     pub connections: HashMap<IpAddr, u32>,
-    /// Which addresses are banned, and for how long yet.
+    /// The banned addresses, with their remaining time.
     pub bans: HashMap<IpAddr, Duration>,
 }

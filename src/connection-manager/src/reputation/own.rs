@@ -1,4 +1,4 @@
-//! What a connection manager remembers by itself: all there is without a shared memory, and what goes on while that is away.
+//! A connection manager's local reputation store, used when no shared store is configured or the shared one is unavailable.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -12,14 +12,14 @@ use vesta_xmpp::BareJid;
 use super::guesses::Guesses;
 use super::{FORGOTTEN_AFTER, Failures, News, Reputation, Unavailable};
 
-/// No ban is longer: ten years.
+/// The longest ban: ten years.
 const BAN_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
-/// See the module's documentation. It is always there: nothing of it fails.
+/// An in-memory reputation store. Its operations never fail.
 #[derive(Debug)]
 pub struct OwnReputation {
     pub(super) guesses: Guesses,
-    /// Until when addresses are banned. Bounded by what operators do, and by the failures that it takes to be banned.
+    /// The expiry of each ban. The size is bounded by operator actions and by the number of failures needed for a ban.
     bans: Mutex<HashMap<IpAddr, Instant>>,
 }
 
@@ -30,7 +30,7 @@ impl Default for OwnReputation {
 }
 
 impl OwnReputation {
-    /// An empty one, that forgets failed logins so long after the first one.
+    /// Creates an empty store whose failed logins expire `forgotten_after` after the first one.
     pub fn new(forgotten_after: Duration) -> Self {
         Self { guesses: Guesses::new(forgotten_after), bans: Mutex::default() }
     }
@@ -40,7 +40,7 @@ impl OwnReputation {
         self.bans.lock().get(&address).is_some_and(|until| *until > now)
     }
 
-    /// The banned addresses, and for how long yet.
+    /// The banned addresses, with their remaining time.
     pub(super) fn bans(&self) -> HashMap<IpAddr, Duration> {
         let now = Instant::now();
         let mut bans = self.bans.lock();
@@ -52,7 +52,7 @@ impl OwnReputation {
         self.bans.lock().insert(address, Instant::now() + lasts.min(BAN_MAX));
     }
 
-    /// These are banned, and no others.
+    /// Replaces all bans with `bans`.
     pub(super) fn replace_bans(&self, bans: &HashMap<IpAddr, Duration>) {
         let now = Instant::now();
         *self.bans.lock() = bans.iter().map(|(address, left)| (*address, now + (*left).min(BAN_MAX))).collect();

@@ -1,8 +1,8 @@
-//! The memory that a connection manager goes by: the shared one while it answers, its own while it does not, or where there is none.
+//! Chooses the reputation store: the shared one while it responds, otherwise the local one.
 //!
-//! Once a second they exchange what they know ([`Watch::run`]); that is also how it is noticed that the shared memory is away, or
-//! back. Whoever lets connections in looks at what was exchanged last. Only a login asks the shared memory itself, and goes on without it
-//! after [`PATIENCE`].
+//! Managers exchange their data once a second ([`Watch::run`]). The exchange also detects when the shared store fails or recovers.
+//! Connection admission uses the result of the last exchange. Only logins query the shared store directly, and they fall back to the local
+//! one after [`PATIENCE`].
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -18,20 +18,20 @@ use vesta_xmpp::BareJid;
 use super::{Failures, OwnReputation, Reputation, Unavailable};
 use crate::metrics::Metrics;
 
-/// How long a login waits for the shared memory.
+/// How long a login waits for the shared store.
 const PATIENCE: Duration = Duration::from_millis(40);
-/// How often connection managers exchange what they know.
+/// How often connection managers exchange their data.
 const EXCHANGE_EVERY: Duration = Duration::from_secs(1);
-/// How long an exchange may take before the shared memory counts as away; nobody waits for it.
+/// Timeout of an exchange, after which the shared store counts as unavailable. No client waits for an exchange.
 const EXCHANGE_PATIENCE: Duration = Duration::from_secs(1);
 
-/// See the module's documentation.
+/// The shared reputation store, with a local fallback.
 #[derive(Debug)]
 pub(crate) struct Watch {
-    /// Keeps count all the time, and has the bans of all.
+    /// The local store. It always counts failures, and holds the bans of all managers.
     own: OwnReputation,
     shared: Option<Arc<dyn Reputation>>,
-    /// `None`: not tried yet.
+    /// Whether the shared store is available. `None` before the first exchange.
     is_there: Mutex<Option<bool>>,
     /// Connections at other managers.
     elsewhere: Mutex<HashMap<IpAddr, u32>>,
@@ -39,12 +39,12 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// Goes by `shared`, if there is one.
+    /// Uses the `shared` store, if there is one.
     pub(crate) fn new(shared: Option<Arc<dyn Reputation>>, metrics: Metrics) -> Self {
         Self { own: OwnReputation::default(), shared, is_there: Mutex::default(), elsewhere: Mutex::default(), metrics }
     }
 
-    /// Exchanges what connection managers know until `stop`. `here` says how many connections the busiest addresses have.
+    /// Exchanges data with the other managers until `stop`. `here` returns the connection counts of the busiest local addresses.
     pub(crate) async fn run(&self, here: impl Fn() -> Vec<(IpAddr, u32)>, stop: CancellationToken) {
         let Some(shared) = &self.shared else { return };
         let mut ticks = tokio::time::interval(EXCHANGE_EVERY);
@@ -69,7 +69,7 @@ impl Watch {
                     return self.own.replace_bans(&news.bans);
                 }
                 tracing::info!("limits are shared with the other connection managers");
-                // It may have forgotten everything.
+                // The shared store may have lost its data, so publish the bans again.
                 for (address, left) in self.own.bans() {
                     let _ = timeout(EXCHANGE_PATIENCE, shared.ban(address, left)).await;
                 }
@@ -83,12 +83,12 @@ impl Watch {
         }
     }
 
-    /// The shared memory, unless it is away.
+    /// The shared store, if it is available.
     fn shared(&self) -> Option<&dyn Reputation> {
         self.shared.as_deref().filter(|_| *self.is_there.lock() == Some(true))
     }
 
-    /// The failed logins of an address, and at an account.
+    /// The failure counts of an address, in total and at an account.
     pub(crate) async fn failures(&self, address: IpAddr, account: &BareJid) -> Failures {
         let shared = match self.shared() {
             Some(shared) => soon(shared.failures(address, account)).await,
@@ -97,7 +97,7 @@ impl Watch {
         shared.unwrap_or_else(|| self.own.guesses.failures(address, account, Instant::now()))
     }
 
-    /// Remembers a failed login, and gives all.
+    /// Records a failed login and returns the new counts.
     pub(crate) async fn failed(&self, address: IpAddr, account: &BareJid) -> Failures {
         let now = Instant::now();
         self.own.guesses.failed(address, account, now);
@@ -116,7 +116,7 @@ impl Watch {
         }
     }
 
-    /// Lets no new connection of an address in, here at once, at the others within a second or two.
+    /// Refuses new connections from an address: immediately at this manager, and within a second or two at the others.
     pub(crate) async fn ban(&self, address: IpAddr, lasts: Duration) {
         self.own.set_ban(address, lasts);
         if let Some(shared) = self.shared() {
@@ -148,7 +148,7 @@ impl Watch {
     }
 }
 
-/// The answer, if it comes soon.
+/// Returns the answer, or `None` on an error or a timeout.
 async fn soon<T>(answer: impl Future<Output = Result<T, Unavailable>>) -> Option<T> {
     timeout(PATIENCE, answer).await.ok()?.ok()
 }
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
     use crate::reputation::News;
 
-    /// A memory that answers or does not.
+    /// A store that can be made unresponsive.
     #[derive(Debug, Default)]
     struct Moody {
         memory: OwnReputation,
@@ -207,7 +207,7 @@ mod tests {
         BareJid::parse("juliet@capulet.example").expect("a JID")
     }
 
-    /// Two connection managers that share a memory.
+    /// Two connection managers that share a store.
     async fn pair() -> (Arc<Moody>, Watch, Watch) {
         let shared = Arc::new(Moody::default());
         let watch = || Watch::new(Some(shared.clone()), Metrics::default());
@@ -218,7 +218,7 @@ mod tests {
         (shared.clone(), one, two)
     }
 
-    /// F24: slow is as bad as gone, and nobody waits for it.
+    /// F24: a slow store is treated as unavailable, and no client waits for it.
     #[tokio::test(start_paused = true)]
     async fn while_the_shared_memory_is_away_each_counts_by_itself_and_then_together_again() {
         let (shared, one, two) = pair().await;

@@ -1,4 +1,4 @@
-//! The certificates of the virtual hosts: read from files, chosen by server name, read again when a file changes.
+//! The certificates of the virtual hosts: loaded from files, selected by server name and reloaded when a file changes.
 
 use std::collections::HashMap;
 use std::fs;
@@ -24,10 +24,10 @@ use super::deferred::Deferred;
 use super::{ALPN, TlsError, self_signed};
 use crate::config::{HostCertificate, TlsConfig};
 
-/// Warned of when a certificate has less than this left.
+/// A warning is logged for a certificate that expires within this time.
 const EXPIRES_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
 
-/// What a handshake with one virtual host needs.
+/// The TLS configuration of one virtual host.
 #[derive(Debug)]
 pub(crate) struct HostTls {
     /// The host's certificate and our policy.
@@ -49,7 +49,7 @@ pub(crate) struct HostTls {
 pub(crate) struct Certificates {
     provider: Arc<CryptoProvider>,
     default: Arc<Entry>,
-    /// By server name as it stands in a ClientHello.
+    /// Keyed by the server name as it appears in a ClientHello.
     hosts: RwLock<HashMap<String, Arc<Entry>>>,
 }
 
@@ -57,7 +57,7 @@ pub(crate) struct Certificates {
 struct Entry {
     files: HostCertificate,
     loaded: ArcSwap<HostTls>,
-    /// What the files looked like when they were last read.
+    /// The files' modification times and sizes at the last read.
     seen: Mutex<Fingerprint>,
 }
 
@@ -143,7 +143,7 @@ impl Certificates {
         Ok(())
     }
 
-    /// Looks at all files and reads those again that have changed. A bad file leaves the old certificate in force.
+    /// Reloads the files that have changed. If a file is invalid, the old certificate stays in use.
     pub(crate) fn reload_changed(&self) {
         for entry in self.entries() {
             let Entry { files, loaded, seen } = &*entry;
@@ -163,17 +163,17 @@ impl Certificates {
         }
     }
 
-    /// Looks at the files every now and then until `stop`.
+    /// Checks the files periodically until `stop`.
     pub(crate) async fn watch(self: Arc<Self>, every: Duration, stop: CancellationToken) {
         while stop.run_until_cancelled(tokio::time::sleep(every)).await.is_some() {
             let certificates = self.clone();
-            // A failure can only be a panic inside, and the next look comes soon.
+            // The only possible error is a panic in the task, and the next check retries soon.
             let _ = tokio::task::spawn_blocking(move || certificates.reload_changed()).await;
         }
     }
 }
 
-/// When and how long the two files are. `None`: not there, or not readable.
+/// The modification time and size of the two files. `None` if a file is missing or unreadable.
 type Fingerprint = [Option<(SystemTime, u64)>; 2];
 
 fn fingerprint(files: &HostCertificate) -> Fingerprint {
@@ -295,7 +295,7 @@ fn end_point_digest(certificate: &X509Certificate<'_>) -> Option<&'static digest
     }
 }
 
-/// The DNS names and addresses in subjectAltName. The common name counts for nothing (RFC 9525 §2).
+/// The DNS names and addresses in subjectAltName. The common name is ignored (RFC 9525 §2).
 fn names(certificate: &X509Certificate<'_>) -> impl Iterator<Item = String> {
     let names = certificate.subject_alternative_name().ok().flatten();
     let names = names.map(|extension| extension.value.general_names.clone()).unwrap_or_default();
@@ -314,7 +314,7 @@ fn ip_address(bytes: &[u8]) -> Option<String> {
     }
 }
 
-/// RFC 9525 §6.3: a wildcard is the whole leftmost label, and stands for one.
+/// RFC 9525 §6.3: a wildcard must be the whole leftmost label, and matches exactly one label.
 fn covers(name: &str, host: &str) -> bool {
     match name.strip_prefix("*.") {
         Some(parent) => host.split_once('.').is_some_and(|(_, rest)| rest == parent),

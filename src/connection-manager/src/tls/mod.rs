@@ -1,8 +1,8 @@
-//! TLS towards clients: rustls on aws-lc-rs, TLS 1.2 and 1.3, the hybrid group X25519MLKEM768 preferred.
+//! TLS towards clients: rustls on aws-lc-rs, TLS 1.2 and 1.3, preferring the hybrid group X25519MLKEM768.
 //!
-//! The server name in the ClientHello chooses the virtual host's certificate ([`certificates`]); a host without one gets a
-//! self-signed one ([`self_signed`]). What the channel can be bound by ([`ChannelBindings`]) is taken from the very
-//! connection and the very certificate, so a reload in between does no harm.
+//! The server name in the ClientHello selects the virtual host's certificate ([`certificates`]). A host without one gets a self-signed one
+//! ([`self_signed`]). The [`ChannelBindings`] come from the connection and the certificate used in its handshake, so a concurrent reload
+//! does not affect them.
 
 pub(crate) mod certificates;
 pub(crate) mod client_certificates;
@@ -24,29 +24,29 @@ pub(crate) use certificates::Certificates;
 
 /// The only protocol that clients may name in ALPN (XEP-0368 §4).
 pub(crate) const ALPN: &[u8] = b"xmpp-client";
-/// The most that rustls holds for a peer, in either direction: a full record, and what a slow reader may owe.
+/// The limit on rustls's buffer for a peer, in either direction: a full record plus the backlog of a slow reader.
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// Why a certificate can't be used. Each says which file, and what about it.
+/// Why a certificate cannot be used. Each variant names the file and the problem.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file can't be read or written.
     #[error("{path}: {source}")]
     File {
-        /// Which one.
+        /// The file.
         path: PathBuf,
         /// Why.
         source: io::Error,
     },
-    /// A file holds no PEM of the kind that is wanted.
+    /// A file contains no PEM section of the expected kind.
     #[error("{path}: {reason}")]
     Content {
-        /// Which one.
+        /// The file.
         path: PathBuf,
         /// What is wrong with it.
         reason: String,
     },
-    /// Certificate and key don't belong together, or the key is of a kind that is not supported.
+    /// The certificate and key do not match, or the key type is unsupported.
     #[error("{certificate} and {key}: {reason}")]
     Pair {
         /// The certificate's file.
@@ -59,25 +59,25 @@ pub enum TlsError {
     /// A self-signed certificate could not be made.
     #[error("no certificate could be made for {host}: {reason}")]
     SelfSigned {
-        /// For whom.
+        /// The virtual host.
         host: String,
         /// Why.
         reason: String,
     },
 }
 
-/// Reads the client's first message.
+/// Reads the ClientHello.
 ///
 /// # Errors
-/// The peer's: what it sent is none, or it went away.
+/// The peer sent something other than a ClientHello, or disconnected.
 pub(crate) async fn hello(stream: TcpStream) -> io::Result<Box<StartHandshake<TcpStream>>> {
     LazyConfigAcceptor::new(Acceptor::default(), stream).await.map(Box::new)
 }
 
-/// Does the rest of the handshake as server, and says what the channel can be bound by.
+/// Completes the server side of the handshake, and returns the stream with its channel bindings.
 ///
 /// # Errors
-/// The peer's: it offers nothing that we accept, or it went away.
+/// The peer offered no acceptable parameters, or disconnected.
 pub(crate) async fn accept(
     certificates: &Certificates,
     started: Box<StartHandshake<TcpStream>>,
@@ -104,7 +104,8 @@ pub(crate) async fn accept_web(
     Ok(stream)
 }
 
-/// RFC 9266 §2. Only for TLS 1.3: under 1.2 it is no safe binding without the extended master secret (§4.2).
+/// Exports the `tls-exporter` binding (RFC 9266 §2), for TLS 1.3 only. Under TLS 1.2 it is unsafe without the extended master secret
+/// (§4.2).
 fn exported_key(connection: &rustls::ServerConnection) -> Option<Vec<u8>> {
     if connection.protocol_version() != Some(ProtocolVersion::TLSv1_3) {
         return None;

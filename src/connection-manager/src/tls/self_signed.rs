@@ -22,10 +22,10 @@ pub fn local_ca_file(data: &Path, host: &str) -> PathBuf {
     data.join(format!("{}.ca.pem", file_name(host)))
 }
 
-/// The files of `host`'s certificate under `data`, made if they are not there.
+/// Returns the files of `host`'s certificate under `data`, and creates them if they are missing.
 ///
 /// # Errors
-/// The directory can't be written, or the host's name is none that a certificate can carry.
+/// The directory is not writable, or the host name is not valid in a certificate.
 pub(crate) fn ensure(data: &Path, host: &str) -> Result<HostCertificate, TlsError> {
     let files = HostCertificate {
         host: host.to_owned(),
@@ -37,7 +37,7 @@ pub(crate) fn ensure(data: &Path, host: &str) -> Result<HostCertificate, TlsErro
     }
     let (Issued { chain, key, ca }, ca_file) = (generate(host)?, local_ca_file(data, host));
     fs::create_dir_all(data).map_err(|source| TlsError::File { path: data.to_owned(), source })?;
-    // The key first: a certificate without its key would be taken for complete by nobody.
+    // Write the key first, so that a certificate never exists without its key.
     write(&files.key, &key, 0o600)?;
     write(&ca_file, &ca, 0o644)?;
     write(&files.certificate, &chain, 0o644)?;
@@ -110,7 +110,7 @@ fn constraints(name: &str) -> NameConstraints {
     }
 }
 
-/// A prepared domainpart holds no `/`; IPv6 literals hold `:` and brackets, which some file systems dislike.
+/// A prepared domainpart contains no `/`, but IPv6 literals contain `:` and brackets, which some file systems reject.
 fn file_name(host: &str) -> String {
     host.chars().map(|c| if c.is_alphanumeric() || matches!(c, '.' | '-') { c } else { '_' }).collect()
 }

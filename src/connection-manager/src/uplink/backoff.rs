@@ -1,9 +1,8 @@
-//! Pauses between attempts: each twice as long as the one before, up to a bound, and spread so that many who lost the same
-//! thing don't ask for it at the same time.
+//! Capped exponential backoff with jitter, so that many callers hit by the same failure do not retry at the same time.
 
 use std::time::Duration;
 
-/// See the module's documentation.
+/// The backoff state of one retry loop.
 #[derive(Debug)]
 pub(crate) struct Backoff {
     first: Duration,
@@ -16,14 +15,14 @@ impl Backoff {
         Self { first, next: first, max }
     }
 
-    /// The next pause: between half and the whole of what it would be without the spread.
+    /// The next pause: a random value between 50% and 100% of the nominal delay.
     pub(crate) fn next(&mut self) -> Duration {
         let pause = self.next;
         self.next = (pause * 2).min(self.max);
         pause.mul_f64(0.5 + crate::random::fraction() / 2.0)
     }
 
-    /// It worked: the next pause is the first again.
+    /// Resets the delay to its initial value after a success.
     pub(crate) fn reset(&mut self) {
         self.next = self.first;
     }

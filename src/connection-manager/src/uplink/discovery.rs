@@ -1,7 +1,7 @@
-//! How routers are found: under the configured names the first one that answers; it says who the others are, and what changes.
+//! Router discovery. The first router that answers under a configured name reports the other routers and later changes.
 //!
-//! Names are asked again when there is no link left. A name may stand for all routers, so a link made by it leads to any of them; the
-//! others are dialled by their own addresses ([`super::peer`]).
+//! The names are tried again when no link is left. A name may resolve to all routers, so a link made through it can lead to any of them.
+//! The others are dialled at their own addresses ([`super::peer`]).
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use super::backoff::Backoff;
 use super::peer::{REDIAL_FIRST, REDIAL_MAX};
 
 impl Uplink {
-    /// Looks for a router under the configured names, one after the other, whenever none is linked.
+    /// Tries the configured names in order whenever no router is linked.
     pub(super) async fn seek(self: Arc<Self>, names: Vec<Arc<str>>) {
         let mut backoff = Backoff::new(REDIAL_FIRST, REDIAL_MAX);
         let mut changes = self.changes.subscribe();
@@ -27,7 +27,7 @@ impl Uplink {
                     Ok(()) => {
                         backoff.reset();
                         tracing::warn!(router = %info.address, "lost the link to a router; reconnecting");
-                        // From now on it is dialled by its own address.
+                        // From now on the router is dialled at its own address.
                         self.add_peers();
                     }
                     Err(error) => {
@@ -39,7 +39,7 @@ impl Uplink {
         }
     }
 
-    /// Takes note of all routers that there are now, and dials those that are not linked. One that is gone is not dialled any more.
+    /// Replaces the list of routers and dials the unlinked ones. A removed router is no longer dialled.
     pub(super) fn set_routers(self: &Arc<Self>, routers: Vec<RouterInfo>) {
         *self.routers.lock() = routers;
         self.changes.send_modify(|count| *count += 1);

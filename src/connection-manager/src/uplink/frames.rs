@@ -1,4 +1,4 @@
-//! What routers send. Nothing here waits: a link is never held up by one connection.
+//! Handles frames from routers. Nothing here blocks, so one connection never stalls a link.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::session::{Delivery, Session};
 use crate::metrics::LimitLabel;
 
 impl Uplink {
-    /// Takes one frame.
+    /// Handles one frame.
     pub(super) fn receive(self: &Arc<Self>, link: &Arc<RouterLink>, frame: ToManager) {
         match frame {
             ToManager::Welcome { routers, leaders, .. } => {
@@ -24,7 +24,7 @@ impl Uplink {
             }
             ToManager::Leaders(leaders) => {
                 self.observe(leaders.iter().copied());
-                // Elected, it was announced sessions before it could lead. Now it can.
+                // A newly elected router may have been announced sessions before it was ready to lead. Announce them again.
                 leaders.iter().filter(|it| it.node == Some(link.node)).for_each(|it| self.settle(it.shard));
             }
             ToManager::Answered { request, .. }
@@ -32,12 +32,12 @@ impl Uplink {
             | ToManager::Registered { request, .. }
             | ToManager::PeerReply { request, .. } => {
                 if let Some(reply) = link.take_pending(request) {
-                    // Whoever asked may have gone; then nobody misses the answer.
+                    // The requester may have been cancelled, in which case the answer is not needed.
                     let _ = reply.send(Reply { frame, bound: None });
                 }
             }
             ToManager::Bound { request, ref result } => {
-                // Dropped with the reply where nobody waits any more: then the session ends at once.
+                // If the requester is gone, the handle is dropped with the reply, which ends the session immediately.
                 let bound = result.as_ref().ok().map(|bound| self.add_session(bound.clone(), link));
                 if let Some(reply) = link.take_pending(request) {
                     let _ = reply.send(Reply { frame, bound });
@@ -51,7 +51,7 @@ impl Uplink {
             }
             ToManager::NotLeader { request, leader } => {
                 self.observe([leader]);
-                // Whoever asked sees the sender dropped, and asks again.
+                // The requester sees its sender dropped and retries.
                 link.take_pending(request);
             }
             ToManager::Announced { session, epoch, outcome } => self.announced(link, session, epoch, outcome),
@@ -104,8 +104,8 @@ impl Uplink {
         }
     }
 
-    /// Hands a stanza to its sessions. `false`: one of them is to get it from another leader, or all have ended: then their router alone has it,
-    /// and sees to it when it hears of that.
+    /// Delivers a stanza to its target sessions. Returns `false` if one of them must get it from another leader, or if all have ended. The
+    /// router then has the only copy, and handles it when it learns of the refusal.
     fn deliver(
         &self,
         link: &Arc<RouterLink>,
@@ -129,7 +129,7 @@ impl Uplink {
         for target in targets {
             let id = SessionId { shard, number: target.session };
             let Some(session) = self.sessions.find(id) else {
-                // Mostly the router has accepted its end by now.
+                // Usually the router has already accepted the session's end.
                 link.disown(id, target.epoch);
                 is_seen_to = true;
                 continue;
@@ -176,10 +176,10 @@ impl Uplink {
     }
 }
 
-/// A stanza for one session or several: written once, where there are several and it has a `to` of its own.
+/// A stanza for one or more sessions. It is serialized only once if there are several and it has its own `to`.
 struct Shared<'a> {
     stanza: &'a Arc<Envelope>,
-    /// What it is in the log of its room.
+    /// The stanza's entry in its room's broadcast sequence.
     entry: Option<BroadcastEntry>,
     sessions: usize,
     xml: Vec<u8>,

@@ -1,4 +1,4 @@
-//! A link to one router while it is up: what waits for room on it, and who waits for an answer from it.
+//! An established link to one router, with the sessions that wait for capacity on it and the requests that wait for an answer.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use vesta_xmpp::hash::HashMap;
 
 use super::session::Session;
 
-/// See the module's documentation.
+/// The manager's end of a link to a router.
 #[derive(Debug)]
 pub(super) struct RouterLink {
     /// The router at the other end.
@@ -20,7 +20,7 @@ pub(super) struct RouterLink {
     /// Its protocol version.
     pub(super) version: u32,
     sender: mpsc::Sender<ToRouter>,
-    /// Sessions that found the link full. Each is in here about once: the number of sessions bounds it.
+    /// Sessions that found the link full. Each appears about once, so the number of sessions bounds the queue.
     stalled: Mutex<VecDeque<Arc<Session>>>,
     stall: Notify,
     /// `None` once the link is lost.
@@ -29,33 +29,33 @@ pub(super) struct RouterLink {
     receipts: Mutex<Receipts>,
 }
 
-/// What the router is to be told of stanzas that have come. Bounded by what the link holds.
+/// Pending receipts for stanzas from the router. Bounded by the link's capacity.
 #[derive(Debug, Default)]
 struct Receipts {
-    /// The greatest receipt that came in.
+    /// The highest receipt number received.
     last: u64,
-    /// The greatest that was given.
+    /// The highest receipt number confirmed to the router.
     given: u64,
-    /// Those behind that whose stanzas were refused.
+    /// The unconfirmed receipt numbers whose stanzas were refused.
     refused: Vec<u64>,
-    /// Sessions that stanzas have come for and that are not here.
+    /// Sessions that were sent stanzas but are unknown to this manager.
     disowned: BTreeSet<(SessionId, Epoch)>,
 }
 
 /// Why a frame can't be sent just now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NoPermit {
-    /// The link holds as many frames as it may.
+    /// The link's queue is full.
     Full,
     /// The link is gone.
     Lost,
 }
 
-/// What a router answered to a request, and over which link.
+/// A router's answer to a request.
 #[derive(Debug)]
 pub(super) struct Reply {
     pub(super) frame: ToManager,
-    /// For a session that was bound: it lives from here on.
+    /// The handle of a newly bound session, which keeps the session alive.
     pub(super) bound: Option<super::BoundHandle>,
 }
 
@@ -78,7 +78,7 @@ impl RouterLink {
         vesta_wire::link::level(&self.sender)
     }
 
-    /// Room for one frame, at once or not at all.
+    /// Reserves capacity for one frame without waiting.
     pub(super) fn try_reserve(&self) -> Result<mpsc::Permit<'_, ToRouter>, NoPermit> {
         self.sender.try_reserve().map_err(|error| match error {
             mpsc::error::TrySendError::Full(()) => NoPermit::Full,
@@ -86,7 +86,7 @@ impl RouterLink {
         })
     }
 
-    /// A stanza has come. Either what has to be kept of it is kept, or it was refused.
+    /// Records the receipt for a stanza that was either taken (and retained as far as necessary) or refused.
     pub(super) fn came(&self, receipt: u64, is_taken: bool) {
         if receipt == 0 {
             return;
@@ -98,13 +98,13 @@ impl RouterLink {
         }
     }
 
-    /// A stanza has come for a session that is not here: bound when nobody waited for it any more, over a link that was lost. The router is
-    /// told so before it gets the receipt.
+    /// Records that a stanza arrived for an unknown session: one that was bound after its requester had gone, over a link that was lost.
+    /// The router is told that the session ended before it gets the receipt.
     pub(super) fn disown(&self, session: SessionId, epoch: Epoch) {
         self.receipts.lock().disowned.insert((session, epoch));
     }
 
-    /// Gives one receipt for all that came, if there is room; else with what comes next.
+    /// Sends one cumulative receipt. If the link is full, the receipt is sent after the next frames arrive.
     pub(super) fn give_receipt(&self) {
         let mut receipts = self.receipts.lock();
         while let Some(&(session, epoch)) = receipts.disowned.first() {
@@ -121,20 +121,19 @@ impl RouterLink {
         }
     }
 
-    /// Has a session come back when there is room.
+    /// Queues a session to continue sending when the link has capacity.
     pub(super) fn stall(&self, session: &Arc<Session>) {
         self.stalled.lock().push_back(session.clone());
         self.stall.notify_one();
     }
 
-    /// Waits until sessions are stalled and there is room again, then lets them go on. Never returns but with a lost
-    /// link. Cancellation loses nothing.
+    /// Resumes stalled sessions whenever the link has capacity again. Returns only when the link is lost. Cancel-safe.
     pub(super) async fn resume_stalled(&self) {
         loop {
             while self.stalled.lock().is_empty() {
                 self.stall.notified().await;
             }
-            // The permit is given back at once: the sessions take their own.
+            // The permit is released immediately, because the sessions reserve their own.
             if self.sender.reserve().await.is_err() {
                 return;
             }
@@ -165,12 +164,12 @@ impl RouterLink {
         answered.await.ok()
     }
 
-    /// Who waits for the answer to a request, if somebody still does.
+    /// Takes the reply channel of a request, if the request is still pending.
     pub(super) fn take_pending(&self, request: RequestId) -> Option<oneshot::Sender<Reply>> {
         self.pending.lock().as_mut()?.remove(&request)
     }
 
-    /// The link is lost: whoever waits for an answer asks elsewhere, stalled sessions are attached anew.
+    /// Handles the loss of the link. Pending requests are retried elsewhere, and stalled sessions are reattached.
     pub(super) fn lost(&self) {
         let pending = self.pending.lock().take();
         drop(pending);
@@ -178,7 +177,7 @@ impl RouterLink {
     }
 }
 
-/// Forgets a request that nobody waits for any more.
+/// Removes a pending request when its requester stops waiting.
 struct Forget<'a> {
     link: &'a RouterLink,
     request: RequestId,
@@ -231,7 +230,7 @@ mod tests {
         assert_eq!(seen, [[1, 2, 3, 4, 5], [1, 2, 3, 4, 5]].map(|places| places.to_vec()));
     }
 
-    /// P1: else the router would take for delivered what nobody has.
+    /// P1: otherwise the router would count a lost stanza as delivered.
     #[test]
     fn a_router_hears_that_a_session_is_not_here_before_it_gets_the_receipt_for_a_stanza() {
         let (sender, mut receiver) = mpsc::channel(1);

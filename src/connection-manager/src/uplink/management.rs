@@ -1,7 +1,7 @@
-//! XEP-0198 on one session's stream: what is owed to the client, what is asked of it, and what it has not acknowledged.
+//! XEP-0198 state of one session's stream: acks owed to the client, ack requests sent to it, and its unacked stanzas.
 //!
-//! When the client is asked: one that can't resume at once, so that little is delivered twice when its connection breaks; one that
-//! can, when [`ASK_STANZAS`] are open, and for fewer when the manager looks at silent sessions.
+//! A client that cannot resume is asked for an ack immediately, so that few stanzas are delivered twice if its connection breaks. A client
+//! that can resume is asked when [`ASK_STANZAS`] stanzas are unacked, and for fewer at the sweep of idle sessions.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use vesta_wire::Sequence;
 use vesta_xmpp::Envelope;
 use vesta_xmpp::management::{Counters, Resumable, TooMany};
 
-/// A client that can resume is asked when it has so many stanzas to acknowledge.
+/// A resumable client is asked for an ack when this many stanzas are unacked.
 const ASK_STANZAS: u64 = 8;
 /// A client is asked after this many bytes even while an earlier request is unanswered. So a slow one shows its progress through a backlog,
 /// and the router refuses a flood instead of ending its session.
@@ -21,24 +21,23 @@ pub(crate) const BACKLOG_BYTES: usize = 1024 * 1024;
 const BACKLOG_STANZAS: usize = 900;
 /// Sweeps without an ack after which a backlog no longer holds anything back.
 const STALLED_SWEEPS: u8 = 2;
-/// How many stanzas one piece of what is given back to a router holds at most, and about how many bytes.
+/// Limits on one chunk of unacked stanzas restored to a router: the number of stanzas, and the approximate bytes.
 const PIECE_STANZAS: usize = 64;
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// See the module's documentation. No I/O: whoever holds it writes what it says.
+/// The XEP-0198 state of a stream. It does no I/O: the owner writes the elements that it asks for.
 #[derive(Debug)]
 pub(super) struct Management {
     counters: Counters,
-    /// Whether the client has asked, and not all that it had sent was accepted then: it is told when that grows (§4).
+    /// Whether the client requested an ack before all its stanzas were accepted. It gets another ack when the count grows (§4).
     owes: bool,
-    /// Whether the client has been asked and has not answered.
+    /// Whether an ack request to the client is unanswered.
     awaits: bool,
-    /// The last place that the client was asked about.
+    /// The last sequence number covered by an ack request.
     asked: u64,
     /// The bytes that have come since.
     unasked_bytes: u32,
-    /// What the client has not acknowledged, oldest first, up to the last frame that came in: the twin of the router's outbox, which
-    /// bounds it.
+    /// The unacked queue, oldest first, up to the last frame received. It mirrors the router's outbox, which bounds it.
     twin: VecDeque<Arc<Envelope>>,
     /// The bytes of `twin`.
     unacked_bytes: usize,
@@ -47,28 +46,28 @@ pub(super) struct Management {
     resumption: Resumption,
     /// Whether `<enabled/>` goes into SASL2's `<success/>`, so that it must not be written again.
     pub(super) is_inline: bool,
-    /// What is to be given back to a router: everything up to here.
+    /// Unacked stanzas up to this sequence number are still to be restored to a router.
     restoring: Option<Sequence>,
 }
 
 /// Whether the client may resume the session.
 #[derive(Debug)]
 pub(super) enum Resumption {
-    /// It has not asked for that, or may not.
+    /// The client did not request resumption, or it is not allowed.
     Never,
-    /// It will be told when the router knows: when the frame at this place is accepted.
+    /// Requested. The client is told once the router has accepted the frame with this sequence number.
     Asked(Sequence, Box<Resumable>),
-    /// It has been told; for so many seconds after the loss of its connection.
+    /// Granted to the client, for this many seconds after the loss of its connection.
     Granted(u32),
 }
 
 impl Management {
-    /// Counts what comes behind these places, in both directions.
+    /// Starts counting after these sequence numbers, in both directions.
     pub(super) fn new(received_before: Sequence, sent_before: Sequence, resumption: Resumption) -> Self {
         Self::counting(Counters::new(received_before.0, sent_before.0), resumption)
     }
 
-    /// Goes on counting on another stream.
+    /// Continues counting on a resumed stream.
     pub(super) fn counting(counters: Counters, resumption: Resumption) -> Self {
         let asked = counters.acknowledged();
         let (owes, awaits, twin, restoring) = (false, false, VecDeque::new(), None);
@@ -87,20 +86,20 @@ impl Management {
         }
     }
 
-    /// The client asks. What to answer, if everything up to `accepted` is done, and more has come where it `is_behind`.
+    /// Handles the client's ack request, and returns the count up to `accepted`. `is_behind` means that later stanzas are not accepted yet.
     pub(super) fn requested(&mut self, accepted: Sequence, is_behind: bool) -> u32 {
         self.owes = is_behind;
         self.counters.handled(accepted.0)
     }
 
-    /// More is accepted. What to tell the client, if it waits for that.
+    /// Notes that the router accepted more stanzas. Returns the count to send, if the client is owed an ack.
     pub(super) fn accepted(&mut self, accepted: Sequence, is_behind: bool) -> Option<u32> {
         let owed = self.owes;
         self.owes &= is_behind;
         owed.then(|| self.counters.handled(accepted.0))
     }
 
-    /// Everything up to `accepted` is done: what to tell the client, if it has just become able to resume.
+    /// Returns the resumption details for the client, if acceptance up to `accepted` has just made the session resumable.
     pub(super) fn granted(&mut self, accepted: Sequence) -> Option<Box<Resumable>> {
         if !matches!(&self.resumption, Resumption::Asked(place, _) if *place <= accepted) {
             return None;
@@ -125,25 +124,25 @@ impl Management {
         }
     }
 
-    /// The count to end with.
+    /// The handled count for the final ack.
     pub(super) fn handled(&self, accepted: Sequence) -> u32 {
         self.counters.handled(accepted.0)
     }
 
-    /// Everything up to `sent` goes out: whether the client is to be asked. One question is under way at a time, so that a busy
-    /// stream has one for each round trip, and each tells something new.
+    /// Whether to request an ack along with the output up to `sent`. Only one request is outstanding at a time, so a busy stream has one
+    /// per round trip and each answer reports progress.
     pub(super) fn asks(&mut self, sent: Sequence) -> bool {
         let enough = match self.resumption {
             Resumption::Never => 1,
             Resumption::Granted(_) if self.has_backlog() => 1,
             Resumption::Granted(_) => ASK_STANZAS,
-            // It does not count yet.
+            // The client has not started counting yet.
             Resumption::Asked(..) => return false,
         };
         self.asks_for(sent, enough)
     }
 
-    /// As [`Management::asks`], for whatever is open.
+    /// Like [`Management::asks`], but a single unacked stanza is enough.
     pub(super) fn asks_at_last(&mut self, sent: Sequence) -> bool {
         !matches!(self.resumption, Resumption::Asked(..)) && self.asks_for(sent, 1)
     }
@@ -169,10 +168,10 @@ impl Management {
         (self.awaits, self.asked, self.unasked_bytes) = (true, sent.0, 0);
     }
 
-    /// The client has got so many.
+    /// Handles the client's ack of `handled` stanzas.
     ///
     /// # Errors
-    /// That is more than were sent.
+    /// The client acknowledged more stanzas than were sent.
     pub(super) fn answered(&mut self, handled: u32, sent: Sequence) -> Result<(), TooMany> {
         let before = self.counters.acknowledged();
         self.counters.acknowledge(handled, sent.0)?;
@@ -188,12 +187,12 @@ impl Management {
         Ok(())
     }
 
-    /// The last place that the client has got for certain.
+    /// The last sequence number that the client acknowledged.
     pub(super) fn acknowledged(&self) -> Sequence {
         Sequence(self.counters.acknowledged())
     }
 
-    /// A frame to the client has come.
+    /// Adds a stanza for the client to the unacked queue.
     pub(super) fn keep(&mut self, stanza: Arc<Envelope>) {
         let weight = stanza.weight();
         self.unacked_bytes += weight;
@@ -217,17 +216,17 @@ impl Management {
         self.stalled_sweeps += u8::from(self.has_backlog());
     }
 
-    /// A new leader lacks what the client has not acknowledged, or does not.
+    /// Schedules the unacked stanzas up to `received` to be restored to a new leader. `None` means that the leader does not need them.
     pub(super) fn restore(&mut self, received: Option<Sequence>) {
         self.restoring = received.filter(|_| !self.twin.is_empty());
     }
 
-    /// Whether something is to be given back.
+    /// Whether unacked stanzas remain to be restored.
     pub(super) fn restores(&self) -> bool {
         self.restoring.is_some()
     }
 
-    /// The next piece to give back, newest first: the place of its last stanza, and the stanzas, oldest first.
+    /// The next chunk to restore: the sequence number of its last stanza, and its stanzas, oldest first. The newest chunk comes first.
     pub(super) fn next_piece(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
         let last = self.restoring.take()?;
         let end = usize::try_from(last.0.checked_sub(self.counters.acknowledged())?).ok()?.min(self.twin.len());

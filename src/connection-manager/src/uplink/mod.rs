@@ -1,24 +1,24 @@
-//! The way up: links to all routers, and the sessions whose frames go over them.
+//! The uplink: links to all routers, and the sessions whose frames use them.
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`discovery`] | which routers there are |
-//! | [`peer`] | makes one link to one router, again and again |
-//! | [`link`] | a link while it is up: who waits for room, who for an answer |
+//! | [`discovery`] | router discovery |
+//! | [`peer`] | dials and redials one router |
+//! | [`link`] | an established link, with its stalled sessions and pending requests |
 //! | [`routes`] | which router leads which shard |
-//! | [`requests`] | SASL steps, binding and registration, asked until answered |
+//! | [`requests`] | SASL steps, binding and registration, retried until answered |
 //! | [`relay`] | requests to other connection managers |
-//! | [`session`] | where a connection and the links meet |
-//! | [`window`] | what came from a client and is not yet accepted |
-//! | [`outgoing`] | what waits to be written to a client |
-//! | [`management`], [`resumption`] | XEP-0198: what is owed to a client, and asked of it; by what it resumes |
-//! | [`backoff`] | pauses between attempts |
+//! | [`session`] | the state shared by a connection and the links |
+//! | [`window`] | client input that no router has accepted yet |
+//! | [`outgoing`] | output queued for a client |
+//! | [`management`], [`resumption`] | XEP-0198: acks and ack requests; resumption ids |
+//! | [`backoff`] | pauses between retries |
 //! | [`registry`] | all sessions |
-//! | [`frames`] | what routers send |
+//! | [`frames`] | frames from routers |
 //!
-//! A session that is told of a change of its shard's leader, or of a lost link, is announced to the leader; what was not
-//! accepted goes again, in order, before anything new. While there is no leader sessions stay, frames wait in their
-//! windows, and a full window stops the reading of its socket.
+//! After a leader change or a lost link, a session is announced to its shard's leader. Unaccepted frames are retransmitted in order,
+//! before any new ones. While there is no leader, sessions stay open and frames wait in their windows. A full window stops reads from the
+//! session's socket.
 
 mod backoff;
 mod discovery;
@@ -57,7 +57,7 @@ use registry::Registry;
 use routes::Routes;
 use session::Session;
 
-/// See the module's documentation.
+/// The manager's links to the routers, and its sessions.
 pub(crate) struct Uplink {
     manager: ManagerName,
     dialer: Arc<dyn AttachDialer>,
@@ -66,19 +66,20 @@ pub(crate) struct Uplink {
     request_timeout: Duration,
     outgoing_limits: OutgoingLimits,
     routes: RwLock<Routes>,
-    /// Counts changes of the routes, for those who wait for one.
+    /// Counts route changes, so that tasks can wait for one.
     changes: watch::Sender<u64>,
     sessions: Registry,
     relays: relay::Relays,
     /// Takes the routers' requests to open streams to other servers.
     dials: std::sync::OnceLock<tokio::sync::mpsc::Sender<vesta_xmpp::BareJid>>,
-    /// Shards whose presumed leader said that it is none: their sessions are announced again when it says that it leads, or a little later.
+    /// Shards whose presumed leader denied being the leader. Their sessions are announced again when it reports that it leads, or after a
+    /// short delay.
     unsettled: Mutex<HashSet<ShardId>>,
-    /// Shards whose clients are asked to go on elsewhere, since nobody within reach leads them.
+    /// Shards without a reachable leader, whose clients are asked to reconnect elsewhere.
     given_up: RwLock<HashSet<ShardId>>,
-    /// All routers, as the last one said that told.
+    /// The most recently reported list of routers.
     routers: Mutex<Vec<RouterInfo>>,
-    /// Addresses that a [`peer`] task looks after.
+    /// Addresses that already have a [`peer`] task.
     addresses: Mutex<HashSet<Arc<str>>>,
     tasks: TaskTracker,
     stop: CancellationToken,
@@ -125,12 +126,12 @@ impl Uplink {
         self.routes.read().is_complete()
     }
 
-    /// Whether that is so of most shards.
+    /// Whether most shards have a known and linked leader.
     pub(crate) fn is_mostly_complete(&self) -> bool {
         self.routes.read().is_mostly_complete()
     }
 
-    /// The shards whose leader is not known or not linked; none before a first router has said how many there are.
+    /// The shards whose leader is unknown or not linked. Empty until a router has reported the number of shards.
     pub(crate) fn unled_shards(&self) -> Vec<ShardId> {
         self.routes.read().unled()
     }
@@ -142,7 +143,8 @@ impl Uplink {
         self.metrics.unreachable_shards.set(routes.unled().len() as i64);
     }
 
-    /// These shards were out of reach for long, and no others: who wishes to log in there is told soon to try elsewhere.
+    /// Replaces the set of shards that have been unreachable for too long. Logins on those shards fail quickly, so that clients try
+    /// elsewhere.
     pub(crate) fn give_up(&self, shards: HashSet<ShardId>) {
         *self.given_up.write() = shards;
     }
@@ -153,24 +155,24 @@ impl Uplink {
         while !self.is_complete() && changes.changed().await.is_ok() {}
     }
 
-    /// All sessions, those included whose end is not yet accepted.
+    /// Visits all sessions, including those whose end is not accepted yet.
     pub(crate) fn for_each_session(&self, act: impl FnMut(&Arc<Session>)) {
         self.sessions.for_each(act);
     }
 
-    /// Forgets a session that nobody has spoken of for long.
+    /// Removes a session that expired long ago without any router ending it.
     pub(crate) fn forget(&self, session: &Arc<Session>) {
         self.sessions.remove(session);
     }
 
-    /// Ends all links. What was not accepted is lost with this process.
+    /// Closes all links. Unaccepted frames are lost with this process.
     pub(crate) async fn stop(&self) {
         self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;
     }
 
-    /// Takes news of leaders; the sessions of shards that have a new one are announced to it.
+    /// Applies leader updates, and announces sessions to their shard's new leader.
     fn observe(&self, news: impl IntoIterator<Item = Leader>) {
         let changed: Vec<ShardId> = {
             let mut routes = self.routes.write();
@@ -184,7 +186,7 @@ impl Uplink {
         }
     }
 
-    /// Turns a shard's sessions to its leader: so many.
+    /// Attaches a shard's sessions to its leader. Returns their number.
     fn attach_shard(&self, shard: ShardId, anew: bool) -> usize {
         let sessions = self.sessions.of_shard(shard);
         sessions.iter().for_each(|session| self.attach(session, anew));
@@ -198,26 +200,26 @@ impl Uplink {
         });
     }
 
-    /// A session that a router has just bound.
+    /// Registers a session that a router has just bound.
     fn add_session(self: &Arc<Self>, bound: BoundSession, link: &Arc<RouterLink>) -> BoundHandle {
         let term = bound.term;
         self.add(Session::new(bound, link, self.clock.now_s()), term)
     }
 
-    /// A session that a router has just let go on over a stream of this manager.
+    /// Registers a session that a router has just resumed on a stream of this manager.
     fn add_resumed(self: &Arc<Self>, resumed: ResumedSession, link: &Arc<RouterLink>) -> BoundHandle {
         let term = resumed.bound.term;
         self.add(Session::resumed(resumed, link, self.clock.now_s()), term)
     }
 
-    /// `term`: of the leader that knows the session.
+    /// Registers a session. `term` is the term of the leader that knows it.
     fn add(self: &Arc<Self>, session: Arc<Session>, term: Term) -> BoundHandle {
         if let Some(older) = self.sessions.insert(&session) {
             let error = vesta_xmpp::StreamError::new(vesta_xmpp::stream_error::StreamCondition::Conflict);
             older.closed(error);
         }
         self.metrics.sessions.inc();
-        // The leader may have changed before the session could be found; also to the same router in a newer term, which knows nothing of it.
+        // The leader may have changed before the session was registered. Even the same router does not know the session in a newer term.
         let is_led_anew = term < self.routes.read().term(session.id.shard);
         self.attach(&session, is_led_anew);
         BoundHandle { session, uplink: self.clone() }
@@ -231,12 +233,12 @@ pub(crate) struct BoundHandle {
 }
 
 impl BoundHandle {
-    /// The session.
+    /// The session that this handle keeps alive.
     pub(crate) fn session(&self) -> &Arc<Session> {
         &self.session
     }
 
-    /// Tells the router why the session ends. What comes later changes nothing.
+    /// Tells the router why the session ends. Later calls have no effect.
     pub(crate) fn end(&self, reason: EndReason) {
         if self.session.end(reason) {
             self.uplink.sessions.remove(&self.session);
@@ -257,7 +259,7 @@ impl fmt::Debug for BoundHandle {
     }
 }
 
-/// The number of a new stream.
+/// Allocates the id of a new stream.
 pub(crate) fn next_stream() -> StreamId {
     use std::sync::atomic::{AtomicU64, Ordering};
     static NEXT: AtomicU64 = AtomicU64::new(1);

@@ -1,4 +1,4 @@
-//! What waits to be written to one client, as bytes: encoded once, when it comes.
+//! The output queue of one client. Each stanza is serialized once, on arrival.
 
 use std::num::NonZeroU32;
 
@@ -11,30 +11,30 @@ pub(super) struct OutgoingLimits {
     pub(super) stanzas: usize,
 }
 
-/// What the connection is to write at once.
+/// The output for one write of the connection.
 #[derive(Debug)]
 pub(crate) struct Batch {
     /// The XML.
     pub(crate) bytes: Vec<u8>,
-    /// The last frame in it, to be given back when it is written.
+    /// The last frame in the batch. The connection reports it once the batch is written.
     pub(crate) last: Sequence,
 }
 
-/// See the module's documentation. Owns no buffer while nothing waits. Every session has one: its numbers are small, since
-/// [`OutgoingLimits`] keep what waits far below 4 GiB.
+/// A client's queued output. It owns no buffer while empty. Every session has one, so the counters are 32-bit: [`OutgoingLimits`] keeps
+/// the queue far below 4 GiB.
 #[derive(Debug, Default)]
 pub(super) struct Outgoing {
     waiting: Vec<u8>,
     waiting_stanzas: u32,
-    /// One more than the bytes that may go out before a place that is kept for a later word: see [`Outgoing::hold`].
+    /// The offset, plus one, of a position reserved for a later element. Only the bytes before it may be sent. See [`Outgoing::hold`].
     barrier: Option<NonZeroU32>,
-    /// Of what the connection has taken and not yet written.
+    /// Bytes that the connection has taken but not yet written.
     writing_bytes: u32,
     writing_stanzas: u32,
 }
 
 impl Outgoing {
-    /// Whether another stanza may wait. One is let in below the limit, however long it is.
+    /// Whether another stanza may be queued. Below the limit, a stanza of any size is accepted.
     pub(super) fn has_room(&self, limits: OutgoingLimits) -> bool {
         self.bytes() < limits.bytes && self.stanzas() < limits.stanzas
     }
@@ -45,19 +45,19 @@ impl Outgoing {
         self.waiting_stanzas += 1;
     }
 
-    /// Keeps the place behind what waits now: what comes later waits until [`Outgoing::release`].
+    /// Reserves the position at the end of the queue. Later output is held until [`Outgoing::release`].
     pub(super) fn hold(&mut self) {
         self.barrier.get_or_insert(NonZeroU32::MIN.saturating_add(self.waiting.len() as u32));
     }
 
-    /// Writes into the place that was kept; what is behind it goes on.
+    /// Writes at the reserved position and releases the output after it.
     pub(super) fn release(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
         let behind = self.barrier.take().map(|at| self.waiting.split_off(at.get() as usize - 1));
         write(&mut self.waiting);
         self.waiting.extend_from_slice(&behind.unwrap_or_default());
     }
 
-    /// Takes everything that waits.
+    /// Takes all output that is ready to be sent.
     pub(super) fn take(&mut self) -> Option<Vec<u8>> {
         let behind = match &mut self.barrier {
             Some(at) => self.waiting.split_off(std::mem::replace(at, NonZeroU32::MIN).get() as usize - 1),
@@ -72,7 +72,7 @@ impl Outgoing {
         Some(bytes)
     }
 
-    /// What was taken is written.
+    /// Notes that the taken output has been written.
     pub(super) fn written(&mut self) {
         self.writing_bytes = 0;
         self.writing_stanzas = 0;

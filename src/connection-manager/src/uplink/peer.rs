@@ -1,4 +1,4 @@
-//! Keeps a link to one router: dials, says hello, serves the link until it is lost, dials again.
+//! Maintains the link to one router: dials, sends the hello, serves the link until it is lost, and redials.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,19 +16,19 @@ use super::link::RouterLink;
 
 /// The first pause before dialling again.
 pub(super) const REDIAL_FIRST: Duration = Duration::from_millis(100);
-/// The longest such pause.
+/// The longest pause before dialling again.
 pub(super) const REDIAL_MAX: Duration = Duration::from_secs(3);
-/// How long a router may take to say welcome.
+/// Timeout for a router's welcome.
 const WELCOME_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often the link is looked at.
+/// The interval of the link's periodic checks.
 const TICK: Duration = Duration::from_secs(1);
-/// A router that was silent for so long counts as lost.
+/// A link counts as lost after the router has been silent this long.
 const SILENCE_MAX: Duration = Duration::from_secs(6);
-/// Frames taken from the link at once.
+/// Maximum frames received from the link in one batch.
 const FRAMES_AT_ONCE: usize = 128;
 
 impl Uplink {
-    /// Looks after a router, unless somebody does.
+    /// Spawns the task that maintains the link to a router, unless one exists.
     pub(super) fn add_peer(self: &Arc<Self>, info: RouterInfo) {
         if !self.stop.is_cancelled() && self.addresses.lock().insert(info.address.clone()) {
             let uplink = self.clone();
@@ -52,7 +52,7 @@ impl Uplink {
         self.addresses.lock().remove(&info.address);
     }
 
-    /// One link, from dialling to its loss.
+    /// Dials a router and serves the link until it is lost.
     pub(super) async fn link_once(self: &Arc<Self>, info: &RouterInfo) -> Result<(), LinkError> {
         let span = info_span!("link to a router", server.address = %info.address, xmpp.sessions = Empty);
         let (up, mut ends) = self.link_up(info).instrument(span).await?;
@@ -60,7 +60,7 @@ impl Uplink {
         Ok(())
     }
 
-    /// Makes a link, and announces the sessions that the router leads.
+    /// Establishes a link, and announces the sessions of the shards that the router leads.
     async fn link_up(self: &Arc<Self>, info: &RouterInfo) -> Result<(Up, ManagerLink), LinkError> {
         let refused =
             |reason: &str| LinkError::Refused { address: info.address.to_string(), reason: reason.to_owned() };
@@ -89,13 +89,13 @@ impl Uplink {
         self.metrics.links.inc();
         self.set_routers(routers);
         self.observe(leaders);
-        // Leaders that were known before the link came up.
+        // Covers the shards whose leader was known before the link came up.
         Span::current().record("xmpp.sessions", up.attach_led());
         self.changes.send_modify(|count| *count += 1);
         Ok((up, ends))
     }
 
-    /// Takes frames until the link is lost.
+    /// Handles frames until the link is lost.
     async fn serve(self: &Arc<Self>, link: &Arc<RouterLink>, ends: &mut ManagerLink) {
         let mut ticks = tokio::time::interval(TICK);
         let mut heard = Instant::now();
@@ -132,7 +132,7 @@ impl Uplink {
         unsettled.into_iter().for_each(|shard| self.settle(shard));
     }
 
-    /// Announces a shard's sessions again, if its presumed leader said that it is none.
+    /// Announces a shard's sessions again, if its presumed leader had denied being the leader.
     pub(super) fn settle(&self, shard: ShardId) {
         if self.unsettled.lock().remove(&shard) {
             self.attach_shard(shard, false);
@@ -140,14 +140,14 @@ impl Uplink {
     }
 }
 
-/// A link in the routes. Dropping it takes it out, however the task ends.
+/// A guard for a link's entry in the routes. Dropping it removes the entry, however the task ends.
 struct Up {
     uplink: Arc<Uplink>,
     link: Arc<RouterLink>,
 }
 
 impl Up {
-    /// Announces the sessions of the shards that the router leads: so many.
+    /// Announces the sessions of the shards that the router leads. Returns their number.
     fn attach_led(&self) -> usize {
         let led = self.uplink.routes.read().led_by(self.link.node);
         led.into_iter().map(|shard| self.uplink.attach_shard(shard, false)).sum()

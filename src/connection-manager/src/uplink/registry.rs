@@ -8,12 +8,12 @@ use vesta_xmpp::hash::HashMap;
 
 use super::session::Session;
 
-/// As many as shards by default: links of different shards don't meet at a lock.
+/// Equal to the default number of shards, so that links of different shards do not contend for a lock.
 const STRIPES: usize = 64;
 
 type Stripe = Mutex<HashMap<SessionId, Arc<Session>>>;
 
-/// Bounded by the connections that are admitted, and by ended sessions whose end no router has accepted yet.
+/// The session table. Its size is bounded by the admitted connections, plus ended sessions whose end no router has accepted yet.
 #[derive(Debug)]
 pub(super) struct Registry {
     stripes: Box<[Stripe]>,
@@ -28,12 +28,12 @@ impl Registry {
         &self.stripes[shard.0 as usize % STRIPES]
     }
 
-    /// Puts a session in; one of an older epoch leaves.
+    /// Inserts a session, and returns the one of an older epoch that it replaces.
     pub(super) fn insert(&self, session: &Arc<Session>) -> Option<Arc<Session>> {
         self.stripe(session.id.shard).lock().insert(session.id, session.clone())
     }
 
-    /// Takes a session out, if it is still the one.
+    /// Removes a session, unless another has replaced it.
     pub(super) fn remove(&self, session: &Arc<Session>) {
         let mut stripe = self.stripe(session.id.shard).lock();
         if stripe.get(&session.id).is_some_and(|held| Arc::ptr_eq(held, session)) {
@@ -41,7 +41,7 @@ impl Registry {
         }
     }
 
-    /// The session of a number.
+    /// Looks up a session by id.
     pub(super) fn find(&self, id: SessionId) -> Option<Arc<Session>> {
         self.stripe(id.shard).lock().get(&id).cloned()
     }
@@ -52,7 +52,7 @@ impl Registry {
         stripe.values().filter(|session| session.id.shard == shard).cloned().collect()
     }
 
-    /// All sessions, some at a time.
+    /// Visits all sessions, one stripe at a time.
     pub(super) fn for_each(&self, mut act: impl FnMut(&Arc<Session>)) {
         for stripe in &self.stripes {
             let sessions: Vec<_> = stripe.lock().values().cloned().collect();

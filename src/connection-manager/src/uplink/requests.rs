@@ -1,5 +1,5 @@
-//! Requests to the leader of an account's shard: asked again elsewhere when the leader changes or its link is lost, until
-//! an answer comes or time is over.
+//! Requests to the leader of an account's shard. A request is retried when the leader changes or its link is lost, until it is answered or
+//! times out.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,12 +19,12 @@ use super::backoff::Backoff;
 use super::link::Reply;
 use super::{BoundHandle, Uplink, resumption};
 
-/// The first pause before asking again, where no news of a leader came.
+/// The first pause before a retry, unless a leader update arrives earlier.
 const RETRY_FIRST: Duration = Duration::from_millis(50);
-/// The longest such pause.
+/// The longest pause before a retry.
 const RETRY_MAX: Duration = Duration::from_secs(1);
-/// How long a login waits for a leader that was out of reach for long. Not for nothing: where no other connection manager can help either,
-/// clients would come again all the more often.
+/// How long a login waits for a leader that has been unreachable for a long time. It is not zero, because clients would retry even faster
+/// when no other connection manager can serve them either.
 const GIVEN_UP_PATIENCE: Duration = Duration::from_secs(2);
 
 impl Uplink {
@@ -80,10 +80,10 @@ impl Uplink {
         self.routes.read().links().iter().all(|link| link.version >= LOGIN_VERSION)
     }
 
-    /// Binds a resource (RFC 6120 §7). The session lives from the router's answer on, until the handle is dropped.
+    /// Binds a resource (RFC 6120 §7). The session lives from the router's answer until the handle is dropped.
     ///
     /// # Errors
-    /// The router's, or `resource-constraint` where none answers in time.
+    /// The router's error, or `resource-constraint` if no router answers in time.
     pub(crate) async fn bind(
         &self,
         account: BareJid,
@@ -112,10 +112,10 @@ impl Uplink {
         }
     }
 
-    /// Resumes an earlier session (XEP-0198 §5) whose id the client names, and how many stanzas it got there.
+    /// Resumes the session with the id `previous` (XEP-0198 §5). `handled` is the number of stanzas that the client received in it.
     ///
     /// # Errors
-    /// The router's, or `resource-constraint` where none answers in time.
+    /// The router's error, or `resource-constraint` if no router answers in time.
     pub(crate) async fn resume(
         &self,
         account: BareJid,
@@ -151,8 +151,8 @@ impl Uplink {
         }
     }
 
-    /// In-band registration before authentication (XEP-0077): the IQ's answer.
-    /// `account` is the one that the request names, or the virtual host.
+    /// Forwards an in-band registration before authentication (XEP-0077), and returns the IQ's answer. `account` is the account that the
+    /// request names, or else the virtual host.
     pub(crate) async fn register(&self, account: BareJid, stanza: Envelope) -> Option<Envelope> {
         let stanza = Arc::new(stanza);
         let ask = |request| ToRouter::Register { request, account: account.clone(), stanza: stanza.clone() };
@@ -236,7 +236,7 @@ impl Uplink {
                 {
                     return reply;
                 }
-                // Whichever comes first: news of a leader, or the time to ask the same one again.
+                // Wait for a leader update or for the retry delay, whichever comes first.
                 let _ = tokio::time::timeout(backoff.next(), changes.changed()).await;
             }
         };

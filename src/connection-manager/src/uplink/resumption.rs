@@ -1,7 +1,7 @@
-//! The ids by which clients resume their sessions (XEP-0198 §3).
+//! Resumption ids (XEP-0198 §3).
 //!
-//! An id is the session's number and a secret of 128 random bits (T16). The routers are told no more than the secret's digest, so
-//! that neither their log nor their state is of use to whoever reads it; the account is the one that has authenticated.
+//! An id consists of the session's number and a secret of 128 random bits (T16). Routers receive only the secret's digest, so reading
+//! their Raft log or state does not allow resuming a session. The account is taken from the authentication.
 
 use aws_lc_rs::digest::{self, SHA256};
 use vesta_wire::SessionId;
@@ -16,7 +16,7 @@ pub(crate) fn issue(session: SessionId) -> (String, Digest) {
     (format!("{:x}-{secret}", session.number), digest)
 }
 
-/// The session's number and the digest of the secret; `None`: no id of ours.
+/// Parses an id into the session's number and the digest of the secret. Returns `None` if the id is malformed.
 pub(super) fn read(id: &str) -> Option<(u64, Digest)> {
     let (number, secret) = id.split_once('-')?;
     Some((u64::from_str_radix(number, 16).ok()?, digest_of(secret)))

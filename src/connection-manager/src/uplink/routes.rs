@@ -9,7 +9,7 @@ use vesta_xmpp::hash::HashMap;
 
 use super::link::RouterLink;
 
-/// See the module's documentation. Terms only grow: older news is ignored.
+/// The routing table. Terms only increase, so updates from older terms are ignored.
 #[derive(Debug, Default)]
 pub(super) struct Routes {
     shards: Option<u32>,
@@ -18,7 +18,7 @@ pub(super) struct Routes {
 }
 
 impl Routes {
-    /// Takes the number of shards, fixed for the cluster's life. `false`: it is not what another router said.
+    /// Sets the number of shards, which is fixed for the cluster's lifetime. Returns `false` if another router reported a different number.
     pub(super) fn set_shards(&mut self, shards: u32) -> bool {
         shards > 0 && *self.shards.get_or_insert(shards) == shards
     }
@@ -28,12 +28,12 @@ impl Routes {
         self.links.values().cloned().collect()
     }
 
-    /// The shard of a bare JID; `None` until a first router has said how many there are.
+    /// The shard of a bare JID. `None` until a router has reported the number of shards.
     pub(super) fn shard_of(&self, bare: &str) -> Option<ShardId> {
         Some(shard_of(bare, self.shards?))
     }
 
-    /// Takes news of a leader. Whether it is news.
+    /// Applies a leader update. Returns whether it changed the table.
     pub(super) fn observe(&mut self, news: Leader) -> bool {
         let known = self.leaders.entry(news.shard).or_default();
         let newer = news.term > known.0 || (news.term == known.0 && known.1.is_none() && news.node.is_some());
@@ -58,7 +58,7 @@ impl Routes {
         self.shards.is_some_and(|shards| (0..shards).all(|shard| self.to_leader(ShardId(shard)).is_some()))
     }
 
-    /// Whether that is so of most of them.
+    /// Whether most shards have a known and linked leader.
     pub(super) fn is_mostly_complete(&self) -> bool {
         2 * self.unled().len() < self.shards.unwrap_or(0) as usize
     }
@@ -69,7 +69,7 @@ impl Routes {
         shards.filter(|shard| self.to_leader(*shard).is_none()).collect()
     }
 
-    /// Takes a link that has come up. `false`: there is one to that router already.
+    /// Adds a new link. Returns `false` if a link to that router already exists.
     pub(super) fn link_up(&mut self, link: &Arc<RouterLink>) -> bool {
         if self.links.contains_key(&link.node) {
             return false;
@@ -88,12 +88,12 @@ impl Routes {
         !self.links.is_empty()
     }
 
-    /// Whether there is a link to a router.
+    /// Whether there is a link to `node`.
     pub(super) fn is_linked(&self, node: NodeId) -> bool {
         self.links.contains_key(&node)
     }
 
-    /// Forgets a link that is lost.
+    /// Removes a lost link.
     pub(super) fn link_down(&mut self, link: &Arc<RouterLink>) {
         if self.links.get(&link.node).is_some_and(|held| Arc::ptr_eq(held, link)) {
             self.links.remove(&link.node);

@@ -11,7 +11,7 @@ use vesta_xmpp::{Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, n
 
 /// The most events in flight to the router. With that many unaccepted, the client's socket is read no further.
 pub(crate) const STANZAS_MAX: usize = 256;
-// All of them may be sent again, and their recipients have to know them.
+// The whole window may be retransmitted, so it must fit in the recipients' deduplication window.
 const _: () = assert!(STANZAS_MAX as u64 <= vesta_wire::postmarks::SPAN);
 /// The same limit in bytes.
 pub(crate) const BYTES_MAX: usize = 1024 * 1024;
@@ -20,7 +20,7 @@ pub(crate) const REQUESTS_MAX: usize = 4;
 /// How far the socket is read to find the client's acks, which are behind its other stanzas: events and bytes.
 const READ_AHEAD_STANZAS: usize = 16_384;
 const READ_AHEAD_BYTES: usize = 4 * 1024 * 1024;
-/// The room that an empty window may keep, in events.
+/// The capacity that an empty window may keep, in events.
 const IDLE_CAPACITY: usize = 4;
 
 /// The events behind the last accepted one, in order.
@@ -36,12 +36,12 @@ pub(super) struct Window {
 }
 
 impl Window {
-    /// The window of a session that goes on behind what another manager has had accepted.
+    /// Creates the window of a resumed session, whose input up to `accepted` was accepted through another manager.
     pub(super) fn from(accepted: Sequence) -> Self {
         Self { accepted, ..Self::default() }
     }
 
-    /// Appends an event. The limit is for the reader of the socket to hold: see [`Window::has_room`].
+    /// Appends an event. The socket's reader must enforce the limit: see [`Window::has_room`].
     pub(super) fn push(&mut self, event: Inbound) {
         self.bytes += weight(&event);
         self.events.push_back(event);
@@ -57,12 +57,12 @@ impl Window {
         self.events.len() < READ_AHEAD_STANZAS && (self.bytes as usize) < READ_AHEAD_BYTES
     }
 
-    /// The last event that is done with.
+    /// The sequence number of the last accepted event.
     pub(super) fn accepted(&self) -> Sequence {
         self.accepted
     }
 
-    /// The last event of all.
+    /// The sequence number of the newest event.
     pub(super) fn last(&self) -> Sequence {
         Sequence(self.accepted.0 + self.events.len() as u64)
     }
@@ -129,7 +129,7 @@ impl Window {
         }
     }
 
-    /// Forgets everything up to `sequence`; what comes twice or too early changes nothing.
+    /// Drops the events up to `sequence`. A duplicate or premature acceptance has no effect.
     pub(super) fn accept(&mut self, sequence: Sequence) {
         let done = (sequence.0.saturating_sub(self.accepted.0) as usize).min(self.events.len());
         for event in self.events.drain(..done) {
@@ -143,12 +143,12 @@ impl Window {
         }
     }
 
-    /// Everything is to be sent again.
+    /// Marks all events for retransmission.
     pub(super) fn rewind(&mut self) {
         self.sent = 0;
     }
 
-    /// Forgets everything: nobody waits for it any more.
+    /// Drops all events, once they are no longer needed.
     pub(super) fn clear(&mut self) {
         self.accept(Sequence(u64::MAX));
     }
@@ -160,7 +160,7 @@ fn end_trace(stanza: &Envelope, trace: Trace, error: Option<&'static str>) {
     Span::root(trace).end(name, error, &[("messaging.system", Value::Text("xmpp")), size]);
 }
 
-/// A stanza's bytes; the scanner lets none of 4 GiB through.
+/// A stanza's size in bytes. It fits in `u32`, because the scanner rejects stanzas of 4 GiB.
 fn weight(event: &Inbound) -> u32 {
     match event {
         Inbound::Stanza(stanza, _) | Inbound::Rejected(Some(stanza)) => stanza.weight() as u32,

@@ -176,7 +176,7 @@ impl Negotiation {
         let resumed = self.unless_gone(self.shared.turns.work(Step::Resume, resumed)).await?;
         self.login.is_resumed = matches!(resumed, Ok(Ok(_)));
         span.end("resume", (!self.login.is_resumed).then_some("refused"), &[]);
-        // Told by `<failed/>`, the client would give its session up.
+        // Report overload as a stream error, because `<failed/>` would make the client abandon its session.
         let resumed = match resumed {
             Err(Crowded) => {
                 self.shared.metrics.resumption_refused(&account, "overloaded");
@@ -195,7 +195,8 @@ impl Negotiation {
         })))
     }
 
-    /// Waits for a session, unless the client goes meanwhile: it may have one over another stream by now, which this one would end.
+    /// Waits for a session, and aborts if the client disconnects first. The client may already have a session on another stream, which
+    /// this one would replace.
     async fn unless_gone<T>(&self, session: impl Future<Output = T>) -> Result<T, Over> {
         let transport = self.transport.as_ref().ok_or(Over::Lost)?;
         tokio::select! {

@@ -1,7 +1,8 @@
-//! A stream until its resource is bound: drives [`Receiving`] over the socket, TLS and the uplink.
+//! Negotiates a stream until its resource is bound, by driving [`Receiving`] over the socket, TLS and the uplink.
 //!
-//! All of this is dropped when the session is established. A client must be done within [`authentication_timeout`](crate::config::LimitsConfig::authentication_timeout), whatever
-//! arrives (T10); while it waits for us, its time stands still.
+//! All negotiation state is dropped when the session is established. A client must finish within
+//! [`authentication_timeout`](crate::config::LimitsConfig::authentication_timeout), regardless of traffic (T10). Time spent waiting for
+//! the server does not count.
 
 mod login;
 
@@ -34,14 +35,14 @@ use crate::metrics::{LimitLabel, ResultLabel};
 use crate::tls;
 use crate::uplink::{self, BoundHandle};
 
-/// What is read at once.
+/// Maximum bytes per read.
 const READ_BYTES: usize = 4096;
-/// How many times the longest element may be sent in all before authentication (T2).
+/// Limit on the total bytes before authentication, as a multiple of the maximum element size (T2).
 const ELEMENTS_BEFORE: usize = 4;
-/// How many times as long as a client may take all may take, whoever is waited for.
+/// Limit on the whole negotiation, including waits for the server, as a multiple of the authentication timeout.
 const AT_MOST: u32 = 4;
 
-/// See the module's documentation.
+/// The state of a stream that has not bound a resource yet.
 #[derive(Debug)]
 pub(super) struct Negotiation {
     shared: Arc<Shared>,
@@ -50,18 +51,18 @@ pub(super) struct Negotiation {
     transport: Option<Transport>,
     scanner: Scanner,
     machine: Receiving,
-    /// What was read; the scanner has taken the first `taken` bytes.
+    /// The bytes read. The scanner has consumed the first `taken` of them.
     input: Vec<u8>,
     taken: usize,
     /// Whether the scanner has seen no byte of the current stream yet.
     at_stream_start: bool,
-    /// Bytes that came before authentication.
+    /// Bytes received before authentication.
     received: usize,
-    /// Over when the client has to be done. One timer for all reads: it costs most at its beginning and its end.
+    /// Fires at the client's deadline. All reads share one timer, because creating and dropping a timer are its main costs.
     time: Pin<Box<Sleep>>,
     output: Vec<u8>,
     authenticated: bool,
-    /// Whether it is in line for its login.
+    /// Whether the connection has entered login admission.
     has_entered: bool,
     bound: Option<BoundHandle>,
     stream: StreamId,
@@ -70,21 +71,21 @@ pub(super) struct Negotiation {
     invitation: Option<Box<Element>>,
 }
 
-/// How far a step has come.
+/// The result of a negotiation step.
 enum Progress {
-    /// Another item is wanted.
+    /// The negotiation needs another item.
     Continues,
     /// The resource is bound.
     Established,
 }
 
-/// Why a negotiation is over without a session.
+/// Why a negotiation ended without a session.
 enum Over {
-    /// The socket is gone, or TLS failed: there is nobody to tell.
+    /// The socket closed or TLS failed, so no error can be sent.
     Lost,
-    /// Everything that is to be sent is in the output.
+    /// The output buffer already holds the final bytes to send.
     Said,
-    /// The driver found a fault; the machine says how it is told.
+    /// The driver detected an error. The state machine decides how to report it.
     Failed(StreamError),
 }
 
@@ -121,7 +122,7 @@ impl Negotiation {
         }
     }
 
-    /// Runs to a bound session, or to the connection's end.
+    /// Negotiates until a session is bound or the connection ends.
     pub(super) async fn run(mut self, encryption: Encryption) -> Option<Established> {
         let at_most = self.shared.limits.authentication_timeout * AT_MOST;
         let stop = self.shared.stop.clone();
@@ -190,7 +191,7 @@ impl Negotiation {
         Some(Established::new(self.shared, transport, bound, scanner, leftover, self.admitted))
     }
 
-    /// Has the machine say what went wrong.
+    /// Passes `error` to the state machine and buffers the resulting output.
     fn fail(&mut self, error: StreamError) {
         for action in self.machine.handle(Event::Failed(error), &mut crate::random::fill) {
             match action {
@@ -251,7 +252,7 @@ impl Negotiation {
         Ok(())
     }
 
-    /// Hands an event to the machine and does what it wants, until it wants another item.
+    /// Passes an event to the state machine and performs its actions until it needs another item.
     async fn step(&mut self, event: Event) -> Result<Progress, Over> {
         self.trace_login(&event);
         let mut next = Some(Input::Event(event));
@@ -309,8 +310,8 @@ impl Negotiation {
         self.at_stream_start = true;
     }
 
-    /// A client waits for its turn before `<proceed/>`: there it can still be told to come back later, and costs next to nothing. What a
-    /// handshake needs is on the heap, and only when it begins.
+    /// Runs STARTTLS. The client is queued before `<proceed/>`, where it costs almost nothing and can still be told to retry later. The
+    /// handshake state is allocated on the heap, and only when the handshake starts.
     async fn start_tls(&mut self) -> Result<ChannelBindings, Over> {
         let shared = self.shared.clone();
         let bindings = match self.enter(Step::Handshake).await {
@@ -345,14 +346,14 @@ impl Negotiation {
         self.accept(hello).await
     }
 
-    /// Says why, in the place of `<proceed/>`.
+    /// Sends `error` instead of `<proceed/>`.
     fn refuse_tls(&mut self, error: &StreamError) -> Over {
         self.output.clear();
         close::write_error(&mut self.output, error);
         Over::Said
     }
 
-    /// A connection gets in line for its login once, before the first thing that costs much.
+    /// Enters login admission once per connection, before the first expensive step.
     async fn enter(&mut self, first: Step) -> Result<(), Crowded> {
         if !std::mem::replace(&mut self.has_entered, true) {
             self.shared.turns.enter(first).await?;
@@ -360,9 +361,9 @@ impl Negotiation {
         Ok(())
     }
 
-    /// TLS from the first byte. No place at work is held for who sends half of a message (T8).
+    /// Runs a direct TLS handshake. A client that sends only part of its hello holds no login slot (T8).
     async fn direct_tls(&mut self) -> Result<ChannelBindings, Over> {
-        // There is no way to say why not.
+        // Before TLS there is no way to send an error.
         self.enter(Step::Handshake).await.map_err(|Crowded| Over::Lost)?;
         let hello = Box::pin(self.hello()).await?;
         let shared = self.shared.clone();
@@ -447,13 +448,13 @@ fn too_late() -> StreamError {
     StreamError::new(StreamCondition::ConnectionTimeout).with_text("it took too long to log in")
 }
 
-/// RFC 6120 §4.9.3.17: clients come back later, and each later than the time before.
+/// The overload error (RFC 6120 §4.9.3.17). Clients reconnect with increasing backoff.
 fn crowded() -> StreamError {
     StreamError::new(StreamCondition::ResourceConstraint)
         .with_text("too many log in just now; come back a little later")
 }
 
-/// A part of a handshake.
+/// Runs one phase of a TLS handshake under the handshake timeout.
 async fn in_time<T>(shared: &Shared, part: impl Future<Output = io::Result<T>>) -> Result<T, Over> {
     match tokio::time::timeout(shared.limits.handshake_timeout, part).await {
         Ok(Ok(done)) => Ok(done),
@@ -469,7 +470,7 @@ async fn in_time<T>(shared: &Shared, part: impl Future<Output = io::Result<T>>) 
     }
 }
 
-/// The account that a registration names: its shard makes it.
+/// The account named in a registration request. That account's shard creates it.
 fn named_account(host: &BareJid, stanza: &Envelope) -> Option<BareJid> {
     let payload = stanza.payload_element().ok()??;
     let username = Register::parse(&payload).ok()?.username.filter(|username| !username.is_empty())?;

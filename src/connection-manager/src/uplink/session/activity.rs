@@ -1,4 +1,4 @@
-//! XEP-0352 on a session: the router that holds things back is told of each change.
+//! XEP-0352 on a session. Each change of client state is reported to the router, which holds the CSI buffer.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use vesta_xmpp::client_state::ClientState;
 use super::{Activity, Session, State};
 
 impl Session {
-    /// The client says that it is active or not.
+    /// Records that the client became active or inactive.
     pub(crate) fn set_client_state(self: &Arc<Self>, client: ClientState) {
         let mut state = self.state.lock();
         state.activity = match (client, state.activity) {
@@ -27,7 +27,7 @@ impl State {
         matches!(self.activity, Activity::BecameActive | Activity::BecameInactive { .. })
     }
 
-    /// What the router is to be told; it knows then.
+    /// Takes the state change to report to the router, and marks it as reported.
     pub(super) fn news_of_activity(&mut self) -> Option<(ClientState, bool)> {
         match self.activity {
             Activity::Active | Activity::Inactive => None,

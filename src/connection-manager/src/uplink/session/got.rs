@@ -1,19 +1,20 @@
-//! Which messages have come for a session. A new leader does not know, and sends again what an earlier one may not have (P2).
+//! Tracks the messages that a session has received. A new leader does not know them, and retransmits messages that its predecessor may not
+//! have delivered (P2).
 
 use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
 use vesta_xmpp::Envelope;
 
-/// Those to its account, and those of its rooms. Until the first one comes it takes the space of a pointer.
+/// The received messages to the session's account, and its per-room high-water marks. It is pointer-sized until the first message arrives.
 #[derive(Debug, Default)]
 pub(super) struct Got(Option<Box<(Entries, Heard)>>);
 
 impl Got {
-    /// Of a session that is resumed.
+    /// Restores the state of a resumed session.
     pub(super) fn new(entries: Entries, heard: Heard) -> Self {
         Self(Some(Box::new((entries, heard))))
     }
 
-    /// A stanza has come; `entry`: what it is in the log of its room.
+    /// Records a received stanza. `entry` is its entry in its room's broadcast sequence.
     pub(super) fn hear(&mut self, stanza: &Envelope, entry: Option<BroadcastEntry>) {
         if stanza.is_recognisable() {
             let (entries, heard) = &mut **self.0.get_or_insert_default();
@@ -24,7 +25,7 @@ impl Got {
         }
     }
 
-    /// As a leader is told.
+    /// The state to report to a leader.
     pub(super) fn told(&self) -> (Entries, Heard) {
         self.0.as_deref().cloned().unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! XEP-0198 on a session: counting, and what makes it resumable.
+//! XEP-0198 on a session: stanza counting and enabling resumption.
 
 use std::sync::Arc;
 use std::task::Poll;
@@ -13,12 +13,12 @@ use super::{Phase, Session, State};
 use crate::uplink::management::{Management, Resumption};
 use crate::uplink::resumption;
 
-/// What a client that would like to resume its session is granted.
+/// The resumption settings granted to a client that requests resumption.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ResumptionConfig {
-    /// For how long after the loss of a connection, in seconds; 0: never.
+    /// The resumption timeout in seconds, from the loss of the connection. 0 disables resumption.
     pub(crate) seconds: u32,
-    /// Where clients should come back to, if that matters.
+    /// The preferred address for resumption, if any.
     pub(crate) location: Option<String>,
 }
 
@@ -29,15 +29,15 @@ impl ResumptionConfig {
     }
 }
 
-/// How long a detached session is kept beyond its time where no router says that it is over, in seconds.
+/// Seconds that a detached session is kept beyond its resumption timeout if no router ends it.
 const FORGET_AFTER_S: u32 = 600;
 
-/// What the connection's task does.
+/// Methods called by the connection's task.
 impl Session {
-    /// What the client says of the management of its stream. Wakes nobody: the connection itself calls this.
+    /// Handles a stream management command from the client. It wakes no task, because the connection itself is the caller.
     ///
     /// # Errors
-    /// The stream ends: the client acknowledged what it was not sent.
+    /// The client acknowledged more stanzas than it was sent, which ends the stream.
     pub(crate) fn manage(self: &Arc<Self>, command: &Command, config: &ResumptionConfig) -> Result<(), StreamError> {
         let mut state = self.state.lock();
         let state = &mut *state;
@@ -93,7 +93,7 @@ impl Session {
         management::enabled(resumable.as_ref())
     }
 
-    /// Appends how many of the client's stanzas are handled, as the last word to a client that counts them.
+    /// Appends a final ack with the number of handled stanzas, if the client enabled stream management.
     pub(crate) fn write_last_answer(&self, out: &mut Vec<u8>) {
         let state = self.state.lock();
         if let Some(management) = &state.management {
@@ -115,12 +115,12 @@ impl Session {
         }
     }
 
-    /// Whether the session waits for its client, and the router that leads its shard knows.
+    /// Whether the session is detached and its shard's leader has been told.
     pub(crate) fn is_parked(&self) -> bool {
         self.state.lock().phase == (Phase::Detached { is_told: true })
     }
 
-    /// Whether a detached session's time is long over.
+    /// Whether a detached session is long past its resumption timeout.
     pub(crate) fn is_forgotten(&self, now_s: u32) -> bool {
         let state = self.state.lock();
         let seconds = state.management.as_ref().and_then(|management| management.resumable_for()).unwrap_or(0);
@@ -129,8 +129,8 @@ impl Session {
 }
 
 impl State {
-    /// The client counts from here on. One that may resume is told so when the router knows of it; until then nothing else is
-    /// written, so that both sides count from the same place.
+    /// Enables stream management. A resumable client gets its confirmation only once the router knows of it. Until then all other output
+    /// is held, so that both sides count from the same position.
     fn enable(
         &mut self,
         session: &Arc<Session>,
@@ -144,7 +144,7 @@ impl State {
         };
         let (id, digest) = resumption::issue(session.id);
         let resumable = Resumable { id, max, location: config.location.clone() };
-        // The frame that says so has the next place.
+        // The `Resumable` frame gets the next sequence number.
         let place = Sequence(place.0 + 1);
         let resumption = Resumption::Asked(place, Box::new(resumable.clone()));
         self.management = Some(Box::new(Management::new(place, self.received, resumption)));
@@ -154,7 +154,7 @@ impl State {
         Some(resumable)
     }
 
-    /// More from the client is done with: tells it what it waits for.
+    /// Sends the client any ack or resumption grant that it is owed, after the router has accepted more of its input.
     pub(super) fn tell_accepted(&mut self) {
         if self.phase != Phase::Live {
             return;
@@ -180,20 +180,20 @@ impl State {
         self.wake();
     }
 
-    /// Whether the client may resume the session when its connection ends for this reason. One that has said goodbye, or that we have
-    /// shown the door for what it sent, has ended it.
+    /// Whether the client may resume the session after its connection ends for `reason`. A session that the client closed, or that the
+    /// server closed because of the client's input, cannot be resumed.
     pub(super) fn is_resumable_after(&self, reason: EndReason) -> bool {
         let management = self.management.as_ref();
         matches!(reason, EndReason::Lost | EndReason::Draining)
             && management.is_some_and(|management| management.resumable_for().is_some())
     }
 
-    /// Whether a router is to be given back what it lacks.
+    /// Whether unacked stanzas remain to be restored to a router.
     pub(super) fn restores(&self) -> bool {
         self.management.as_ref().is_some_and(|management| management.restores())
     }
 
-    /// The next piece of that.
+    /// The next chunk of unacked stanzas to restore.
     pub(super) fn next_piece(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
         self.management.as_mut()?.next_piece()
     }

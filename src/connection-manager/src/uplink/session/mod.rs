@@ -1,11 +1,11 @@
-//! A bound session at its connection manager: where its connection and the links to the routers meet.
+//! A bound session at its connection manager: the state shared by its connection and the links to the routers.
 //!
-//! The connection's task puts in what the client sent ([`Window`]) and takes out what is to be written; a link's task does
-//! the reverse. Neither waits for the other: both hold the lock for as long as it takes to move some bytes, and what can't
-//! go on is picked up later, by the connection when it is woken, by the link when it has room.
+//! The connection's task adds the client's input ([`Window`]) and takes the output. A link's task does the reverse. Neither waits for the
+//! other: each holds the lock only to move some bytes. Blocked work continues later, when the connection is woken or the link has
+//! capacity.
 //!
-//! A session that can be resumed outlives its connection: *detached*, it goes on taking what routers send, as the twin of the leader's
-//! outbox, until its client has resumed it anywhere or its time is over.
+//! A resumable session outlives its connection. While *detached*, it keeps adding frames from routers to its unacked queue, which mirrors
+//! the leader's outbox, until the client resumes it at any manager or it times out.
 
 mod activity;
 mod backpressure;
@@ -32,18 +32,18 @@ use super::window::Window;
 use got::Got;
 pub(crate) use managed::ResumptionConfig;
 
-/// See the module's documentation.
+/// A bound session, shared by its connection's task and the link tasks.
 #[derive(Debug)]
 pub(crate) struct Session {
-    /// Its number.
+    /// The session's id.
     pub(crate) id: SessionId,
-    /// Its epoch at this manager.
+    /// The session's epoch at this manager.
     pub(crate) epoch: Epoch,
-    /// Its address.
+    /// The session's full JID.
     pub(crate) jid: FullJid,
-    /// Its stream, once the connection has taken the session over.
+    /// The stream's id, once the connection has taken over the session.
     stream: AtomicU64,
-    /// When the client was last heard, in seconds of the manager's clock.
+    /// When the client last sent data, in seconds of the manager's clock.
     heard_s: AtomicU32,
     state: Mutex<State>,
 }
@@ -53,48 +53,48 @@ struct State {
     attachment: Attachment,
     window: Window,
     outgoing: Outgoing,
-    /// The last frame that came in.
+    /// The last frame received from a router.
     received: Sequence,
     got: Got,
-    /// The last frame that the client has got: acknowledged by it, or without XEP-0198 written to its socket.
+    /// The last frame delivered to the client: acknowledged by it or, without XEP-0198, written to its socket.
     delivered: Sequence,
-    /// The last frame that the router was told of as delivered.
+    /// The last frame reported to the router as delivered.
     acknowledged: Sequence,
-    /// The task of the connection.
+    /// Wakes the connection's task.
     waker: Option<Waker>,
-    /// Set once: what the connection is to end with.
+    /// The reason and error that end the connection. Set once.
     ending: Option<Box<Ending>>,
     phase: Phase,
-    /// When a space was last sent, in seconds of the manager's clock.
+    /// When the last whitespace keepalive was sent, in seconds of the manager's clock.
     pinged_s: u32,
     /// XEP-0198, once the client has asked for it.
     management: Option<Box<Management>>,
     activity: Activity,
 }
 
-/// What the client says of itself (XEP-0352), and whether the router knows.
+/// The client's state (XEP-0352), and whether the router knows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Activity {
     #[default]
     Active,
-    /// To be told.
+    /// Active, and not yet reported to the router.
     BecameActive,
-    /// To be told; `since_before`: another time.
+    /// Inactive, and not yet reported to the router. `since_before` marks a repeated report.
     BecameInactive {
         since_before: bool,
     },
     Inactive,
 }
 
-/// How the session stands with the router that leads its shard.
+/// The session's attachment to its shard's leader.
 #[derive(Debug, Default)]
 pub(super) enum Attachment {
     /// No leader is known or linked. Frames wait.
     #[default]
     Detached,
-    /// To be announced on this link to the leader of this term, as soon as there is room.
+    /// To be announced to this term's leader as soon as this link has capacity.
     ToAnnounce(Box<(Arc<RouterLink>, Term)>),
-    /// Announced there. Frames wait for the answer.
+    /// Announced to that leader. Frames wait for its answer.
     Announced(Box<(Arc<RouterLink>, Term)>),
     /// Frames go over this link.
     Attached(Arc<RouterLink>),
@@ -109,8 +109,8 @@ impl Attachment {
         }
     }
 
-    /// Whether what the leader of a term sends over `link` is taken. A leader that the session was announced to gives numbers from where
-    /// that said it was: what another one still has under way would take their places.
+    /// Whether to accept frames that the leader of `term` sends over `link`. A leader numbers its frames from the position in the
+    /// session's announcement, so frames still in flight from another leader would collide with those numbers.
     fn hears(&self, link: &Arc<RouterLink>, term: Term) -> bool {
         match self {
             Attachment::Detached | Attachment::ToAnnounce(_) => true,
@@ -129,42 +129,42 @@ enum Phase {
         /// Whether the router that leads its shard has been told.
         is_told: bool,
     },
-    /// The connection has ended; the router has yet to accept that.
+    /// The connection has ended, but the router has not accepted the end yet.
     Ended,
-    /// The router knows the session no longer.
+    /// The router no longer knows the session.
     Gone,
 }
 
-/// What a connection ends with.
+/// The reason and error that end a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Ending {
-    /// What the router is told.
+    /// The reason reported to the router.
     pub(crate) reason: EndReason,
-    /// What the client is told.
+    /// The error sent to the client.
     pub(crate) error: StreamError,
 }
 
-/// What became of a frame to the client.
+/// The outcome of delivering a frame to a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Delivery {
-    /// It waits to be written.
+    /// The frame is queued for the client.
     Taken,
-    /// It has come before, or is for the session in another epoch.
+    /// The frame is a duplicate, or belongs to another epoch of the session.
     Ignored,
-    /// The session has ended, and the router has yet to hear of that.
+    /// The session has ended, but the router does not know yet.
     Over,
-    /// The session was announced to another leader meanwhile: it is to come from there.
+    /// The session has since been announced to another leader, which must send the frame.
     Refused,
-    /// One before it is missing.
+    /// An earlier frame is missing.
     Gap,
     /// The client reads too slowly: its stream ends.
     Overflow {
-        /// Whether the client may still get it, when it resumes the session.
+        /// Whether the frame is kept for delivery after resumption.
         is_kept: bool,
     },
 }
 
-/// What waits in a session, for the gauges.
+/// A session's queue sizes, for the gauges.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Waiting {
     /// Stanzas that no router has accepted.
@@ -173,18 +173,18 @@ pub(crate) struct Waiting {
     pub(crate) outgoing_bytes: usize,
     /// The stanzas in those bytes.
     pub(crate) outgoing_stanzas: usize,
-    /// Sessions that wait for their client.
+    /// Detached sessions.
     pub(crate) detached: usize,
 }
 
-/// What a router's frames do.
+/// Handlers for frames from routers.
 impl Session {
-    /// A session that `link`'s router has bound.
+    /// Creates a session that `link`'s router has bound.
     pub(super) fn new(bound: BoundSession, link: &Arc<RouterLink>, now_s: u32) -> Arc<Self> {
         Self::with(bound, State { attachment: Attachment::Attached(link.clone()), ..State::default() }, now_s)
     }
 
-    /// A session that goes on over another stream, at `link`'s router.
+    /// Creates a session that `link`'s router has resumed on a new stream.
     pub(super) fn resumed(resumed: ResumedSession, link: &Arc<RouterLink>, now_s: u32) -> Arc<Self> {
         let ResumedSession { bound, seconds, accepted, received_before, delivered, sent_before, entries, heard } =
             resumed;
@@ -213,7 +213,7 @@ impl Session {
         })
     }
 
-    /// Takes one frame that a leader has sent over a link: checks its place, and has `write` append its XML.
+    /// Handles one frame from a leader: checks its sequence number and calls `write` to append its XML.
     pub(super) fn deliver(
         &self,
         (link, term): (&Arc<RouterLink>, Term),
@@ -233,7 +233,7 @@ impl Session {
             return Delivery::Refused;
         }
         if target.sequence <= state.received {
-            // The router has not heard of our acknowledgement: the next one goes out again.
+            // The router missed our ack, so send it again.
             state.acknowledged = Sequence(state.acknowledged.0.min(target.sequence.0.saturating_sub(1)));
             return Delivery::Ignored;
         }
@@ -244,7 +244,7 @@ impl Session {
         let is_written = state.writes();
         let overflows = is_written && !state.outgoing.has_room(limits);
         if overflows {
-            // Its client may resume it, when it reads again.
+            // The client may resume the session once it reads again.
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("too much waits to be read");
             state.end_with(EndReason::Lost, error);
             if !state.takes_frames() {
@@ -269,10 +269,10 @@ impl Session {
         if overflows { Delivery::Overflow { is_kept: true } } else { Delivery::Taken }
     }
 
-    /// Everything up to `sequence` is done with. Whether the session is over with that.
+    /// Marks the client's input up to `sequence` as accepted. Returns whether this finishes the session.
     ///
-    /// Only the router that the session is attached to is heard: a new leader goes on behind what it was announced as accepted,
-    /// and an older one's word that comes later would leave a gap in what it is sent.
+    /// Only the router that the session is attached to counts. A new leader continues after the accepted position in the announcement, so
+    /// a late acceptance from an earlier leader would leave a gap in the new leader's input.
     pub(super) fn accept(
         self: &Arc<Self>,
         epoch: Epoch,
@@ -297,7 +297,7 @@ impl Session {
         state.phase == Phase::Ended && state.window.len() == 0
     }
 
-    /// The router's answer to an announcement. Whether the session is over with that.
+    /// Handles the router's answer to an announcement. Returns whether this finishes the session.
     pub(super) fn announced(
         self: &Arc<Self>,
         epoch: Epoch,
@@ -349,10 +349,10 @@ impl Session {
     }
 }
 
-/// Which link the session's frames go over.
+/// Methods that choose the session's link.
 impl Session {
-    /// Turns to the link that `route` names, and the leader's term (asked under the session's lock, so that the newest answer stays). Announces
-    /// the session there, unless it is attached to that link and `anew` is false.
+    /// Switches to the link and leader term that `route` returns. `route` runs under the session's lock, so the newest result wins.
+    /// Announces the session on that link, unless it is already attached there and `anew` is false.
     pub(super) fn attach(self: &Arc<Self>, anew: bool, route: impl FnOnce() -> Option<(Arc<RouterLink>, Term)>) {
         let mut state = self.state.lock();
         if state.phase == Phase::Gone {
@@ -368,20 +368,20 @@ impl Session {
         }
     }
 
-    /// Sends what is to be sent, as far as the link has room.
+    /// Sends pending frames while the link has capacity.
     pub(super) fn pump(self: &Arc<Self>) {
         self.state.lock().pump(self);
     }
 }
 
-/// What the connection's task does.
+/// Methods called by the connection's task.
 impl Session {
-    /// Takes the session over.
+    /// Assigns the session to `stream`.
     pub(crate) fn set_stream(&self, stream: StreamId) {
         self.stream.store(stream.0, Ordering::Relaxed);
     }
 
-    /// Hands in what the client sent.
+    /// Queues an event from the client for the router.
     pub(crate) fn submit(self: &Arc<Self>, event: Inbound) {
         let mut state = self.state.lock();
         if state.phase == Phase::Live {
@@ -390,7 +390,7 @@ impl Session {
         }
     }
 
-    /// The connection is over: the router will be told, if it does not know. Whether the session is over with that.
+    /// Handles the end of the connection, and tells the router if it does not know yet. Returns whether this finishes the session.
     pub(super) fn end(self: &Arc<Self>, reason: EndReason) -> bool {
         let mut state = self.state.lock();
         state.waker = None;
@@ -409,15 +409,15 @@ impl Session {
         state.phase == Phase::Gone
     }
 
-    /// Whether another stanza may be read from the client: no more than the window wait for a router, and fewer than
-    /// `outgoing_bytes` for the client, who could otherwise make us answer without ever reading. The task is woken when
-    /// the window has room again; the rest the task writes itself.
+    /// Whether another stanza may be read from the client. The window must have room, and fewer than `outgoing_bytes` may be queued for
+    /// the client, which could otherwise cause unlimited replies without reading them. The task is woken when the window has room again.
+    /// It drains the output itself.
     pub(crate) fn may_read(&self, outgoing_bytes: usize) -> bool {
         let state = self.state.lock();
         state.has_room_to_read() && state.outgoing.bytes() < outgoing_bytes
     }
 
-    /// Keeps the task's waker for whatever happens next.
+    /// Registers the task's waker for the session's next event.
     pub(crate) fn register(&self, cx: &Context<'_>) {
         let mut state = self.state.lock();
         if !state.waker.as_ref().is_some_and(|waker| waker.will_wake(cx.waker())) {
@@ -425,7 +425,7 @@ impl Session {
         }
     }
 
-    /// Takes everything that waits to be written.
+    /// Takes all output that is ready to be written.
     pub(crate) fn take_outgoing(&self) -> Option<Batch> {
         let mut state = self.state.lock();
         let last = state.received;
@@ -436,7 +436,7 @@ impl Session {
         Some(Batch { bytes, last })
     }
 
-    /// A batch is written: the router is told.
+    /// Records that a batch was written, and reports the delivery to the router.
     pub(crate) fn written(self: &Arc<Self>, last: Sequence) {
         let mut state = self.state.lock();
         state.outgoing.written();
@@ -445,38 +445,38 @@ impl Session {
         state.pump(self);
     }
 
-    /// What the connection is to end with, if it is to end.
+    /// The reason and error to end the connection with, if it must end.
     pub(crate) fn ending(&self) -> Option<Ending> {
         self.state.lock().ending.as_deref().cloned()
     }
 
-    /// Whether it has a stream, which was not asked to end.
+    /// Whether the session has a stream that was not asked to end.
     pub(crate) fn is_live(&self) -> bool {
         self.state.lock().writes()
     }
 
-    /// Whether nothing of it is left to do here: the router has accepted its end, or has it go on elsewhere.
+    /// Whether this manager is done with the session: the router has accepted its end, or has resumed it elsewhere.
     pub(crate) fn is_over(&self) -> bool {
         let state = self.state.lock();
         state.phase == Phase::Gone || state.phase == Phase::Ended && state.window.len() == 0
     }
 
-    /// Asks the connection to end. The first one who asks says with what.
+    /// Asks the connection to end. The first caller's reason and error win.
     pub(crate) fn end_with(&self, reason: EndReason, error: StreamError) {
         self.state.lock().end_with(reason, error);
     }
 
-    /// The client was heard.
+    /// Records that the client sent data.
     pub(crate) fn heard(&self, now_s: u32) {
         self.heard_s.store(now_s, Ordering::Relaxed);
     }
 
-    /// For how long the client was not heard, in seconds.
+    /// Seconds since the client last sent data.
     pub(crate) fn silent_s(&self, now_s: u32) -> u32 {
         now_s.saturating_sub(self.heard_s.load(Ordering::Relaxed))
     }
 
-    /// Sends a space, unless something waits to be written anyway or one was sent less than `every_s` ago.
+    /// Sends a whitespace keepalive, unless output is already queued or one was sent less than `every_s` ago.
     pub(crate) fn ping(&self, now_s: u32, every_s: u32) {
         let mut state = self.state.lock();
         let is_quiet = state.outgoing.bytes() == 0;
@@ -487,7 +487,7 @@ impl Session {
         }
     }
 
-    /// What waits in both directions.
+    /// The queue sizes in both directions.
     pub(crate) fn waiting(&self) -> Waiting {
         let state = self.state.lock();
         let detached = usize::from(matches!(state.phase, Phase::Detached { .. }));
@@ -507,7 +507,7 @@ impl State {
         }
     }
 
-    /// Everything from the client up to `sequence` is done with.
+    /// Marks the client's input up to `sequence` as accepted.
     fn accept(&mut self, sequence: Sequence) {
         let before = self.window.accepted();
         self.window.accept(sequence);
@@ -516,12 +516,12 @@ impl State {
         }
     }
 
-    /// Whether what comes for the client is written to its connection.
+    /// Whether frames for the client are written to its connection.
     fn writes(&self) -> bool {
         self.phase == Phase::Live && self.ending.is_none()
     }
 
-    /// Whether what comes for the client is taken: written, or kept for when it has resumed the session.
+    /// Whether frames for the client are accepted, either to be written or to be kept for resumption.
     fn takes_frames(&self) -> bool {
         let is_kept = match (self.phase, &self.ending) {
             (Phase::Detached { .. }, _) => true,
@@ -545,14 +545,14 @@ impl State {
         self.end_with(reason, error);
     }
 
-    /// Brings the router up to date, as far as the link has room; the link comes back to the session when it has more.
+    /// Sends pending frames to the router while the link has capacity. A full link resumes the session later.
     fn pump(&mut self, session: &Arc<Session>) {
         let Some(link) = self.attachment.link().cloned() else { return };
         while self.has_frame() {
             match link.try_reserve() {
                 Ok(permit) => permit.send(self.next_frame(session)),
                 Err(NoPermit::Full) => return link.stall(session),
-                // The link's task finds out too, and attaches all its sessions anew.
+                // The link's task also detects the loss, and reattaches all its sessions.
                 Err(NoPermit::Lost) => return self.attachment = Attachment::Detached,
             }
         }
@@ -615,7 +615,7 @@ impl State {
 mod tests {
     use super::*;
 
-    /// With the counts of its `Arc` it just fills one of the allocator's places, of 256 bytes; the next larger one has 320.
+    /// With the `Arc` counters, a session exactly fills the allocator's 256-byte size class. The next class has 320 bytes.
     #[test]
     fn a_session_stays_small() {
         let bytes = size_of::<Session>();
