@@ -1,8 +1,8 @@
-//! Hash maps of the stanza's way. A message is looked up some thirty times on its way, and the standard library's hash function
-//! took a quarter of all instructions.
+//! Hash maps with a fast hash function, for the stanza path. Routing a message takes about thirty lookups, and the standard library's hash
+//! function would account for a quarter of all instructions.
 //!
-//! The function is seeded at random for each map, so that nobody can know beforehand which keys collide. It does not withstand who
-//! can watch the map closely: tables of what has not authenticated (addresses, guesses) keep the standard one.
+//! Each map has a random seed, so collisions cannot be precomputed. The function does not resist an attacker who can observe the map
+//! closely. Tables keyed by unauthenticated input (addresses, login attempts) therefore keep the standard function.
 
 use std::hash::BuildHasher;
 use std::sync::LazyLock;
@@ -12,8 +12,8 @@ use aws_lc_rs::digest::{Context, SHA256};
 use foldhash::SharedSeed;
 use foldhash::quality::FoldHasher;
 
-/// The function with a seed of its own. It is drawn from the system's generator, as the standard one's: foldhash would take the time and
-/// addresses, which are easier to guess, and which a simulation can't repeat.
+/// A hasher builder with its own seed. Like the standard one, it takes the seed from the system's random generator. foldhash would use the
+/// time and memory addresses, which are easier to guess and which a simulation cannot reproduce.
 #[derive(Clone, Debug)]
 pub struct RandomState(u64);
 
@@ -41,8 +41,8 @@ pub type HashMap<K, V> = std::collections::HashMap<K, V, RandomState>;
 /// [`std::collections::HashSet`] with [`RandomState`].
 pub type HashSet<T> = std::collections::HashSet<T, RandomState>;
 
-/// The first 128 bits of the SHA-256 of `parts`, each with its length before it: a short name for them that nobody can make another
-/// thing have, and that stays the same wherever and whenever it is computed.
+/// The first 128 bits of the SHA-256 of `parts`, each prefixed with its length. The result is a short identifier that an attacker cannot
+/// reproduce with other input, and that is the same on every machine and in every run.
 #[cfg(feature = "sasl")]
 pub fn digest128(parts: &[&[u8]]) -> u128 {
     let mut context = Context::new(&SHA256);

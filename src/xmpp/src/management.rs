@@ -1,8 +1,8 @@
-//! XEP-0198: Stream Management (version 1.6.3): its elements, and the counters of one stream as a server keeps them.
+//! The elements of XEP-0198: Stream Management (version 1.6.3), and a server's counters for one stream.
 //!
-//! From `<enabled/>` on both sides count the stanzas that they get, modulo 2³². A server's `<a h='n'/>` says that the client's
-//! first n stanzas are handled; with us that means that all they brought forth is done, durable where it has to be (design, P1).
-//! A stream that is resumed goes on counting where the one before it stopped.
+//! After `<enabled/>`, both sides count the stanzas that they receive, modulo 2³². A server's `<a h='n'/>` says that the client's first n
+//! stanzas are handled. In Vesta, that means that all their effects are complete, and durable where required (design, P1). A resumed
+//! stream continues the previous stream's counts.
 
 mod notice;
 
@@ -12,38 +12,38 @@ use crate::stanza_error::Condition;
 use crate::stream_error::StreamCondition;
 use crate::{Element, StreamError, ns};
 
-/// What a client says of the management of its stream.
+/// A stream management element sent by a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     /// `<enable/>` (§3).
     Enable {
-        /// Whether it would like to resume the stream.
+        /// Whether the client requests a resumable stream.
         resume: bool,
-        /// For how long, in seconds.
+        /// The client's preferred maximum resumption time, in seconds.
         max: Option<u32>,
     },
-    /// `<resume/>` (§5): it goes on with an earlier stream.
+    /// `<resume/>` (§5): resumes an earlier stream.
     Resume {
-        /// The earlier stream's id for resumption.
+        /// The earlier stream's resumption id.
         previous: String,
-        /// How many stanzas it got there.
+        /// How many stanzas the client received on the earlier stream.
         handled: u32,
     },
-    /// `<r/>` (§4): how many are handled?
+    /// `<r/>` (§4): requests an ack.
     Request,
-    /// `<a/>` (§4): so many.
+    /// `<a/>` (§4): acks the received stanzas.
     Answer {
-        /// How many stanzas it got.
+        /// How many stanzas the client has received.
         handled: u32,
     },
 }
 
 impl Command {
-    /// Reads a first-level element; `None` where it is of another namespace.
+    /// Parses a first-level element. Returns `None` if it is in another namespace.
     ///
     /// # Errors
-    /// `unsupported-stanza-type` for an element that XEP-0198 doesn't know from a client, `invalid-xml` where an attribute is
-    /// missing or no number.
+    /// `unsupported-stanza-type` for an element that XEP-0198 does not define for clients. `invalid-xml` if an attribute is missing or not
+    /// a number.
     pub fn read(element: &Element) -> Result<Option<Self>, StreamCondition> {
         if element.namespace() != ns::STREAM_MANAGEMENT {
             return Ok(None);
@@ -71,18 +71,18 @@ pub fn feature() -> Element {
     Element::new(ns::STREAM_MANAGEMENT, "sm")
 }
 
-/// What a client needs to resume its stream (§3).
+/// The parameters that a client needs to resume its stream (§3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resumable {
-    /// The id to name then.
+    /// The resumption id.
     pub id: String,
-    /// For how long after the loss of its connection, in seconds.
+    /// How long the stream stays resumable after the connection is lost, in seconds.
     pub max: u32,
-    /// Where it should connect to, if that matters: `host:port`.
+    /// The preferred address for reconnecting, if any, as `host:port`.
     pub location: Option<String>,
 }
 
-/// Appends `<enabled/>`: the stream is managed; without `resumable` it can't be resumed.
+/// Appends `<enabled/>`. Without `resumable`, the stream is managed but cannot be resumed.
 pub fn write_enabled(out: &mut Vec<u8>, resumable: Option<&Resumable>) {
     enabled(resumable).write(out, ns::CLIENT);
 }
@@ -99,7 +99,7 @@ pub fn enabled(resumable: Option<&Resumable>) -> Element {
     enabled
 }
 
-/// Appends `<resumed/>` (§5): the stream `previous` goes on, and so many of the client's stanzas are handled.
+/// Appends `<resumed/>` (§5) for the stream `previous`. `handled` is the number of the client's stanzas that were handled.
 pub fn write_resumed(out: &mut Vec<u8>, previous: &str, handled: u32) {
     resumed(previous, handled).write(out, ns::CLIENT);
 }
@@ -108,8 +108,8 @@ pub(crate) fn resumed(previous: &str, handled: u32) -> Element {
     Element::new(ns::STREAM_MANAGEMENT, "resumed").with("previd", previous).with("h", handled.to_string())
 }
 
-/// Appends `<failed/>`: what was asked for is not done (§3, §5). `handled`: how many of the stanzas on a stream that can't be
-/// resumed were handled, where that is still known.
+/// Appends `<failed/>`, which refuses to enable or resume (§3, §5). For a stream that cannot be resumed, `handled` is the number of its
+/// stanzas that were handled, if still known.
 pub fn write_failed(out: &mut Vec<u8>, condition: Condition, handled: Option<u32>) {
     failed(condition, handled).write(out, ns::CLIENT);
 }
@@ -134,11 +134,11 @@ pub fn write_answer(out: &mut Vec<u8>, handled: u32) {
     Element::new(ns::STREAM_MANAGEMENT, "a").with("h", handled.to_string()).write(out, ns::CLIENT);
 }
 
-/// The client says that it got more than was sent (§4): its stream ends.
+/// The client acked more stanzas than were sent (§4), which ends its stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the peer acknowledged {handled} stanzas, of {sent} sent")]
 pub struct TooMany {
-    /// What it says, modulo 2³².
+    /// The client's count, modulo 2³².
     pub handled: u32,
     /// How many were sent, modulo 2³².
     pub sent: u32,
@@ -147,14 +147,14 @@ pub struct TooMany {
 /// Why a stream is not resumed (§5).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// `<failed/>`: the client may bind a resource anew.
+    /// `<failed/>`: the client may bind a new resource.
     Failed {
         /// Why.
         condition: Condition,
-        /// How many of its stanzas were handled, where that is still known.
+        /// How many of the client's stanzas were handled, if still known.
         handled: Option<u32>,
     },
-    /// The client says that it got more than was sent: its new stream ends.
+    /// The client acked more stanzas than were sent, which ends its new stream.
     TooMany(TooMany),
 }
 
@@ -168,44 +168,44 @@ impl From<TooMany> for StreamError {
     }
 }
 
-/// Where a stream's stanzas are counted from, and how far they have come. Places are those of the session's frames, which go on
-/// counting from stream to stream; what goes over the wire is the rest modulo 2³².
+/// Maps a stream's `h` counts to the sequence numbers of the session's frames, which continue from stream to stream. On the wire, a count
+/// is the offset from the start of stream management, modulo 2³².
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Counters {
-    /// The last place of a stanza from the client that came before the stream was managed.
+    /// The sequence number of the last stanza received before stream management was enabled.
     received_before: u64,
-    /// The last place of a stanza to the client that was sent before.
+    /// The sequence number of the last stanza sent before stream management was enabled.
     sent_before: u64,
-    /// The last place that the client has acknowledged.
+    /// The last sequence number that the client has acked.
     acknowledged: u64,
 }
 
 impl Counters {
-    /// Counts what comes behind these places.
+    /// Starts counting after these sequence numbers.
     pub fn new(received_before: u64, sent_before: u64) -> Self {
         Self { received_before, sent_before, acknowledged: sent_before }
     }
 
-    /// Goes on counting where the client has acknowledged everything up to the place `acknowledged`.
+    /// Continues counting with everything up to the sequence number `acknowledged` already acked by the client.
     pub fn with_acknowledged(self, acknowledged: u64) -> Self {
         Self { acknowledged, ..self }
     }
 
-    /// The `h` to tell, if everything from the client up to the place `accepted` is handled.
+    /// The `h` to report once the client's stanzas up to the sequence number `accepted` are handled.
     pub fn handled(&self, accepted: u64) -> u32 {
         wrap(accepted.saturating_sub(self.received_before))
     }
 
-    /// The last place that the client has acknowledged, or that needs no acknowledgement.
+    /// The last sequence number that the client has acked, or that needs no ack.
     pub fn acknowledged(&self) -> u64 {
         self.acknowledged
     }
 
-    /// The client says that it got `handled`, where the last place sent is `sent`. Whether that is news. A count that it has told
-    /// before, or an older one, changes nothing.
+    /// Applies the client's ack count `handled`. `sent` is the last sequence number sent. Returns whether any further stanza was acked. A
+    /// repeated or older count changes nothing.
     ///
     /// # Errors
-    /// It is more than was sent.
+    /// The count exceeds the number of stanzas sent.
     pub fn acknowledge(&mut self, handled: u32, sent: u64) -> Result<bool, TooMany> {
         let known = wrap(self.acknowledged - self.sent_before);
         let news = u64::from(handled.wrapping_sub(known));
@@ -219,7 +219,7 @@ impl Counters {
     }
 }
 
-/// Modulo 2³².
+/// Reduces a count modulo 2³².
 fn wrap(count: u64) -> u32 {
     count as u32
 }

@@ -1,17 +1,16 @@
-//! Which emoji a resourcepart may hold although OpaqueString refuses them.
+//! Recognizes the emoji that a resourcepart may contain although OpaqueString rejects them.
 //!
-//! PRECIS knows no emoji younger than Unicode 6.3, and its FreeformClass forbids the invisible characters that join emoji
-//! (U+200D) or choose their look (U+FE0F, tags). People use all of these in nicknames, which are resourceparts (XEP-0045), and
-//! other servers pass them on. So sequences in the form of UTS #51 are taken as they stand, whole; an invisible character
-//! anywhere else stays forbidden. No character of such a sequence takes part in normalisation, so what is prepared stays so.
+//! PRECIS knows no emoji newer than Unicode 6.3, and its FreeformClass forbids the invisible characters that join emoji (U+200D) or select
+//! their presentation (U+FE0F, tags). People use all of these in nicknames, which are resourceparts (XEP-0045), and other servers forward
+//! them. Complete sequences in the form of UTS #51 are therefore accepted unchanged. An invisible character anywhere else stays forbidden.
+//! Normalisation affects no character of such a sequence, so preparation stays idempotent.
 //!
 //! ```text
 //! emoji   = element *( U+200D element )
 //! element = ( astral / symbol U+FE0F / keycap ) *( U+FE0E / U+FE0F / tag )
 //! ```
 
-/// Splits `text` around its first emoji: what stands before it, the emoji, what stands behind. Where there is none, all
-/// stands before it.
+/// Splits `text` into the text before its first emoji, the emoji, and the rest. Without an emoji, the first part is the whole text.
 pub(super) fn split_at_first(text: &str) -> (&str, &str, &str) {
     for (at, _) in text.char_indices() {
         let (plain, rest) = text.split_at(at);
@@ -23,7 +22,7 @@ pub(super) fn split_at_first(text: &str) -> (&str, &str, &str) {
     (text, "", "")
 }
 
-/// Bytes of the emoji that `text` begins with.
+/// The length in bytes of the emoji at the start of `text`.
 fn emoji_len(text: &str) -> Option<usize> {
     let mut len = element_len(text)?;
     while let Some(next) = text[len..].strip_prefix(JOINER).and_then(element_len) {
@@ -45,8 +44,8 @@ fn element_len(text: &str) -> Option<usize> {
     Some(base + modifiers.map(char::len_utf8).sum::<usize>())
 }
 
-/// The blocks outside the astral planes that hold emoji, without those characters that a combining mark could be composed
-/// with.
+/// Whether a character is in one of the emoji blocks outside the astral planes. Characters that could compose with a combining mark are
+/// excluded.
 fn is_symbol(character: char) -> bool {
     matches!(
         character,

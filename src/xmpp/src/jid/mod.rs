@@ -1,7 +1,7 @@
-//! RFC 7622: the address of an XMPP entity, `localpart@domainpart/resourcepart`.
+//! The address of an XMPP entity, `localpart@domainpart/resourcepart` (RFC 7622).
 //!
-//! A [`Jid`] is always prepared: whoever holds one may compare it byte by byte. Preparation happens once, where text comes
-//! in ([`Jid::parse`]). The three parts share one allocation, and a clone is a counter's increment.
+//! A [`Jid`] is always prepared, so JIDs can be compared byte by byte. Preparation happens once, on input ([`Jid::parse`]). The three
+//! parts share one allocation, and cloning only increments a reference count.
 
 mod emoji;
 mod prepare;
@@ -23,10 +23,10 @@ pub use prepare::{prepare_domain, prepare_local, prepare_resource};
 /// The longest part allowed, in bytes after preparation (RFC 7622 §3.2–3.4).
 pub const PART_BYTES_MAX: usize = 1023;
 
-/// Why some text is no JID.
+/// Why a string is not a valid JID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JidError {
-    /// A part that must not be empty is.
+    /// A part is empty.
     #[error("the {0} of the address is empty")]
     Empty(Part),
     /// A part is longer than [`PART_BYTES_MAX`].
@@ -35,22 +35,22 @@ pub enum JidError {
     /// A part holds a character that its profile forbids.
     #[error("the {0} of the address holds a character that is not allowed there")]
     Forbidden(Part),
-    /// A bare JID was asked for, the text has a resourcepart.
+    /// A bare JID was expected, but the text has a resourcepart.
     #[error("the address has a resourcepart where none is allowed")]
     ResourceNotAllowed,
-    /// A full JID was asked for, the text has no resourcepart.
+    /// A full JID was expected, but the text has no resourcepart.
     #[error("the address has no resourcepart")]
     ResourceMissing,
 }
 
-/// A part of a JID, for messages.
+/// Names a part of a JID in error messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
     /// Before the `@`: UsernameCaseMapped (RFC 7622 §3.3).
     Local,
-    /// The only part that must be there (RFC 7622 §3.2).
+    /// The only required part (RFC 7622 §3.2).
     Domain,
-    /// Behind the first `/`: OpaqueString (RFC 7622 §3.4).
+    /// After the first `/`: OpaqueString (RFC 7622 §3.4).
     Resource,
 }
 
@@ -68,17 +68,17 @@ impl fmt::Display for Part {
 #[derive(Clone)]
 pub struct Jid {
     text: Arc<str>,
-    /// Where the domainpart begins: 0, or one behind the `@`.
+    /// The offset of the domainpart: 0, or just after the `@`.
     domain_at: u16,
     /// Where the bare JID ends: at the `/`, or at the end.
     bare_len: u16,
 }
 
 impl Jid {
-    /// Prepares and checks `text`.
+    /// Prepares and validates `text`.
     ///
     /// # Errors
-    /// The first part found wrong, in the order domainpart, localpart, resourcepart. The peer is at fault:
+    /// Reports the first invalid part, in the order domainpart, localpart, resourcepart. The peer is at fault and should get
     /// `jid-malformed` (RFC 6120 §8.3.3.8).
     pub fn parse(text: &str) -> Result<Self, JidError> {
         let (local, domain, resource) = split(text);
@@ -96,11 +96,11 @@ impl Jid {
         Ok(Self::join(local.as_deref(), &domain, resource.as_deref()))
     }
 
-    /// Takes over what a trusted peer has prepared already: another node of the cluster, our own database. Only the structure
-    /// is checked, parts neither empty nor too long; text from anybody else goes through [`Jid::parse`].
+    /// Accepts a JID that a trusted source has already prepared, such as another node of the cluster or our own database. Only checks that
+    /// no part is empty or too long. Use [`Jid::parse`] for text from any other source.
     ///
     /// # Errors
-    /// The first part found empty or too long: the peer is not what it should be.
+    /// Reports the first part that is empty or too long, which means that the source is faulty.
     pub fn from_prepared(text: &str) -> Result<Self, JidError> {
         let (local, domain, resource) = split(text);
         for (part, text) in [(Part::Domain, Some(domain)), (Part::Local, local), (Part::Resource, resource)] {
@@ -137,7 +137,7 @@ impl Jid {
         &self.text
     }
 
-    /// The same for somebody to keep: shares the allocation.
+    /// The whole JID as an owned string that shares the allocation.
     pub fn to_text(&self) -> Arc<str> {
         self.text.clone()
     }
@@ -157,7 +157,7 @@ impl Jid {
         self.text.get(usize::from(self.bare_len) + 1..)
     }
 
-    /// The bare JID as text: a key without an allocation.
+    /// The bare JID as a string slice, usable as a map key without allocating.
     pub fn bare_str(&self) -> &str {
         &self.text[..usize::from(self.bare_len)]
     }
@@ -180,20 +180,20 @@ impl Jid {
         BareJid(Self { text: self.bare_str().into(), domain_at: self.domain_at, bare_len: self.bare_len })
     }
 
-    /// This as a full JID, if it is one.
+    /// Converts to a full JID, or returns `None` if there is no resourcepart.
     pub fn to_full(&self) -> Option<FullJid> {
         self.is_full().then(|| FullJid(self.clone()))
     }
 
-    /// This as a bare JID, if it is one.
+    /// Converts to a bare JID, or returns `None` if there is a resourcepart.
     pub fn as_bare(&self) -> Option<BareJid> {
         (!self.is_full()).then(|| BareJid(self.clone()))
     }
 }
 
-/// The parts as written. RFC 7622 §3.1: the resourcepart is split off first, then the localpart at the first `@`.
+/// Splits a JID into its unprepared parts. RFC 7622 §3.1: the resourcepart is split off first, then the localpart at the first `@`.
 ///
-/// By `memchr`, since every address that comes passes here: [`str::split_once`] takes several times the instructions.
+/// Uses `memchr` because every incoming address passes through here, and [`str::split_once`] takes several times as many instructions.
 fn split(text: &str) -> (Option<&str>, &str, Option<&str>) {
     let (bare, resource) = match memchr(b'/', text.as_bytes()) {
         Some(at) => (&text[..at], Some(&text[at + 1..])),
@@ -229,7 +229,7 @@ impl BareJid {
     /// Adds a resourcepart.
     ///
     /// # Errors
-    /// The resourcepart's fault.
+    /// The resourcepart is empty, too long, or contains a forbidden character.
     pub fn with_resource(&self, resource: &str) -> Result<FullJid, JidError> {
         let resource = prepare_resource(resource)?;
         Ok(FullJid(Jid::join(self.local(), self.domain(), Some(&resource))))
@@ -278,7 +278,7 @@ impl Eq for Jid {}
 
 impl Hash for Jid {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        // As `str` does, so that maps can be asked with text (`Borrow<str>`).
+        // Hashes like `str`, so that maps can be queried with a string (`Borrow<str>`).
         self.as_str().hash(state);
     }
 }

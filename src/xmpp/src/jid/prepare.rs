@@ -1,23 +1,22 @@
-//! Preparation and enforcement of the three parts (RFC 7622 §3.2–3.4).
+//! Prepares and enforces the three parts of a JID (RFC 7622 §3.2–3.4).
 //!
-//! **Plain ASCII**, which is nearly all that comes, never reaches PRECIS or IDNA: one table says of each byte in which part
-//! it may stand, text that is prepared already is borrowed, and upper case becomes lower case. That table is the whole of
-//! the fast path: looking a part up in a cache of prepared ones would cost more than reading it.
+//! **Plain ASCII**, which is nearly all input, never reaches PRECIS or IDNA. One table lists the parts in which each byte is allowed. Text
+//! that is already prepared is borrowed, and upper case is mapped to lower case. There is no cache of prepared parts, because a lookup
+//! would cost more than this scan.
 //!
-//! **Other text** goes through the profiles until it no longer changes. RFC 8264 §7 allows three more rounds and then
-//! refuses, and so does this file: hence `prepare(prepare(x)) == prepare(x)` for every `x`. The profiles know the characters of
-//! Unicode 6.3, the version of IANA's PRECIS tables.
+//! **Other text** goes through the profiles until it no longer changes. As RFC 8264 §7 specifies, it is rejected if it is not stable after
+//! three additional rounds. Hence `prepare(prepare(x)) == prepare(x)` for every `x`. The profiles know the characters of Unicode 6.3, the
+//! version of IANA's PRECIS tables.
 //!
-//! Where the specifications leave room:
-//! - A domainpart is brought to *one* form: U-labels in lower case, without trailing dot, by the mapping of UTS #46
-//!   (non-transitional, so that `ß` stays). Single labels (`localhost`) and IPv4 addresses are allowed as they are, IPv6
-//!   addresses in brackets and in their canonical form. Hyphens in the third and fourth place pass, since such names exist.
-//!   Labels have at most 63 bytes as DNS would carry them; the whole has the limit of RFC 7622, not that of DNS.
-//! - At most 64 characters of a part may be of those whose legality hangs on their surroundings (such as Arabic-Indic digits):
-//!   checking them costs the square of their number.
-//! - A resourcepart may begin or end with a space: RFC 7622 §3.5 lists that as an error, but the profile does not forbid
-//!   it (erratum 4560).
-//! - A resourcepart may hold emoji that OpaqueString refuses: see [`super::emoji`].
+//! Choices that the specifications leave open:
+//! - A domainpart is normalized to *one* form: lower-case U-labels without a trailing dot, using the mapping of UTS #46 (non-transitional,
+//!   so `ß` is preserved). Single labels (`localhost`) and IPv4 addresses are accepted unchanged. IPv6 addresses need brackets and are put
+//!   in canonical form. Hyphens in the third and fourth position are accepted, because such names exist. A label has at most 63 bytes in
+//!   its DNS encoding. The whole domainpart has the length limit of RFC 7622, not that of DNS.
+//! - A part may contain at most 64 characters whose validity depends on their context (such as Arabic-Indic digits), because checking them
+//!   takes quadratic time.
+//! - A resourcepart may begin or end with a space. RFC 7622 §3.5 lists that as an error, but the profile does not forbid it (erratum 4560).
+//! - A resourcepart may contain emoji that OpaqueString rejects: see [`super::emoji`].
 
 use std::borrow::Cow;
 use std::net::Ipv6Addr;
@@ -39,15 +38,15 @@ pub fn prepare_local(text: &str) -> Result<Cow<'_, str>, JidError> {
     }
     stable(text, Part::Local, |text| {
         let prepared = UsernameCaseMapped::enforce(text).ok()?;
-        // Only now: the width mapping makes a plain `@` of U+FF20.
+        // Check after enforcement, because the width mapping turns U+FF20 into a plain `@`.
         prepared.bytes().all(|byte| !byte.is_ascii() || has(byte, LOCAL)).then(|| prepared.into_owned())
     })
 }
 
-/// Prepares a domainpart: an IP literal, or labels in their Unicode form (RFC 7622 §3.2). A trailing dot is taken away.
+/// Prepares a domainpart: an IP literal, or labels in their Unicode form (RFC 7622 §3.2). A trailing dot is removed.
 ///
 /// # Errors
-/// Empty, too long, or no domain name.
+/// The text is empty, too long, or not a domain name.
 pub fn prepare_domain(text: &str) -> Result<Cow<'_, str>, JidError> {
     if let Some(address) = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')) {
         let address: Ipv6Addr = address.parse().map_err(|_| JidError::Forbidden(Part::Domain))?;
@@ -59,10 +58,10 @@ pub fn prepare_domain(text: &str) -> Result<Cow<'_, str>, JidError> {
     }
 }
 
-/// Prepares a resourcepart: OpaqueString (RFC 7622 §3.4), and emoji as they are.
+/// Prepares a resourcepart with OpaqueString (RFC 7622 §3.4), leaving emoji unchanged.
 ///
 /// # Errors
-/// Empty, too long, or a forbidden character.
+/// The text is empty, too long, or contains a forbidden character.
 pub fn prepare_resource(text: &str) -> Result<Cow<'_, str>, JidError> {
     match by_table(text, RESOURCE) {
         Some(prepared) => checked(prepared, Part::Resource),
@@ -70,7 +69,7 @@ pub fn prepare_resource(text: &str) -> Result<Cow<'_, str>, JidError> {
     }
 }
 
-/// The fast path: plain ASCII as it is, or in lower case. `None`: a character that is not of `class` in either.
+/// The fast path: returns plain ASCII unchanged or lowercased. Returns `None` if a character is outside `class` in both forms.
 fn by_table(text: &str, class: u8) -> Option<Cow<'_, str>> {
     if text.bytes().all(|byte| has(byte, class)) {
         return Some(text.into());
@@ -80,11 +79,11 @@ fn by_table(text: &str, class: u8) -> Option<Cow<'_, str>> {
 
 /// Applies `profile` until it changes nothing: once, and at most three times more (RFC 8264 §7).
 fn stable<'t>(text: &str, part: Part, profile: impl Fn(&str) -> Option<String>) -> Result<Cow<'t, str>, JidError> {
-    // Preparing takes a character's bytes to a third at most (full-width forms), so what is longer stays too long.
+    // Preparation shrinks a character to no less than a third of its bytes (full-width forms), so longer text would still be too long.
     if text.len() > 3 * PART_BYTES_MAX {
         return Err(JidError::TooLong(part));
     }
-    // Normalisation can bring contextual characters in, so each round counts them.
+    // Normalisation can introduce contextual characters, so each round counts them.
     let apply = |text: &str| is_cheap(text).then(|| profile(text)).flatten().ok_or(JidError::Forbidden(part));
     let mut prepared = apply(text)?;
     for _ in 0..3 {
@@ -97,12 +96,12 @@ fn stable<'t>(text: &str, part: Part, profile: impl Fn(&str) -> Option<String>) 
     Err(JidError::Forbidden(part))
 }
 
-/// Whether a PRECIS profile reads `text` in good time: it reads the whole again for each contextual character.
+/// Whether a PRECIS profile can process `text` quickly. A profile rescans the whole text for each contextual character.
 pub(crate) fn is_cheap(text: &str) -> bool {
     text.chars().filter(|&character| is_contextual(character)).nth(CONTEXTUAL_MAX).is_none()
 }
 
-/// The characters that are allowed in some surroundings only (RFC 5892 appendix A).
+/// Whether a character is allowed only in certain contexts (RFC 5892 appendix A).
 fn is_contextual(character: char) -> bool {
     matches!(
         character,
@@ -133,7 +132,7 @@ fn is_label(label: &str) -> bool {
     (1..=LABEL_BYTES_MAX).contains(&label.len()) && !label.starts_with('-') && !label.ends_with('-')
 }
 
-/// A domain name in its Unicode form.
+/// Converts a domain name to its Unicode form.
 fn unicode_labels(text: &str) -> Option<String> {
     let (name, outcome) = Uts46::new().to_unicode(text.as_bytes(), AsciiDenyList::STD3, Hyphens::CheckFirstLast);
     outcome.ok()?;
@@ -143,7 +142,7 @@ fn unicode_labels(text: &str) -> Option<String> {
     wire.split('.').all(is_label).then(|| name.to_owned())
 }
 
-/// OpaqueString for what stands between emoji, which are copied.
+/// Applies OpaqueString to the text between emoji, and copies the emoji unchanged.
 fn opaque_with_emoji(text: &str) -> Option<String> {
     let mut prepared = String::with_capacity(text.len());
     let mut rest = text;
@@ -158,8 +157,8 @@ fn opaque_with_emoji(text: &str) -> Option<String> {
     Some(prepared)
 }
 
-/// How many [contextual](is_contextual) characters a part may hold: far more than any name does, and few enough that no address
-/// keeps a server busy.
+/// Maximum number of [contextual](is_contextual) characters in a part. It is far more than any real name has, and low enough that no
+/// address is expensive to check.
 const CONTEXTUAL_MAX: usize = 64;
 
 /// The longest label, in bytes (RFC 1035 §2.3.4).
@@ -169,7 +168,7 @@ const LOCAL: u8 = 1;
 const DOMAIN: u8 = 2;
 const RESOURCE: u8 = 4;
 
-/// In which parts a byte may stand in prepared text.
+/// For each ASCII byte, the parts of a prepared JID in which it is allowed.
 static CLASSES: [u8; 128] = classes();
 
 fn has(byte: u8, class: u8) -> bool {

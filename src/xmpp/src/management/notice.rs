@@ -1,53 +1,53 @@
-//! What a server says of the management of a stream, as a client reads it.
+//! Parses a server's stream management elements, for clients.
 
 use super::Command;
 use crate::stanza_error::Condition;
 use crate::stream_error::StreamCondition;
 use crate::{Element, ns};
 
-/// What a server says of the management of a stream.
+/// A stream management element sent by a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// `<enabled/>` (§3): from here on both sides count.
+    /// `<enabled/>` (§3): both sides start counting stanzas.
     Enabled {
-        /// The stream's id for resumption; `None` where it can't be resumed.
+        /// The resumption id. `None` if the stream cannot be resumed.
         id: Option<String>,
-        /// For how long it can be resumed once it is lost, in seconds; `None`: the server doesn't say.
+        /// How long the stream stays resumable after the connection is lost, in seconds. `None` if the server does not say.
         max: Option<u32>,
-        /// Where to connect to for that, as `host:port` or `host`.
+        /// The preferred address for resuming, as `host:port` or `host`.
         location: Option<String>,
     },
-    /// `<resumed/>` (§5): the earlier stream goes on.
+    /// `<resumed/>` (§5): the earlier stream was resumed.
     Resumed {
-        /// How many stanzas of the client's are handled.
+        /// How many of the client's stanzas the server has handled.
         handled: u32,
     },
-    /// `<failed/>` (§3, §5): what was asked for is not done.
+    /// `<failed/>` (§3, §5): the request to enable or resume was refused.
     Failed(Failed),
-    /// `<r/>` (§4): how many stanzas has the client got?
+    /// `<r/>` (§4): requests an ack from the client.
     Request,
-    /// `<a/>` (§4): so many of the client's are handled.
+    /// `<a/>` (§4): acks the client's stanzas.
     Answer {
-        /// How many.
+        /// How many of the client's stanzas the server has handled.
         handled: u32,
     },
 }
 
-/// Why a stream is not managed, or an earlier one does not go on.
+/// Why enabling stream management or resuming a stream failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failed {
-    /// The condition; `None` where the server gives none that is known.
+    /// The error condition. `None` if the server gave no known condition.
     pub condition: Option<Condition>,
     /// How many stanzas of the earlier stream were handled, where the server still knows (§5).
     pub handled: Option<u32>,
 }
 
 impl Notice {
-    /// Reads a first-level element; `None` where it is of another namespace.
+    /// Parses a first-level element. Returns `None` if it is in another namespace.
     ///
     /// # Errors
-    /// `unsupported-stanza-type` for an element that XEP-0198 doesn't know from a server, `invalid-xml` where an attribute is
-    /// missing or no number.
+    /// `unsupported-stanza-type` for an element that XEP-0198 does not define for servers. `invalid-xml` if an attribute is missing or not
+    /// a number.
     pub fn read(element: &Element) -> Result<Option<Self>, StreamCondition> {
         if element.namespace() != ns::STREAM_MANAGEMENT {
             return Ok(None);

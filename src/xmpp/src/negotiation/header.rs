@@ -1,4 +1,4 @@
-//! Stream headers (RFC 6120 §4.7), and the elements of SASL around the stream's other first-level elements.
+//! Helpers for stream headers (RFC 6120 §4.7) and for building SASL elements.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -40,22 +40,22 @@ impl Header<'_> {
     }
 }
 
-/// Whether the peer speaks XMPP 1.0 or later: `major.minor` as numbers, where a greater major version falls back to ours and a
-/// missing version is older than 1.0 (RFC 6120 §4.7.5).
+/// Whether the peer speaks XMPP 1.0 or later. The version is a numeric `major.minor`. A higher major version falls back to ours, and a
+/// missing version counts as older than 1.0 (RFC 6120 §4.7.5).
 pub(super) fn version_is_supported(version: Option<&str>) -> bool {
     let Some((major, minor)) = version.and_then(|version| version.split_once('.')) else { return false };
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     is_number(major) && is_number(minor) && major.bytes().any(|digit| digit != b'0')
 }
 
-/// A new identifier or nonce: 24 printable characters that carry 144 bit (T16).
+/// Generates an identifier or nonce: 24 printable characters that encode 144 random bits (T16).
 pub(super) fn token(random: &mut dyn FnMut(&mut [u8])) -> String {
     let mut bytes = [0; 18];
     random(&mut bytes);
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// `<challenge/>`, `<response/>` or `<success/>` with data, which is left out where it has no length.
+/// Builds `<challenge/>`, `<response/>` or `<success/>` with base64 data. Empty data is omitted.
 pub(super) fn sasl_element(name: &str, data: &[u8]) -> Bytes {
     let data = if data.is_empty() { String::new() } else { encode_base64(data) };
     format!("<{name} xmlns='{}'>{data}</{name}>", ns::SASL).into()

@@ -1,4 +1,4 @@
-//! The initiating entity's side: a client that connects.
+//! Stream negotiation for the initiating entity, which is the client.
 //!
 //! ```text
 //! header → features → STARTTLS → header → features → SASL → header → features → bind → established
@@ -22,103 +22,103 @@ use crate::sasl::{ChannelBindings, Mechanism, SaslFailure};
 use crate::scan::{Item, StreamHeader};
 use crate::{BareJid, Element, Envelope, FullJid, IqType, Secret, StanzaError, StanzaType, StreamError, ns};
 
-/// Who logs in where, and on what conditions.
+/// The account, credentials and security requirements of a login.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The account: localpart and domain.
     pub account: BareJid,
-    /// Its password, as typed.
+    /// The account's password, as the user typed it.
     pub password: Secret,
     /// The resource to ask for; `None` leaves it to the server.
     pub resource: Option<String>,
-    /// Whether to go on only inside TLS (T7). Off for development alone.
+    /// Whether TLS is required (T7). Turn it off only for development.
     pub require_tls: bool,
-    /// The mechanisms that may be used: the strongest that the server offers is. A client that remembers what it has used can
-    /// insist on it here (XEP-0474 §7). PLAIN is only ever used inside TLS.
+    /// The allowed mechanisms. The strongest one that the server offers is used. A client that remembers its previous mechanism can pin it
+    /// here (XEP-0474 §7). PLAIN is only ever used over TLS.
     pub mechanisms: Vec<Mechanism>,
 }
 
 impl Config {
-    /// What most clients want: TLS, any mechanism but PLAIN, a resource of the server's choice.
+    /// Creates the usual configuration: TLS required, any mechanism except PLAIN, and a resource chosen by the server.
     pub fn new(account: BareJid, password: Secret) -> Self {
         let mechanisms = Mechanism::WITHOUT_PASSWORD.to_vec();
         Self { account, password, resource: None, require_tls: true, mechanisms }
     }
 }
 
-/// What the machine is told.
+/// An input to the state machine.
 #[derive(Debug)]
 pub enum Event {
-    /// The connection is there, in clear.
+    /// The plaintext connection is established.
     Connected,
-    /// The TLS handshake that [`Action::StartTls`] asked for is done and the certificate is the domain's; or direct TLS was
-    /// there from the start, and then there is no [`Event::Connected`].
+    /// The TLS handshake requested by [`Action::StartTls`] has completed, and the certificate is valid for the domain. With direct TLS,
+    /// this is the first event and replaces [`Event::Connected`].
     TlsEstablished(ChannelBindings),
     /// The scanner yielded an item.
     Item(Item),
 }
 
-/// What the machine wants done, in this order.
+/// An action for the driver to perform. Actions must be performed in order.
 #[derive(Debug)]
 pub enum Action {
     /// Write these bytes.
     Send(Bytes),
-    /// No further byte may be waiting in the input (T6); then the TLS handshake as client, a new scanner,
+    /// Check that no input is pending (T6), perform the TLS handshake as client, create a new scanner, and report
     /// [`Event::TlsEstablished`].
     StartTls,
-    /// A new scanner for the restarted stream; the bytes behind the item stay.
+    /// Create a new scanner for the restarted stream. Keep the input that follows the current item.
     Restart,
-    /// The stream is up; the machine has done its work.
+    /// The stream is established, and negotiation is complete.
     Established {
         /// The address that the server has bound.
         jid: FullJid,
         /// The features of the authenticated stream.
         features: Element,
     },
-    /// The earlier stream goes on (XEP-0198 §5), with the address that was bound to it; the machine has done its work.
+    /// The earlier stream was resumed (XEP-0198 §5) with its bound address, and negotiation is complete.
     Resumed {
-        /// How many of the stanzas that we sent on it are handled.
+        /// How many of our stanzas on the earlier stream the server has handled.
         handled: u32,
         /// The features of the authenticated stream. There are none after SASL2.
         features: Element,
     },
-    /// The earlier stream does not go on. A resource is bound instead: [`Action::Established`] will follow.
+    /// Resumption failed. A resource is bound instead, and [`Action::Established`] will follow.
     NotResumed(Failed),
     /// Send the end tag if anything was sent, and close.
     Fail(Failure),
 }
 
-/// An earlier stream that is to go on (XEP-0198 §5).
+/// An earlier stream to resume (XEP-0198 §5).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resumption {
-    /// Its id for resumption.
+    /// The stream's resumption id.
     pub previous: String,
-    /// How many stanzas we got on it.
+    /// How many stanzas we received on the stream.
     pub handled: u32,
 }
 
-/// Why there is no stream.
+/// Why negotiation failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Failure {
-    /// The server offers no TLS, and [`Config::require_tls`] wants it.
+    /// The server offers no TLS, but [`Config::require_tls`] is set.
     #[error("the server offers no TLS")]
     TlsNotOffered,
     /// The server offered TLS and then refused.
     #[error("the server refused to start TLS")]
     TlsRefused,
-    /// None of the mechanisms offered may be used here. Holds their names.
+    /// None of the offered mechanisms is allowed. Contains their names.
     #[error("the server offers no mechanism that can be used here, only: {0}")]
     NoMechanism(String),
-    /// The password holds a character that no password may hold, or is empty.
+    /// The password is empty or contains a forbidden character.
     #[error("the password is empty or holds a character that is not allowed")]
     Password,
     /// The server refused the credentials.
     #[error(transparent)]
     Authentication(#[from] SaslFailure),
-    /// What the server sent is not of the mechanism's form, or weaker than any honest server's.
+    /// The server's challenge is malformed, or its parameters are weaker than a legitimate server's.
     #[error(transparent)]
     Challenge(ClientError),
-    /// The server could not prove that it knows the account: it is not the server that it says.
+    /// The server could not prove that it knows the account's credentials, so it is not the server that it claims to be.
     #[error("the server could not prove that it knows the account")]
     ServerNotAuthentic,
     /// The server refused to bind a resource.
@@ -130,7 +130,7 @@ pub enum Failure {
     /// The server ended the stream.
     #[error("the server closed the stream")]
     Closed,
-    /// The server did not keep to RFC 6120.
+    /// The server violated RFC 6120.
     #[error("the server does not keep to the protocol: {0}")]
     Protocol(&'static str),
 }
@@ -144,15 +144,15 @@ impl From<ClientError> for Failure {
     }
 }
 
-/// The machine. See the module's documentation.
+/// The client's state machine for stream negotiation.
 #[derive(Debug)]
 pub struct Initiating {
     config: Config,
-    /// What is to go on instead of a new session, until it was tried.
+    /// The stream to resume instead of binding a new session. Cleared once resumption has been attempted.
     resumption: Option<Resumption>,
-    /// What was derived from the password, now or at an earlier login.
+    /// The salted password, derived during this login or an earlier one.
     salted: Option<Salted>,
-    /// What the channel can be bound by; `None` in clear.
+    /// The channel bindings. `None` on a plaintext connection.
     tls: Option<ChannelBindings>,
     options: Options,
     mechanism: &'static str,
@@ -171,15 +171,15 @@ enum State {
     Header(Phase),
     /// Waits for the stream's features.
     Features(Phase),
-    /// Waits for leave to start TLS.
+    /// Waits for `<proceed/>` to start TLS.
     Proceed,
     /// Waits for the end of the TLS handshake.
     Handshake,
-    /// Waits for the server's next message of SASL.
+    /// Waits for the server's next SASL message.
     Exchange(Box<Login>),
     /// Waits for the features that follow Bind 2.
     Bound(FullJid),
-    /// Waits for the earlier stream to go on.
+    /// Waits for the response to `<resume/>`.
     Resuming { features: Element },
     /// Waits for a resource to be bound by the IQ with this id.
     Binding { id: String, features: Element },
@@ -226,26 +226,26 @@ impl Initiating {
         self.mechanism
     }
 
-    /// The machine tries to go on with an earlier stream before it binds a resource.
+    /// Tries to resume an earlier stream before binding a resource.
     #[must_use]
     pub fn resuming(mut self, resumption: Option<Resumption>) -> Self {
         self.resumption = resumption;
         self
     }
 
-    /// The machine makes use of what an earlier one has derived from the same password ([`Initiating::salted`]).
+    /// Reuses the salted password from an earlier login with the same password ([`Initiating::salted`]).
     #[must_use]
     pub fn knowing(mut self, salted: Option<Salted>) -> Self {
         self.salted = salted;
         self
     }
 
-    /// What was derived from the password, for later logins, once the server has let us in.
+    /// The salted password, for reuse in later logins. Available after successful authentication.
     pub fn salted(&self) -> Option<&Salted> {
         self.salted.as_ref()
     }
 
-    /// Takes a step. `random` fills a slice with unpredictable bytes. The first login with SCRAM costs milliseconds of CPU: PBKDF2.
+    /// Handles one event. `random` fills a slice with unpredictable bytes. The first SCRAM login spends milliseconds of CPU time on PBKDF2.
     pub fn handle(&mut self, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
         let state = std::mem::replace(&mut self.state, State::Over);
         if matches!(state, State::Over) {
@@ -308,7 +308,7 @@ impl Initiating {
         }
     }
 
-    /// Sends a header. It tells who we are only where nobody else reads it (RFC 6120 §4.7.1).
+    /// Sends a stream header. It names the account only over TLS (RFC 6120 §4.7.1).
     fn open(&self, phase: Phase) -> Step {
         let from = (self.tls.is_some() && self.config.account.local().is_some() && !self.options.anonymous)
             .then(|| self.config.account.as_str());
@@ -333,7 +333,7 @@ impl Initiating {
         }
     }
 
-    /// TLS comes first, wherever it is offered; without it the machine goes on only where the configuration lets it (T7).
+    /// Starts TLS whenever it is offered. Continues without TLS only if the configuration allows that (T7).
     fn secure_or_authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
         if let Some(login) = self.early_login.take() {
             if features.child(ns::SASL2, "authentication").is_none() {
@@ -372,7 +372,7 @@ impl Initiating {
         }
     }
 
-    /// XEP-0198 §5: after a refusal a resource can be bound on the same stream.
+    /// Handles the response to `<resume/>`. After a refusal, a resource can be bound on the same stream (XEP-0198 §5).
     fn resumed(&self, features: Element, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
         match Notice::read(element) {
             Ok(Some(Notice::Resumed { handled })) => Ok((State::Over, vec![Action::Resumed { handled, features }])),

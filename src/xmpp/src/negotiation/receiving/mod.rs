@@ -1,12 +1,12 @@
-//! The receiving entity's side: a server that is connected to.
+//! Stream negotiation for the receiving entity, which is the server.
 //!
 //! ```text
 //! header → features(starttls) → TLS → header → features(mechanisms) → SASL → header → features(bind) → bound
 //! ```
 //!
-//! With direct TLS the first step is left out. With SASL2 (XEP-0388), one exchange authenticates and binds or resumes.
-//! Whatever comes out of this order ends the stream with `not-authorized`
-//! (RFC 6120 §4.9.3.12): no stanza is looked at before a resource is bound, but for in-band registration where it is offered.
+//! Direct TLS skips the first step. With SASL2 (XEP-0388), one exchange authenticates and binds or resumes. Any element out of this order
+//! ends the stream with `not-authorized` (RFC 6120 §4.9.3.12). No stanza is processed before a resource is bound, except for in-band
+//! registration if it is offered.
 
 mod authentication;
 mod features;
@@ -32,12 +32,12 @@ use crate::stanza_error::Condition;
 use crate::stream_error::StreamCondition;
 use crate::{BareJid, Element, Envelope, FullJid, IqType, Jid, StanzaError, StanzaType, StreamError, ns};
 
-/// What the machine is told.
+/// An input to the state machine.
 #[derive(Debug)]
 pub enum Event {
     /// The scanner yielded an item.
     Item(Item),
-    /// The TLS handshake that [`Action::StartTls`] asked for is done (or direct TLS was there from the start).
+    /// The TLS handshake requested by [`Action::StartTls`] has completed, or the connection uses direct TLS.
     TlsEstablished(ChannelBindings),
     /// The answer to [`Action::Ask`].
     Answered(Answer),
@@ -47,54 +47,54 @@ pub enum Event {
     Resumed(Result<Resumed, Refusal>),
     /// The outcome of [`Action::Register`]: a stanza to send.
     Registered(Envelope),
-    /// The driver found a fault: the scanner's, a limit, time that is over, a shutdown. Yields [`Action::Fail`], with our
-    /// header before it where none has been sent; and nothing between [`Action::StartTls`] and the end of the handshake,
-    /// when there is no stream to say it on (RFC 6120 §5.4.3.2). Close the connection afterwards in any case.
+    /// The driver must end the stream because of a scanner error, an exceeded limit, a timeout or a shutdown. Yields [`Action::Fail`],
+    /// preceded by our header if none has been sent. Yields nothing between [`Action::StartTls`] and the end of the handshake, when there
+    /// is no stream to carry the error (RFC 6120 §5.4.3.2). Always close the connection afterwards.
     Failed(StreamError),
 }
 
-/// A stream that goes on (XEP-0198 §5).
+/// A resumed stream (XEP-0198 §5).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resumed {
-    /// The resource that it has bound.
+    /// The stream's bound address.
     pub jid: FullJid,
     /// How many of the client's stanzas were handled.
     pub handled: u32,
 }
 
-/// What the machine wants done, in this order.
+/// An action for the driver to perform. Actions must be performed in order.
 #[derive(Debug)]
 pub enum Action {
     /// Write these bytes.
     Send(Bytes),
-    /// What was written must be out; then no further byte may be waiting in the input (T6); then the TLS handshake as
-    /// server, a new scanner, [`Event::TlsEstablished`].
+    /// Flush the output, check that no input is pending (T6), perform the TLS handshake as server, create a new scanner, and report
+    /// [`Event::TlsEstablished`].
     StartTls,
-    /// A new scanner for the restarted stream; the bytes behind the item stay.
+    /// Create a new scanner for the restarted stream. Keep the input that follows the current item.
     Restart,
-    /// Have this answered, then [`Event::Answered`]. No item is to be handed in meanwhile.
+    /// Answer this question, then report [`Event::Answered`]. Do not pass in items meanwhile.
     Ask(Question),
-    /// Bind a resource, then [`Event::Bound`]. No item is to be handed in meanwhile.
+    /// Bind a resource, then report [`Event::Bound`]. Do not pass in items meanwhile.
     Bind {
         /// The authenticated account.
         account: BareJid,
-        /// What the client asked for, prepared; `None` leaves it to the server.
+        /// The requested resource, prepared. `None` lets the server choose.
         resource: Option<String>,
     },
-    /// Resume an earlier stream, then [`Event::Resumed`]. No item is to be handed in meanwhile.
+    /// Resume an earlier stream, then report [`Event::Resumed`]. Do not pass in items meanwhile.
     Resume {
         /// The authenticated account.
         account: BareJid,
-        /// The earlier stream's id for resumption, as the client says.
+        /// The earlier stream's resumption id, as given by the client.
         previous: String,
-        /// How many stanzas the client got there, as it says.
+        /// How many stanzas the client claims to have received on the earlier stream.
         handled: u32,
     },
-    /// XEP-0077 before authentication: have this IQ answered, then [`Event::Registered`].
+    /// Answer this XEP-0077 IQ, sent before authentication, then report [`Event::Registered`].
     Register(Envelope),
-    /// The stream is up; the machine has done its work. The result of binding or resuming is among the bytes sent before.
+    /// The stream is established, and negotiation is complete. An earlier action has sent the result of binding or resuming.
     Established(FullJid),
-    /// Send this error, end tag included, and close. A header of ours has been sent before it.
+    /// Send this error with the end tag, and close. Our stream header has already been sent.
     Fail(StreamError),
     /// The peer ended its stream: send the end tag and close.
     Close,
@@ -136,24 +136,24 @@ impl From<Action> for Output {
     }
 }
 
-/// What is offered, and to whom.
+/// The hosts, features and limits that the server offers.
 #[derive(Clone, Debug)]
 pub struct Offer {
     /// The virtual hosts served.
     pub hosts: Vec<String>,
-    /// Whether STARTTLS is offered on a connection in clear.
+    /// Whether STARTTLS is offered on a plaintext connection.
     pub starttls: bool,
-    /// Whether SASL is only offered inside TLS. Off for development alone.
+    /// Whether SASL is offered only over TLS. Turn it off only for development.
     pub require_tls: bool,
     /// Whether in-band registration is offered (XEP-0077).
     pub registration: bool,
-    /// XEP-0478: bytes of one stanza before and after authentication.
+    /// XEP-0478: the maximum stanza size in bytes, before and after authentication.
     pub stanza_bytes: (usize, usize),
-    /// XEP-0478: seconds without a byte after which an authenticated stream is closed; `None`: not advertised.
+    /// XEP-0478: the idle timeout of an authenticated stream, in seconds. Not advertised if `None`.
     pub idle_seconds: Option<u32>,
     /// Failed authentications after which the stream is closed (RFC 6120 §6.4.5: at least two).
     pub attempts_max: u32,
-    /// Features advertised after authentication, as written XML: those that modules add.
+    /// The modules' stream features, as serialized XML. They are advertised after authentication.
     pub features: Bytes,
 }
 
@@ -169,14 +169,14 @@ pub struct HostOffer {
     pub login: LoginPolicy,
 }
 
-/// The machine. See the module's documentation.
+/// The server's state machine for stream negotiation.
 #[derive(Debug)]
 pub struct Receiving {
     offer: Arc<Offer>,
     host_offers: Option<Arc<BTreeMap<String, HostOffer>>>,
-    /// The virtual host of the first header: each later one must name it too (T22).
+    /// The virtual host of the first header. Every later header must name the same host (T22).
     host: Option<BareJid>,
-    /// What the channel can be bound by; `None` in clear.
+    /// The channel bindings. `None` on a plaintext connection.
     tls: Option<ChannelBindings>,
     channel: Channel,
     allows_sasl2: bool,
@@ -198,7 +198,7 @@ enum State {
     Unauthenticated,
     /// Waits for the end of the TLS handshake.
     Handshake,
-    /// Waits for the client's next message of SASL.
+    /// Waits for the client's next SASL message.
     Responding(Box<Login>),
     /// Waits for a verdict.
     Verifying(Box<Login>),
@@ -217,7 +217,7 @@ enum State {
 }
 
 impl Receiving {
-    /// A machine at the start of a connection in clear. With direct TLS, [`Event::TlsEstablished`] comes first.
+    /// Creates the state machine for a new plaintext connection. With direct TLS, pass [`Event::TlsEstablished`] first.
     pub fn new(offer: Arc<Offer>) -> Self {
         let (host_offers, host, tls, channel, mechanism, device, random_suffix) = Default::default();
         Self {
@@ -294,7 +294,7 @@ impl Receiving {
         self.device.as_deref()
     }
 
-    /// Takes a step. `random` fills a slice with unpredictable bytes (stream ids, nonces).
+    /// Handles one event. `random` fills a slice with unpredictable bytes (stream ids, nonces).
     ///
     /// This supports only the default [`LoginPolicy`]. Use [`Receiving::step`] for others.
     pub fn handle(&mut self, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
@@ -351,7 +351,7 @@ impl Receiving {
         }
     }
 
-    /// A stream inside TLS begins. Nothing that was said in clear counts any more but the host (T6, T22).
+    /// Starts a new stream over TLS. Only the host is kept from the plaintext stream (T6, T22).
     fn secured(&mut self, bindings: ChannelBindings) -> Vec<Output> {
         self.tls = Some(bindings);
         self.state = State::Header { account: None };
@@ -393,7 +393,7 @@ impl Receiving {
         vec![send(out)]
     }
 
-    /// Checks a header (RFC 6120 §4.7) and gives the virtual host that it addresses.
+    /// Validates a header (RFC 6120 §4.7) and returns the virtual host that it addresses.
     fn check(&self, header: &StreamHeader, account: Option<&BareJid>) -> Result<BareJid, StreamError> {
         if header.content_namespace != ns::CLIENT {
             return Err(StreamCondition::InvalidNamespace.into());
@@ -406,7 +406,7 @@ impl Receiving {
             return Err(StreamError::new(StreamCondition::PolicyViolation)
                 .with_text("a restarted stream must address the same domain"));
         }
-        // Before authentication `from` is but a hint (RFC 6120 §4.7.1).
+        // Before authentication, `from` is only a hint (RFC 6120 §4.7.1).
         if let (Some(account), Some(from)) = (account, header.from.as_deref())
             && !Jid::parse(from).is_ok_and(|from| from.to_bare() == *account)
         {
@@ -431,7 +431,7 @@ impl Receiving {
         vec![send(out), Action::Fail(error).into()]
     }
 
-    /// RFC 6120 §5 and §6, XEP-0077: what may come before authentication.
+    /// Handles the elements allowed before authentication (RFC 6120 §5 and §6, XEP-0077).
     fn negotiate(&mut self, item: Item, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         match item {
             Item::Element(element) if element.is(ns::TLS, "starttls") => self.start_tls(),
@@ -440,7 +440,7 @@ impl Receiving {
                 self.draw_suffix(random);
                 self.authenticate(&element, random)
             }
-            // XEP-0198 §3: too early, and told so in the extension's own words.
+            // XEP-0198 §3: a premature request gets `<failed/>`, not a stream error.
             Item::Element(element) if element.namespace() == ns::STREAM_MANAGEMENT => {
                 self.state = State::Unauthenticated;
                 vec![management_failed(Condition::UnexpectedRequest, None)]
@@ -472,7 +472,7 @@ impl Receiving {
             && self.offers_registration()
     }
 
-    /// RFC 6120 §7: nothing but a request to bind may come now, or to resume a stream (XEP-0198 §5).
+    /// Accepts only a request to bind (RFC 6120 §7) or to resume a stream (XEP-0198 §5).
     fn bind(&mut self, account: BareJid, item: Item) -> Vec<Output> {
         let mut request = match item {
             Item::Stanza(request) => request,
@@ -485,7 +485,7 @@ impl Receiving {
         if request.kind != StanzaType::Iq(IqType::Set) || !binds {
             return not_authorized();
         }
-        // The answer bears no addresses: the client has none yet.
+        // The response has no addresses, because the client has none yet.
         (request.from, request.to) = (None, None);
         match wanted_resource(&request) {
             Ok(resource) => {
@@ -503,7 +503,7 @@ impl Receiving {
                 vec![Action::Resume { account, previous, handled }.into()]
             }
             Ok(_) => self.resume_failed(account, Condition::UnexpectedRequest, None),
-            // Without a word on which stream, or up to where: it can't be resumed.
+            // Without a valid stream id and count, the stream cannot be resumed.
             Err(_) => self.resume_failed(account, Condition::BadRequest, None),
         }
     }
@@ -520,13 +520,13 @@ impl Receiving {
         }
     }
 
-    /// The client may bind a resource now (XEP-0198 §5).
+    /// Refuses the resumption. The client may then bind a resource (XEP-0198 §5).
     fn resume_failed(&mut self, account: BareJid, condition: Condition, handled: Option<u32>) -> Vec<Output> {
         self.state = State::Authenticated { account };
         vec![management_failed(condition, handled)]
     }
 
-    /// Answers the request. A client that got an error may ask again (RFC 6120 §7.7.2).
+    /// Answers the bind request. After an error, the client may retry (RFC 6120 §7.7.2).
     fn bound(&mut self, account: BareJid, request: &Envelope, outcome: Result<FullJid, StanzaError>) -> Vec<Output> {
         match outcome {
             Ok(jid) => {
