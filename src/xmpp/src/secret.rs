@@ -1,4 +1,4 @@
-//! Bytes that must not be printed or compared in variable time (threats T15, T60).
+//! A wrapper for bytes that must not be printed or compared in variable time (threats T15, T60).
 
 use std::fmt;
 
@@ -12,12 +12,12 @@ impl Secret {
         Self(bytes.into())
     }
 
-    /// The bytes themselves. Whoever calls this answers for where they go.
+    /// The raw bytes. The caller is responsible for not leaking them.
     pub fn expose(&self) -> &[u8] {
         &self.0
     }
 
-    /// Compares in a time that depends on the lengths alone.
+    /// Compares in constant time. The duration depends only on the lengths.
     pub fn matches(&self, other: &[u8]) -> bool {
         subtle::ConstantTimeEq::ct_eq(&self.0[..], other).into()
     }
@@ -32,7 +32,7 @@ impl fmt::Debug for Secret {
 impl Drop for Secret {
     fn drop(&mut self) {
         self.0.fill(0);
-        // Keeps the compiler from leaving the stores out as dead.
+        // Prevents the compiler from eliminating the zeroing as a dead store.
         std::hint::black_box(&self.0);
     }
 }

@@ -1,4 +1,4 @@
-//! RFC 6120 §8.3: stanza errors. They answer one stanza, the stream goes on.
+//! RFC 6120 §8.3: stanza errors. Each answers one stanza, and the stream stays open.
 
 use crate::stream_error::conditions;
 use crate::{Element, ns};
@@ -10,7 +10,7 @@ pub enum ErrorType {
     Auth,
     /// Do not try again.
     Cancel,
-    /// Go on: the condition was only a warning.
+    /// Proceed: the condition was only a warning.
     Continue,
     /// Try again with other data.
     Modify,
@@ -46,49 +46,49 @@ impl ErrorType {
 conditions! {
     /// The defined conditions of RFC 6120 §8.3.3.
     Condition {
-        /// §8.3.3.1: malformed by the schema of its payload.
+        /// §8.3.3.1: the stanza does not conform to its payload's schema.
         BadRequest = "bad-request",
-        /// §8.3.3.2: something of that name or address exists.
+        /// §8.3.3.2: a resource with that name or address already exists.
         Conflict = "conflict",
-        /// §8.3.3.3: understood, not implemented.
+        /// §8.3.3.3: the feature is recognized but not implemented.
         FeatureNotImplemented = "feature-not-implemented",
         /// §8.3.3.4: the sender lacks the permission.
         Forbidden = "forbidden",
-        /// §8.3.3.5: the recipient has moved for good.
+        /// §8.3.3.5: the recipient has moved permanently.
         Gone = "gone",
-        /// §8.3.3.6: our bug or misconfiguration.
+        /// §8.3.3.6: a bug or misconfiguration in the server.
         InternalServerError = "internal-server-error",
-        /// §8.3.3.7: no such thing.
+        /// §8.3.3.7: the addressed JID or item does not exist.
         ItemNotFound = "item-not-found",
-        /// §8.3.3.8: an address that is no JID.
+        /// §8.3.3.8: an address is not a valid JID.
         JidMalformed = "jid-malformed",
-        /// §8.3.3.9: understood, unacceptable by criteria of the recipient.
+        /// §8.3.3.9: the request does not meet the recipient's criteria.
         NotAcceptable = "not-acceptable",
-        /// §8.3.3.10: nobody may do that.
+        /// §8.3.3.10: no entity may perform the action.
         NotAllowed = "not-allowed",
-        /// §8.3.3.11: credentials are wanted first.
+        /// §8.3.3.11: the sender must provide credentials first.
         NotAuthorized = "not-authorized",
-        /// §8.3.3.12: a local policy stands against it.
+        /// §8.3.3.12: the stanza violates a local policy.
         PolicyViolation = "policy-violation",
-        /// §8.3.3.13: the recipient is away for now.
+        /// §8.3.3.13: the recipient is temporarily unavailable.
         RecipientUnavailable = "recipient-unavailable",
-        /// §8.3.3.14: the recipient has moved for now.
+        /// §8.3.3.14: the recipient has moved temporarily.
         Redirect = "redirect",
-        /// §8.3.3.15: registration is wanted first.
+        /// §8.3.3.15: the sender must register first.
         RegistrationRequired = "registration-required",
         /// §8.3.3.16: the remote domain does not exist or is not served.
         RemoteServerNotFound = "remote-server-not-found",
         /// §8.3.3.17: the remote domain did not answer in time.
         RemoteServerTimeout = "remote-server-timeout",
-        /// §8.3.3.18: busy; later it may do.
+        /// §8.3.3.18: the server or recipient is busy. A later retry may succeed.
         ResourceConstraint = "resource-constraint",
-        /// §8.3.3.19: the service is not provided, or is not for you to know of.
+        /// §8.3.3.19: the service is not provided, or is hidden from the sender.
         ServiceUnavailable = "service-unavailable",
-        /// §8.3.3.20: a subscription is wanted first.
+        /// §8.3.3.20: the sender must subscribe first.
         SubscriptionRequired = "subscription-required",
-        /// §8.3.3.21: none of the others.
+        /// §8.3.3.21: no other condition applies.
         UndefinedCondition = "undefined-condition",
-        /// §8.3.3.22: understood, but not now in this order.
+        /// §8.3.3.22: the request is understood but out of order.
         UnexpectedRequest = "unexpected-request",
     }
 }
@@ -147,8 +147,8 @@ impl StanzaError {
         self
     }
 
-    /// Reads `<error/>`. A condition that is not defined becomes `undefined-condition`, a missing type `cancel`: RFC 6120 §8.3.2
-    /// asks for both, but an error is never answered, so the lenient reading harms nobody.
+    /// Reads `<error/>`. An unknown condition becomes `undefined-condition`, and a missing type becomes `cancel`. RFC 6120 §8.3.2 requires
+    /// both, but an error is never answered, so lenient parsing is harmless.
     pub fn from_element(error: &Element) -> Self {
         let mut condition = Condition::UndefinedCondition;
         let mut text = None;

@@ -10,7 +10,7 @@ pub struct StreamError {
     pub condition: StreamCondition,
     /// A short English text, without internal detail.
     pub text: Option<String>,
-    /// An application-specific condition (§4.9.4). Only the peer is told of it: it does not go from node to node.
+    /// An application-specific condition (§4.9.4). It is sent only to the peer, never between nodes.
     pub detail: Option<Box<Element>>,
 }
 
@@ -45,49 +45,49 @@ conditions! {
         BadFormat = "bad-format",
         /// §4.9.3.2: a prefix is missing or not the one expected.
         BadNamespacePrefix = "bad-namespace-prefix",
-        /// §4.9.3.3: a newer stream took this one's place.
+        /// §4.9.3.3: a newer stream has replaced this one.
         Conflict = "conflict",
         /// §4.9.3.4: the peer has been silent for too long.
         ConnectionTimeout = "connection-timeout",
-        /// §4.9.3.5: the domain is served here no longer.
+        /// §4.9.3.5: the domain is no longer served here.
         HostGone = "host-gone",
         /// §4.9.3.6: the domain is not served here.
         HostUnknown = "host-unknown",
         /// §4.9.3.7: a stanza between servers lacks `to` or `from`.
         ImproperAddressing = "improper-addressing",
-        /// §4.9.3.8: our fault.
+        /// §4.9.3.8: a bug or misconfiguration in the server.
         InternalServerError = "internal-server-error",
-        /// §4.9.3.9: the `from` is not the peer's.
+        /// §4.9.3.9: `from` is not an address of the peer.
         InvalidFrom = "invalid-from",
         /// §4.9.3.10: a stream or content namespace that is not the defined one.
         InvalidNamespace = "invalid-namespace",
         /// §4.9.3.11: XML that is invalid by its schema.
         InvalidXml = "invalid-xml",
-        /// §4.9.3.12: stanzas before authentication, or to what the peer may not reach.
+        /// §4.9.3.12: the peer sent stanzas before authentication, or to an address that it may not reach.
         NotAuthorized = "not-authorized",
         /// §4.9.3.13: XML that is not well-formed.
         NotWellFormed = "not-well-formed",
-        /// §4.9.3.14: a limit of this server was passed.
+        /// §4.9.3.14: the peer exceeded a limit of this server.
         PolicyViolation = "policy-violation",
         /// §4.9.3.15: the remote server cannot be reached.
         RemoteConnectionFailed = "remote-connection-failed",
-        /// §4.9.3.16: the stream has to be opened anew.
+        /// §4.9.3.16: the peer must open a new stream.
         Reset = "reset",
-        /// §4.9.3.17: this server lacks the means just now.
+        /// §4.9.3.17: this server temporarily lacks resources.
         ResourceConstraint = "resource-constraint",
         /// §4.9.3.18: a DTD, comment, processing instruction or entity (§11.1).
         RestrictedXml = "restricted-xml",
-        /// §4.9.3.19: another host is to be used.
+        /// §4.9.3.19: the peer must connect to another host.
         SeeOtherHost = "see-other-host",
         /// §4.9.3.20: this server is being shut down.
         SystemShutdown = "system-shutdown",
-        /// §4.9.3.21: none of the others; comes with a text.
+        /// §4.9.3.21: no other condition applies. A text gives the reason.
         UndefinedCondition = "undefined-condition",
         /// §4.9.3.22: not UTF-8.
         UnsupportedEncoding = "unsupported-encoding",
         /// §4.9.3.23: a mandatory feature that the peer does not support.
         UnsupportedFeature = "unsupported-feature",
-        /// §4.9.3.24: a first-level element that is no stanza.
+        /// §4.9.3.24: a first-level element that is not a stanza.
         UnsupportedStanzaType = "unsupported-stanza-type",
         /// §4.9.3.25: a version of XMPP that is not supported.
         UnsupportedVersion = "unsupported-version",

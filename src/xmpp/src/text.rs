@@ -1,4 +1,4 @@
-//! Writing text into XML.
+//! Escapes text for XML output.
 
 /// Appends `text` to `out` so that it may stand in an attribute value (either quote) or in character data.
 ///
@@ -37,8 +37,8 @@ pub fn escape_into(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(&bytes[plain_from..]);
 }
 
-/// Whether [`escape_into`] has nothing to do, as for nearly all text: the addresses of every stanza pass here. Looks at all
-/// bytes, without leaving early, so that the compiler takes sixteen at a time.
+/// Whether `bytes` needs no escaping by [`escape_into`]. This is the common case and a hot path, because every stanza's addresses pass
+/// through it. It has no early exit, so that the compiler can check sixteen bytes at a time.
 fn is_plain(bytes: &[u8]) -> bool {
     let is_special = |byte: u8| {
         (byte < 0x20)

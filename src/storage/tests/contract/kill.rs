@@ -1,4 +1,4 @@
-//! A PostgreSQL server that is killed and comes back: what was acknowledged is there, what was not is unavailable.
+//! Kills and restarts a PostgreSQL server: acknowledged writes survive, and writes during the outage fail as unavailable.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,18 +10,18 @@ use vesta_storage::{PostgresOptions, SqlStore};
 
 use crate::place::{LEADER, account};
 
-/// A server of the test's own, by the script `tests/postgres`.
+/// A PostgreSQL server for this test alone, run by the script `tests/postgres`.
 struct Server {
     directory: PathBuf,
 }
 
 impl Server {
-    /// Starts it, or starts it again, and gives its URL.
+    /// Starts or restarts the server, and returns its URL.
     fn start(&self) -> String {
         self.script("start")
     }
 
-    /// SIGKILL to the process that rules the others; they end by themselves.
+    /// Sends SIGKILL to the postmaster. Its child processes then exit by themselves.
     fn kill(&self) {
         let file = std::fs::read_to_string(self.directory.join("data/postmaster.pid")).expect("the server runs");
         let process = file.lines().next().expect("its process id");
@@ -58,7 +58,7 @@ async fn a_killed_server_loses_nothing_acknowledged_and_is_used_again_when_it_is
     }
 
     server.kill();
-    // The process behind the writer's connection may take a moment to notice.
+    // The backend process of the writer's connection may take a moment to notice.
     let mut outcome = Ok(());
     while outcome.is_ok() {
         outcome = store.write(LEADER, &romeo, put(100)).await;

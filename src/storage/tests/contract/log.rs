@@ -1,4 +1,4 @@
-//! The message log: what is kept of it, how it is read, and how it goes.
+//! Contract tests for the message store: appending, querying and deleting messages.
 
 use vesta_engine::log::{LogEntry, LogId, LogQuery, LogState, LoggedMessage, Mark, View};
 use vesta_engine::store::Change;
@@ -11,12 +11,12 @@ use crate::place::{LEADER, NOW, Place, account, jid, leader};
 const JULIET: &str = "juliet@capulet.example/balcony";
 const NURSE: &str = "nurse@capulet.example/kitchen";
 
-/// The id of the entry that came so many milliseconds after [`NOW`].
+/// The id of an entry stored `number` milliseconds after [`NOW`].
 pub fn id(number: u64) -> LogId {
     LogId::first_of(Timestamp(NOW.0 + number))
 }
 
-/// An entry that the archive shows.
+/// An archived message.
 pub fn entry(number: u64, peer: &str) -> LogEntry {
     LogEntry {
         id: id(number),
@@ -29,12 +29,12 @@ pub fn entry(number: u64, peer: &str) -> LogEntry {
     }
 }
 
-/// The same, also waiting.
+/// A message that is both archived and an offline message.
 pub fn waiting(number: u64) -> LogEntry {
     LogEntry { waiting: true, ..entry(number, JULIET) }
 }
 
-/// Waiting, and not shown by the archive.
+/// An offline message that is not archived.
 pub fn passing(number: u64) -> LogEntry {
     LogEntry { archived: false, ..waiting(number) }
 }
@@ -48,7 +48,7 @@ async fn settle(store: &SqlStore, account: &BareJid, up_to: LogId) {
     assert_eq!(store.write(LEADER, account, vec![Change::LogSettle { from: LogId(0), up_to }]).await, Ok(()));
 }
 
-/// All of a view.
+/// A query for all archived messages.
 pub const ARCHIVED: LogQuery = LogQuery {
     view: View::Archived,
     peer: None,
@@ -60,10 +60,10 @@ pub const ARCHIVED: LogQuery = LogQuery {
 };
 pub const WAITING: LogQuery = LogQuery { view: View::Waiting, ..ARCHIVED };
 
-/// No entry at all, as numbers.
+/// An empty list of entry numbers.
 pub const NONE: [u64; 0] = [];
 
-/// The numbers of the entries that a question is about, after it was seen that their count is theirs.
+/// Returns the numbers of the entries that `query` selects. Also asserts that `log_count` agrees with an unlimited page.
 pub async fn numbers(store: &SqlStore, account: &BareJid, query: &LogQuery) -> Vec<u64> {
     let found = store.log_page(account, query).await.expect("reads");
     let all = LogQuery { limit: u32::MAX, ..query.clone() };
@@ -158,7 +158,7 @@ pub async fn it_is_known_for_whom_of_many_something_waits(place: &Place) {
     append(&store, &nurse, [passing(1)]).await;
     assert_eq!(store.log_waits(&[]).await, Ok(Vec::new()));
     assert_eq!(store.log_waits(std::slice::from_ref(&benvolio)).await, Ok(Vec::new()));
-    // More than one statement asks for.
+    // More accounts than one statement queries.
     let others = (0..150).map(|number| jid(&format!("servant{number}@capulet.example")));
     let asked: Vec<_> = [romeo.clone(), benvolio].into_iter().chain(others).chain([nurse.clone()]).collect();
     assert_eq!(store.log_waits(&asked).await, Ok(vec![romeo, nurse]));
@@ -193,7 +193,7 @@ pub async fn changes_of_a_log_happen_in_their_order(place: &Place) {
             Change::LogWait(id(4)),
         ]
     };
-    // Twice: a commit of unknown outcome is repeated.
+    // Write twice, because a commit with an unknown outcome is retried.
     for _ in 0..2 {
         assert_eq!(store.write(LEADER, &romeo, changes()).await, Ok(()));
         assert_eq!(numbers(&store, &romeo, &WAITING).await, [3, 4]);
@@ -286,7 +286,7 @@ pub async fn a_removed_account_leaves_a_log_that_nobody_reads_and_pruning_takes(
     assert_eq!(store.remove_account(LEADER, &romeo).await, Ok(true));
     assert_eq!(numbers(&store, &romeo, &WAITING).await, NONE);
 
-    // Whoever takes the name next finds it clean, and loses nothing.
+    // A new account with the same name starts empty, and pruning the old account's messages does not affect it.
     account(&store, "romeo@montague.example").await;
     assert_eq!(state(&store, &romeo).await, LogState::default());
     append(&store, &romeo, [entry(1, JULIET)]).await;
@@ -300,7 +300,7 @@ pub async fn a_removed_account_leaves_a_log_that_nobody_reads_and_pruning_takes(
 pub async fn what_is_too_old_goes_in_small_steps_unless_it_waits(place: &Place) {
     let store = place.open().await;
     let (mut accounts, mut left) = (Vec::new(), 0);
-    // More accounts than are looked at in one go.
+    // More accounts than one batch covers.
     for number in 0..300 {
         accounts.push(account(&store, &format!("romeo{number}@montague.example")).await);
     }
@@ -326,7 +326,7 @@ pub async fn what_is_too_old_goes_in_small_steps_unless_it_waits(place: &Place) 
     store.close().await;
 }
 
-/// A migration of tables that hold something already.
+/// Tests a migration of tables that already hold data.
 pub async fn offline_messages_of_before_wait_in_the_log(place: &Place) {
     place.migrate_to(1).await;
     place
@@ -367,7 +367,7 @@ pub async fn offline_messages_of_before_wait_in_the_log(place: &Place) {
     store.close().await;
 }
 
-/// As a node of an older version makes it, which knows of no log.
+/// A node of an older version, which has no message store, creates such an account.
 pub async fn an_account_without_a_log_gets_one_when_its_state_is_read(place: &Place) {
     let store = place.open().await;
     place

@@ -1,7 +1,7 @@
-//! What every store promises: each promise is a function, run on SQLite and on PostgreSQL.
+//! Contract tests for the store. Each test is a function that runs on both SQLite and PostgreSQL.
 //!
-//! PostgreSQL is the server whose URL stands in `VESTA_TEST_POSTGRES` (`tests/postgres start` makes one); each test gets a
-//! schema of its own there. Without the variable, those tests fail.
+//! `VESTA_TEST_POSTGRES` holds the URL of the PostgreSQL server (`tests/postgres start` starts one), and each test gets its own schema
+//! there. Without the variable, the PostgreSQL tests fail.
 
 mod absence;
 mod access;
@@ -14,7 +14,7 @@ mod writes;
 
 use place::Place;
 
-/// Makes a test for each database out of each promise.
+/// Generates one test per database for each contract function.
 macro_rules! promises {
     ($($module:ident::$promise:ident,)*) => {
         mod sqlite {

@@ -1,4 +1,4 @@
-//! Where a test's data lies, and what tests have in common.
+//! The per-test database, and helpers that the contract tests share.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -13,7 +13,7 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Secret};
 
-/// An empty database of a test's own.
+/// An empty database for one test.
 pub enum Place {
     Sqlite(tempfile::TempDir),
     Postgres { server: String, schema: String },
@@ -49,7 +49,7 @@ impl Place {
         .expect("the store opens")
     }
 
-    /// Runs a statement past the store.
+    /// Runs a statement directly on the database, bypassing the store.
     pub async fn execute(&self, sql: &'static str) {
         match self {
             Place::Sqlite(directory) => {
@@ -62,7 +62,7 @@ impl Place {
         }
     }
 
-    /// Brings the tables to an earlier form.
+    /// Runs the migrations up to and including `version`.
     pub async fn migrate_to(&self, version: i64) {
         let up_to = |all: Migrator| Migrator {
             migrations: all.iter().filter(|it| it.version <= version).cloned().collect(),
@@ -103,12 +103,12 @@ pub fn jid(text: &str) -> BareJid {
     BareJid::parse(text).expect("a bare JID")
 }
 
-/// A leader of shard 1.
+/// The fence of a leader of shard 1.
 pub fn leader(generation: u64, term: u64) -> Fence {
     Fence { shard: 1, generation, term }
 }
 
-/// The one leader in tests that are not about leaders.
+/// The fence for tests that do not involve leader changes.
 pub const LEADER: Fence = Fence { shard: 1, generation: 1, term: 1 };
 
 pub const NOW: Timestamp = Timestamp(1_767_225_600_000);
@@ -130,7 +130,7 @@ pub fn credentials(hashes: &[Hash], mark: u8) -> Credentials {
 /// A verifier as something that can be compared: hash, salt, iterations, and all keys.
 type Shown = (Hash, Vec<u8>, u32, Vec<Vec<u8>>);
 
-/// Credentials as something that can be compared.
+/// Converts credentials to a comparable form.
 pub fn shown(credentials: &Credentials) -> Vec<Shown> {
     let parts = |(hash, verifier): (&Hash, &Verifier)| {
         let alternatives = verifier.alternatives.iter().flat_map(|keys| [&keys.stored_key, &keys.server_key]);
@@ -140,7 +140,7 @@ pub fn shown(credentials: &Credentials) -> Vec<Shown> {
     credentials.verifiers.iter().map(parts).collect()
 }
 
-/// All verifiers that an account has.
+/// Reads all stored verifiers of an account.
 pub async fn kept(store: &SqlStore, account: &BareJid) -> Credentials {
     use vesta_engine::Store;
     let mut verifiers = BTreeMap::new();
@@ -150,7 +150,7 @@ pub async fn kept(store: &SqlStore, account: &BareJid) -> Credentials {
     Credentials { verifiers }
 }
 
-/// Makes an account that has verifiers.
+/// Creates an account with verifiers.
 pub async fn account(store: &SqlStore, text: &str) -> BareJid {
     use vesta_engine::Store;
     let account = jid(text);

@@ -1,4 +1,4 @@
-//! What is kept, and how it comes back.
+//! Contract tests that stored data reads back as it was written.
 
 use std::collections::BTreeSet;
 
@@ -67,7 +67,7 @@ pub async fn verifiers_are_replaced_as_a_whole(place: &Place) {
     store.close().await;
 }
 
-/// Reads that come together are one statement: whatever their number, nobody gets another one's.
+/// Concurrent reads are batched into one statement. For any batch size, each read must get its own result.
 pub async fn many_reads_of_verifiers_at_once_each_get_their_own(place: &Place) {
     let store = place.open().await;
     for number in 0..40_u8 {
@@ -78,7 +78,7 @@ pub async fn many_reads_of_verifiers_at_once_each_get_their_own(place: &Place) {
     for at_once in [1, 2, 9, 45_u8] {
         let reads = (0..at_once).map(|number| {
             let store = &store;
-            // The last ones do not exist, and each is asked for twice.
+            // The last accounts do not exist, and each account is read twice.
             let account = jid(&format!("account{number}@montague.example"));
             async move { (number, futures_util::join!(kept(store, &account), kept(store, &account))) }
         });
@@ -88,7 +88,7 @@ pub async fn many_reads_of_verifiers_at_once_each_get_their_own(place: &Place) {
                 assert_eq!(shown(&found), shown(&credentials(hashes, number)));
             }
         }
-        // By several mechanisms at once.
+        // Read the verifiers of several mechanisms concurrently.
         let account = jid("account0@montague.example");
         let read = |hash| store.verifier(&account, hash);
         let (one, two, none) = futures_util::join!(read(Hash::Sha1), read(Hash::Sha256), read(Hash::Sha512));
@@ -123,7 +123,7 @@ pub async fn a_removed_account_leaves_nothing_behind(place: &Place) {
     assert_eq!(store.remove_account(LEADER, &romeo).await, Ok(true));
     assert_eq!(store.account_exists(&romeo).await, Ok(false));
 
-    // Whoever takes the name next finds it clean.
+    // A new account with the same name starts empty.
     account(&store, "romeo@montague.example").await;
     assert_eq!(store.roster(&romeo).await, Ok(StoredRoster::default()));
     assert_eq!(store.data(&romeo, "vcard").await, Ok(None));
@@ -132,7 +132,7 @@ pub async fn a_removed_account_leaves_nothing_behind(place: &Place) {
 
 pub async fn accounts_are_listed_by_host_in_the_order_of_their_jids(place: &Place) {
     let store = place.open().await;
-    // In the order of bytes, which is not that of dictionaries.
+    // In byte order, which differs from dictionary order.
     let names = ["a-b@m.example", "a.b@m.example", "ab@m.example", "z@m.example", "ä@m.example"];
     for name in ["z@m.example", "ab@m.example", "other@c.example", "ä@m.example", "a.b@m.example", "a-b@m.example"] {
         account(&store, name).await;
@@ -269,7 +269,7 @@ pub async fn everything_is_there_after_a_restart(place: &Place) {
 
 pub async fn stores_may_be_opened_at_once(place: &Place) {
     if let Place::Sqlite(_) = place {
-        // One process has the file; a cluster's nodes share a server.
+        // Only one process opens an SQLite file. A cluster's nodes share a PostgreSQL server.
         return;
     }
     let (a, b, c, d) = tokio::join!(place.open(), place.open(), place.open(), place.open());

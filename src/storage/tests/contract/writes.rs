@@ -1,4 +1,4 @@
-//! How writes behave towards leaders and towards each other.
+//! Contract tests for writes: fencing of leaders, ordering, and isolation between writes.
 
 use std::sync::Arc;
 
@@ -147,7 +147,7 @@ pub async fn a_refused_row_is_isolated_from_the_other_writes_of_its_shard(place:
     store.close().await;
 }
 
-/// As after a commit of which nobody has heard.
+/// This happens when a write is retried after its commit's acknowledgement was lost.
 pub async fn an_entry_that_is_there_does_not_fail_its_neighbours(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
@@ -196,7 +196,7 @@ pub async fn submitted_writes_are_done_in_their_order_and_tell_so_in_it(place: &
     };
     for number in 1..=100 {
         submit(LEADER, &romeo, number, [vec![log(number)], put("last", &number.to_string())].concat());
-        // What fails among them, and writes of another shard, change nothing for this account.
+        // Interleaved failing writes, and writes of another shard, do not affect this account.
         submit(LEADER, &nobody, 1000 + number, vec![log(number)]);
         submit(Fence { shard: 2, ..LEADER }, &romeo, 2000 + number, Vec::new());
     }
@@ -234,7 +234,7 @@ pub async fn a_store_that_closes_tells_everyone_who_waits(place: &Place) {
     assert_eq!(kept, 100);
 }
 
-/// All of some futures at once, polled in their order the first time: that is the order in which the writes are queued.
+/// Runs the futures concurrently. The first poll is in iteration order, which fixes the order in which the writes are queued.
 async fn futures<T>(futures: impl Iterator<Item = impl Future<Output = T>>) -> Vec<T> {
     let mut waiting: Vec<_> = futures.map(|future| (Box::pin(future), None)).collect();
     std::future::poll_fn(|context| {

@@ -1,4 +1,4 @@
-//! What is converted there and back is what it was, and no bytes from a peer make a conversion panic.
+//! Tests that conversions round-trip, and that no bytes from a peer make a conversion panic.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -30,7 +30,8 @@ use crate::heard::{BroadcastEntry, Entries, Heard};
 use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, Receiver, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, proto};
 
-/// Over the wire and back: `Debug` shows all but secrets, and the second message holds those too.
+/// Asserts that `value` survives an encode and decode. The `Debug` comparison covers everything but secrets, and comparing the re-encoded
+/// message covers those too.
 fn crosses<T, P>(value: T)
 where
     T: Clone + Debug + Into<P> + TryFrom<P, Error = Malformed>,
@@ -472,7 +473,7 @@ fn a_stanza_shares_the_buffer_that_it_came_in() {
     assert!(within.contains(&envelope.content.as_ptr()));
 }
 
-/// `Envelope` as the generator would have it.
+/// `Envelope` as the protobuf code generator would define it.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Generated {
     #[prost(int32, tag = "1")]
@@ -503,7 +504,7 @@ struct Generated {
     origin: u64,
 }
 
-/// `ElementName` likewise.
+/// `ElementName` as the protobuf code generator would define it.
 #[derive(Clone, PartialEq, prost::Message)]
 struct GeneratedName {
     #[prost(string, tag = "1")]

@@ -1,4 +1,4 @@
-//! From a first-level element that the walk has passed to an [`Envelope`], or to the stanza error that answers it.
+//! Turns a well-formed first-level element into an [`Envelope`], or into the stanza error that answers it.
 
 use std::borrow::Cow;
 
@@ -16,7 +16,7 @@ use crate::{Envelope, Jid, escape_into, ns};
 
 const KNOWN_NAMESPACE_BYTES_MAX: usize = 128;
 
-/// The three stanzas.
+/// The three kinds of stanza.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Message,
@@ -42,7 +42,7 @@ impl Kind {
         }
     }
 
-    /// The type that a stanza is answered as when its own cannot be told.
+    /// The type to assume for the error reply when the stanza's own type is invalid.
     fn answerable(self) -> StanzaType {
         match self {
             Kind::Message => StanzaType::Message(crate::MessageType::Normal),
@@ -52,7 +52,7 @@ impl Kind {
     }
 }
 
-/// What is gathered about a stanza while its children pass by.
+/// The facts collected about a stanza while its children are scanned.
 #[derive(Debug)]
 pub(super) struct Summary {
     kind: Kind,
@@ -67,12 +67,12 @@ impl Summary {
         Self { kind, content, flags: Flags::default(), payload: None, children: 0 }
     }
 
-    /// Takes note of a child of the stanza.
+    /// Records a child of the stanza.
     pub(super) fn see(&mut self, namespace: &[u8], tag: &Tag, bytes: &[u8]) -> Result<(), ScanError> {
         let name = tag.name.local(bytes);
         let own = namespace == self.content.namespace().as_bytes();
         self.children += 1;
-        // A message's body, say.
+        // A child in the stanza's own namespace, such as a message's body.
         if own && self.kind != Kind::Iq {
             self.flags.set(own_flags(name));
             return Ok(());
@@ -83,7 +83,7 @@ impl Summary {
             return Ok(());
         }
         let namespace = as_text(namespace)?;
-        // An IQ's payload decides who answers, whatever its namespace: RFC 6120 §8.2.3.
+        // An IQ's payload, in any namespace, selects its handler: RFC 6120 §8.2.3.
         let is_payload = !(own && name == b"error");
         if is_payload && self.payload.is_none() {
             self.payload = Some(Name::new(namespace, as_text(name)?));
@@ -95,7 +95,7 @@ impl Summary {
         Ok(())
     }
 
-    /// The envelope of a stanza with this start tag and content, or why it is refused.
+    /// Builds the envelope of a stanza with this start tag and content, or its rejection.
     pub(super) fn finish(
         self,
         root: &Tag,
@@ -173,7 +173,8 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// The attributes that do not become fields, as written; then the prefixes that only the stream's header declares.
+/// The attributes that do not become fields, as written, followed by declarations of the used prefixes that only the stream header
+/// declares.
 fn other_attributes(tag: &Tag, bytes: &[u8], scope: &Scope, stream: &Stream) -> Bytes {
     let mut others = Vec::new();
     for attribute in &tag.attributes {
@@ -226,7 +227,7 @@ fn foreign_flags(namespace: &str, name: &[u8]) -> Flags {
     }
 }
 
-/// [`Flags::CONTENT`].
+/// Whether a child in this namespace sets [`Flags::CONTENT`].
 fn is_content(namespace: &str) -> bool {
     const CONTENT: [&str; 10] = [
         "urn:xmpp:fasten:0",

@@ -1,4 +1,4 @@
-//! The stream around the stanzas: its XML declaration, its start tag, and what that leaves behind (RFC 6120 §4.7, §4.8).
+//! Reads a stream's XML declaration and header, and keeps the state that its stanzas inherit (RFC 6120 §4.7, §4.8).
 
 use super::characters::{as_text, is_space, spaces};
 use super::scope::Scope;
@@ -9,7 +9,7 @@ use crate::ns;
 /// The content namespace of a stream (RFC 6120 §4.8.2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Content {
-    /// There is no stream around: before its header, or for a stanza that stands alone.
+    /// There is no enclosing stream: the header has not arrived yet, or the stanza is standalone.
     #[default]
     None,
     Client,
@@ -34,13 +34,13 @@ impl Content {
     }
 }
 
-/// What a stream's header leaves behind for its stanzas. The usual header leaves nothing on the heap.
+/// The state that stanzas inherit from the stream header. A typical header needs no heap allocation.
 #[derive(Debug, Default)]
 pub(super) struct Stream {
     pub(super) content: Content,
-    /// RFC 6120 §4.7.4.
+    /// The stream's `xml:lang` (RFC 6120 §4.7.4).
     pub(super) lang: Option<Box<str>>,
-    /// The stream's namespace is the default, each stanza declares its own (the prefix-free style of RFC 6120 §4.8.5).
+    /// Whether the stream namespace is the default, so that each stanza declares its own (the prefix-free style of RFC 6120 §4.8.5).
     prefix_free: bool,
     /// The prefix `stream` is bound to the stream's namespace.
     usual_prefix: bool,
@@ -72,7 +72,7 @@ impl Stream {
         behind.is_some_and(|behind| behind[spaces(behind)..] == *b">")
     }
 
-    /// Takes the start tag of a stream. `namespace` is its element's, `scope` what it has declared.
+    /// Reads a stream's start tag. `namespace` is the element's namespace, and `scope` holds its declarations.
     pub(super) fn open(
         tag: &Tag,
         namespace: &[u8],
@@ -92,7 +92,7 @@ impl Stream {
         let prefix_free = default == ns::STREAM.as_bytes();
         let content = match Content::from_namespace(default) {
             Some(content) => content,
-            // Which namespace its stanzas will declare is not known yet; servers always write it on the header.
+            // The stanzas' namespace is not known yet. Assume a client, because servers always declare it in the header.
             None if prefix_free => Content::Client,
             None => return Err(ScanError::InvalidNamespace),
         };
@@ -129,8 +129,8 @@ impl Stream {
     }
 }
 
-/// Reads the XML declaration whose `<?` stands at the front of `bytes`, and returns its length (XML 1.0 §2.8). `Ok(None)`:
-/// not complete. Each call reads from the front; [`DECLARATION_BYTES_MAX`] bounds what that costs.
+/// Reads the XML declaration at the front of `bytes`, which starts with `<?`, and returns its length (XML 1.0 §2.8), or `Ok(None)` if it
+/// is incomplete. Each call rescans from the start, and [`DECLARATION_BYTES_MAX`] bounds that cost.
 pub(super) fn read_declaration(bytes: &[u8]) -> Result<Option<usize>, ScanError> {
     let length = bytes.len().min(DECLARATION_START.len());
     if bytes[..length] != DECLARATION_START[..length] || bytes.get(length).is_some_and(|&byte| !is_space(byte)) {
@@ -144,7 +144,7 @@ pub(super) fn read_declaration(bytes: &[u8]) -> Result<Option<usize>, ScanError>
     }
 }
 
-/// Checks what stands between `<?xml` and `?>`.
+/// Checks the text between `<?xml` and `?>`.
 fn check_declaration(inside: &[u8]) -> Result<(), ScanError> {
     const MALFORMED: ScanError = ScanError::NotWellFormed("the XML declaration is malformed");
     let (version, rest) = pseudo_attribute(inside, b"version").ok_or(MALFORMED)?;

@@ -1,4 +1,4 @@
-//! A start tag taken apart (XML 1.0 §3.1): spans into the bytes that it was read from.
+//! Parses a start tag (XML 1.0 §3.1) into spans of the input bytes.
 
 use std::borrow::Cow;
 
@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 use super::characters::{as_text, check_characters, is_plain_value_byte, read_name, spaces};
 use super::{Limits, ScanError, reference};
 
-/// A piece of an item's bytes. Items are shorter than 4 GiB: see [`super::scanner`].
+/// A range of an item's bytes. Items are shorter than 4 GiB: see [`super::scanner`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Span {
     pub(super) start: u32,
@@ -28,7 +28,7 @@ impl Span {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct QName {
     pub(super) whole: Span,
-    /// Where the local name starts: at the start, or one behind the colon.
+    /// The offset of the local name: the start of the name, or the byte after the colon.
     local_at: u32,
 }
 
@@ -37,7 +37,7 @@ impl QName {
         self.local_at > self.whole.start
     }
 
-    /// Empty where there is none.
+    /// The prefix, or an empty slice if the name has none.
     pub(super) fn prefix(self, bytes: &[u8]) -> &[u8] {
         &bytes[self.whole.start as usize..(self.local_at.max(self.whole.start + 1) - 1) as usize]
     }
@@ -51,7 +51,7 @@ impl QName {
     }
 }
 
-/// What an attribute is there for.
+/// Distinguishes ordinary attributes from namespace declarations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Role {
     #[default]
@@ -66,9 +66,9 @@ pub(super) enum Role {
 pub(super) struct Attribute {
     pub(super) name: QName,
     pub(super) role: Role,
-    /// Between the quotes, as written.
+    /// The raw value between the quotes.
     pub(super) value: Span,
-    /// The value means what is written: ASCII without references and without white space but the space itself.
+    /// Whether the value needs no unescaping: it is ASCII, with no references and no white space other than spaces.
     pub(super) plain: bool,
 }
 
@@ -78,7 +78,7 @@ impl Attribute {
         Span { start: self.name.whole.start, end: self.value.end + 1 }
     }
 
-    /// The value that is meant.
+    /// The value, unescaped and normalized.
     pub(super) fn unescaped(self, bytes: &[u8]) -> Result<Cow<'_, str>, ScanError> {
         let written = self.value.of(bytes);
         if self.plain { as_text(written).map(Cow::Borrowed) } else { reference::unescape(written) }
@@ -89,16 +89,16 @@ impl Attribute {
 pub(super) struct Tag {
     pub(super) name: QName,
     pub(super) attributes: SmallVec<[Attribute; 8]>,
-    /// Whether one of them declares a namespace.
+    /// Whether any attribute declares a namespace.
     pub(super) declares: bool,
-    /// Whether one of them has a prefix and declares nothing.
+    /// Whether any attribute other than a declaration has a prefix.
     pub(super) has_prefixed: bool,
-    /// `<name/>`: it ends its element, too.
+    /// Whether this is an empty-element tag, `<name/>`.
     pub(super) empty: bool,
 }
 
 impl Tag {
-    /// Reads the tag whose `<` stands at `at`, and returns where it ends. `Ok(None)`: `bytes` end before it does.
+    /// Reads the tag whose `<` is at `at`. Returns its end offset, or `Ok(None)` if `bytes` ends first.
     pub(super) fn read(&mut self, bytes: &[u8], at: usize, limits: &Limits) -> Result<Option<usize>, ScanError> {
         self.attributes.clear();
         (self.declares, self.has_prefixed) = (false, false);
@@ -129,7 +129,8 @@ impl Tag {
         Ok(Some(at + 1 + usize::from(self.empty)))
     }
 
-    /// Quadratic, which [`Limits::attributes`] bounds. The same name by two prefixes is [`super::scope`]'s to find.
+    /// Rejects duplicate attribute names. The check is quadratic, bounded by [`Limits::attributes`]. [`super::scope`] detects the same
+    /// expanded name under two prefixes.
     fn check_names_differ(&self, bytes: &[u8]) -> Result<(), ScanError> {
         for (at, attribute) in self.attributes.iter().enumerate() {
             let name = attribute.name.whole.of(bytes);
@@ -182,7 +183,7 @@ fn read_attribute(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<
     Ok(Some(Attribute { name, role, value, plain }))
 }
 
-/// The value, and whether it is plain.
+/// Reads an attribute value. Returns its span, and whether it needs no unescaping.
 fn read_value(bytes: &[u8], start: usize, quote: u8) -> Result<Option<(Span, bool)>, ScanError> {
     let mut at = start;
     let mut plain = true;

@@ -1,23 +1,23 @@
-//! Where a token ends, found without reading any byte twice however the bytes come in.
+//! Finds the end of a token without reading any byte twice, however the input is split.
 //!
-//! A tag that lies in one piece in the input is read at once ([`super::tag`]). Only one that does not is first searched for
-//! its end: a peer that sends byte by byte must not make every byte cost a new look at all those before it.
+//! A tag that is complete in the input is parsed directly ([`super::tag`]). Only an incomplete tag is first searched for its end, so that
+//! a peer that sends one byte at a time cannot cause quadratic rescanning.
 
 use memchr::{memchr, memchr2};
 
 use super::ScanError;
 
-/// How far the search for the end of the token under way has come.
+/// The progress of the search for the current token's end.
 #[derive(Debug, Default)]
 pub(super) struct Search {
-    /// Bytes behind the token's start that need no second look.
+    /// The number of bytes from the token's start that are already searched.
     seen: usize,
     /// Within a start tag: the quote that is open.
     quote: Option<u8>,
 }
 
 impl Search {
-    /// Whether the token under way has not been searched yet.
+    /// Whether the current token has not been searched yet.
     pub(super) fn is_fresh(&self) -> bool {
         self.seen == 0
     }
@@ -28,15 +28,15 @@ impl Search {
         self.settle(found, bytes.len())
     }
 
-    /// The end of the CDATA section at the front of `bytes`, behind its `]]>`.
+    /// The end of the CDATA section at the front of `bytes`, after its `]]>`.
     pub(super) fn cdata(&mut self, bytes: &[u8]) -> Option<usize> {
         let from = self.seen.max(CDATA_START.len());
         let found = bytes.get(from..).and_then(|rest| memchr::memmem::find(rest, b"]]>")).map(|at| from + at + 3);
-        // The last two bytes may be the beginning of the end.
+        // The last two bytes may be the start of `]]>`.
         self.settle(found, bytes.len().saturating_sub(2))
     }
 
-    /// The end of the end tag at the front of `bytes`, behind its `>`.
+    /// The end of the end tag at the front of `bytes`, after its `>`.
     pub(super) fn end_tag(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
         let from = self.seen.max(2);
         match memchr2(b'<', b'>', &bytes[from..]).map(|at| from + at) {
@@ -45,7 +45,7 @@ impl Search {
         }
     }
 
-    /// The end of the start tag at the front of `bytes`, behind its `>`.
+    /// The end of the start tag at the front of `bytes`, after its `>`.
     pub(super) fn start_tag(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
         let mut at = self.seen.max(1);
         loop {
@@ -73,7 +73,7 @@ impl Search {
     }
 }
 
-/// Looks what begins with the `<!` at the front of `bytes`. `Ok(false)`: not enough bytes to tell yet.
+/// Checks that the `<!` at the front of `bytes` starts a CDATA section. Returns `Ok(false)` if more bytes are needed to decide.
 pub(super) fn begins_cdata(bytes: &[u8]) -> Result<bool, ScanError> {
     let length = bytes.len().min(CDATA_START.len());
     if bytes[..length] == CDATA_START[..length] {

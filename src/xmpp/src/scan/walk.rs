@@ -1,7 +1,7 @@
-//! The way through one first-level element, token by token: everything that well-formedness asks of it.
+//! Walks one first-level element token by token, and checks that it is well-formed.
 //!
-//! A [`Walk`] holds no bytes. It is handed the element's bytes from its first `<` on, as many as there are, and picks up
-//! where it stopped when it is handed more.
+//! A [`Walk`] holds no bytes. Each call passes all of the element's available bytes, from its first `<` on, and the walk resumes where it
+//! stopped.
 
 use smallvec::SmallVec;
 
@@ -12,28 +12,28 @@ use super::tag::{Span, Tag};
 use super::token::{CDATA_START, Search, begins_cdata};
 use super::{Limits, ScanError};
 
-/// What the walk has come to.
+/// The position at which the walk has paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// The end of the bytes, before the element's own end.
+    /// The input ended before the element did.
     Starved,
-    /// Behind the element's start tag, which is now [`Walk::tag`].
+    /// After the element's start tag, which is now [`Walk::tag`].
     Root,
-    /// Behind the start tag of one of its children, which is now [`Walk::tag`].
+    /// After the start tag of one of its children, which is now [`Walk::tag`].
     Child,
-    /// Behind the end of a child.
+    /// After the end of a child.
     ChildEnd,
-    /// Behind the element.
+    /// After the end of the element.
     End,
 }
 
-/// What became of the next token.
+/// The result of reading the next token.
 enum Token {
-    /// It is not complete.
+    /// The token is incomplete.
     Incomplete,
-    /// It was read, and there is nothing to tell.
+    /// The token was read, and the walk continues.
     Passed,
-    /// It was read.
+    /// The token was read, and the walk reports this step.
     Reached(Step),
 }
 
@@ -43,11 +43,11 @@ impl From<Option<Step>> for Token {
     }
 }
 
-/// An element whose end tag has not come.
+/// An element whose end tag has not been read yet.
 #[derive(Debug)]
 struct Open {
     name: Span,
-    /// Namespace declarations in scope outside.
+    /// The number of namespace declarations in scope outside the element.
     outside: usize,
 }
 
@@ -65,8 +65,8 @@ pub(super) struct Walk {
 }
 
 impl Walk {
-    /// Reads on, up to the next thing worth telling. `bytes` are the element's from its first on; those behind it do no
-    /// harm. All that were handed in before have to be handed in again.
+    /// Advances to the next step that the caller must see. `bytes` starts at the element's first byte and may extend past its end. It must
+    /// include all bytes passed in earlier calls.
     pub(super) fn step(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<Step, ScanError> {
         if self.tag.empty {
             self.tag.empty = false;
@@ -93,7 +93,7 @@ impl Walk {
         }
     }
 
-    /// Behind the last token.
+    /// The offset after the last token.
     pub(super) fn at(&self) -> usize {
         self.at
     }
@@ -108,7 +108,7 @@ impl Walk {
         &self.tag
     }
 
-    /// Takes the last start tag over.
+    /// Takes ownership of the last start tag.
     pub(super) fn take_tag(&mut self) -> Tag {
         let empty = self.tag.empty;
         std::mem::replace(&mut self.tag, Tag { empty, ..Tag::default() })
@@ -119,7 +119,7 @@ impl Walk {
         self.scope.namespace(self.place, bytes, stream)
     }
 
-    /// What is in scope here.
+    /// The namespaces in scope at the current position.
     pub(super) fn scope(&self) -> &Scope {
         &self.scope
     }
@@ -151,7 +151,7 @@ impl Walk {
         }
         let end = match read {
             Ok(Some(end)) => end,
-            // In pieces or at fault. Where the tag ends decides which fault it is: the same however the bytes come in.
+            // The tag is incomplete or malformed. Find its end first, so that the error does not depend on how the input is split.
             _ => {
                 let Some(length) = self.search.start_tag(&bytes[self.at..])? else { return Ok(Token::Incomplete) };
                 let ends = ScanError::NotWellFormed("a tag ends too early");

@@ -1,4 +1,4 @@
-//! Raft, cluster and administration calls arrive as they were made, and their failures as what they are.
+//! Tests that Raft, cluster and administration calls arrive unchanged, and that their errors keep their kind.
 
 use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ use crate::raft::{
 use crate::tls::Security;
 use crate::{NodeId, ShardId, Term};
 
-/// Answers with what it was asked. It has a replica of group 1 alone, and leads that.
+/// A stub service that echoes its requests. It has a replica of group 1 only, and leads that group.
 pub(super) struct Answering;
 
 pub(super) fn vote() -> Vote {
@@ -83,7 +83,7 @@ impl RaftAcceptor for Answering {
     async fn link_lost(&self, _: NodeId) {}
 }
 
-/// Tells of lost links, and answers otherwise as [`Answering`] does.
+/// Reports lost links on a channel, and otherwise behaves like [`Answering`].
 struct Bereaved(mpsc::UnboundedSender<NodeId>);
 
 #[async_trait]
@@ -326,7 +326,7 @@ async fn refusals_of_raft_calls_are_told_from_broken_links() {
     }
 }
 
-/// They share a link, and each gets its own answer.
+/// The groups share one link, and each append gets its own reply.
 #[tokio::test]
 async fn what_many_groups_append_is_answered_one_by_one() {
     let (router, dialer) = (router().await, dialer(Security::PlainText));
@@ -346,7 +346,7 @@ async fn what_many_groups_append_is_answered_one_by_one() {
     }
 }
 
-/// Its followers need not wait for a leader whose process has ended.
+/// Followers need not wait for a leader whose process has exited.
 #[tokio::test]
 async fn followers_learn_whose_link_is_lost_and_whether_somebody_is_left_there() {
     let (lost, mut told) = mpsc::unbounded_channel();

@@ -1,4 +1,4 @@
-//! What links promise: order, bounds, and an end that both sides see.
+//! Tests the guarantees of links: ordering, bounded buffering, and a close that both sides see.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -94,7 +94,7 @@ async fn large_frames_cross_in_order() {
 async fn an_owner_that_does_not_read_stops_the_other_side() {
     let (_router, manager, mut accepted) = linked(Security::PlainText).await;
     let total = 5 * FRAMES_MAX;
-    // Both channels full, and what the two pumps and the stream between hold in hands.
+    // Both channels full, plus the frames buffered in the two pumps and the stream between them.
     let bound = 2 * FRAMES_MAX + 4 * BATCH_FRAMES_MAX;
     let sent = Arc::new(AtomicUsize::new(0));
     let (tasks, counter) = (TaskTracker::new(), sent.clone());
@@ -161,7 +161,7 @@ async fn a_frozen_router_is_noticed() {
     assert!(accepted.receiver.recv().await.is_none());
 }
 
-/// A way to `address` that keeps its connections but carries nothing any more once the token is cancelled.
+/// A TCP proxy to `address`. Once the token is cancelled, it keeps its connections open but forwards nothing.
 async fn freezable(address: String) -> (RouterInfo, tokio_util::sync::CancellationToken) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let info = RouterInfo {
@@ -193,7 +193,7 @@ async fn garbage_ends_only_its_own_connection() {
         &[preface, settings, &[0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 1]],
         // DATA on a stream that was never opened.
         &[preface, settings, &[0, 0, 4, 0, 0, 0, 0, 0, 9, 1, 2, 3, 4]],
-        // HEADERS whose block is no HPACK.
+        // HEADERS whose block is not valid HPACK.
         &[preface, settings, &[0, 0, 4, 1, 5, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff]],
     ];
     for parts in garbage {

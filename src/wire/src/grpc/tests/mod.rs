@@ -1,4 +1,4 @@
-//! Links and calls over real sockets on the loopback.
+//! Tests links and calls over real loopback sockets.
 
 mod calls;
 mod links;

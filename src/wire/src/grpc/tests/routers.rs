@@ -1,4 +1,4 @@
-//! What the tests share: certificates, routers that hand out what comes in, addresses.
+//! Shared test fixtures: certificates, addresses, and routers that pass their incoming links to the test.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::grpc::{GrpcDialer, Services, serve};
 use crate::link::{AttachAcceptor, ForwardAcceptor, OwnerLink, RouterLink};
 use crate::tls::{NodeIdentity, NodeTls, NodeTlsFiles, Pem, Role, Security, authority, issue, test_validity};
 
-/// The authority of one cluster, and a directory for its nodes' files.
+/// The CA of one cluster, and a directory for its nodes' files.
 pub(super) struct Cluster {
     pub(super) directory: TempDir,
     pub(super) authority: Pem,
@@ -29,13 +29,13 @@ impl Cluster {
         }
     }
 
-    /// What a node of this cluster proves itself with.
+    /// The mutual TLS credentials of a node of this cluster.
     pub(super) fn node(&self, role: Role, name: &str) -> Security {
         let files = self.files(role, name);
         Security::MutualTls(NodeTls::load(files).expect("usable files"))
     }
 
-    /// Writes a node's files.
+    /// Writes a node's CA, certificate and key files.
     pub(super) fn files(&self, role: Role, name: &str) -> NodeTlsFiles {
         let pem = issue(&self.authority, &NodeIdentity { role, name: Some(name.to_owned()) }, test_validity())
             .expect("a certificate");
@@ -56,7 +56,7 @@ pub(super) fn write(path: &Path, text: &str) {
     std::fs::write(path, text).expect("a file that can be written");
 }
 
-/// Puts what comes in where the test takes it out.
+/// Passes incoming links to the test through a channel.
 pub(super) struct Inbox<L>(mpsc::UnboundedSender<(L, Option<String>)>);
 
 impl AttachAcceptor for Inbox<RouterLink> {
@@ -81,7 +81,7 @@ pub(super) struct TestRouter {
 }
 
 impl TestRouter {
-    /// A router called `name` that serves links, and `services` beside.
+    /// Starts a router called `name` that serves links and `services`.
     pub(super) async fn start(name: &str, security: Security, services: Services) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("an address").to_string();
@@ -96,7 +96,7 @@ impl TestRouter {
         Self { info, attached, forwarded, stop, tasks }
     }
 
-    /// The next link of a manager.
+    /// Waits for the next link from a connection manager.
     pub(super) async fn manager(&mut self) -> RouterLink {
         self.attached.recv().await.expect("a link").0
     }

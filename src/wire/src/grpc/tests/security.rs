@@ -1,4 +1,4 @@
-//! Who may call what, and who is turned away (threat T58).
+//! Tests which roles may call which services, and which peers are rejected (threat T58).
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ fn all_services() -> Services {
     }
 }
 
-/// Which of attach, forward, Raft, cluster, administration a node may call.
+/// Returns whether a node may call each service, in this order: attach, forward, Raft, cluster, administration.
 async fn allowed(router: &RouterInfo, security: Security) -> [bool; 5] {
     let dialer = dialer(security.clone());
     let vote = VoteRequest { receiver: receiver(1), vote: vote(), last: None, pre_vote: false, leader_transfer: false };
@@ -84,7 +84,7 @@ async fn nodes_of_another_authority_are_turned_away_on_both_sides() {
     let mut router = TestRouter::start("sr-1", ours.node(Role::SessionRouter, "sr-1"), Services::default()).await;
     let error = dialer(theirs.node(Role::ConnectionManager, "cm-1")).attach(&router.info).await.expect_err("untrusted");
     assert!(matches!(error, LinkError::Refused { .. }), "{error}");
-    // One that trusts the router, but is not trusted by it.
+    // A node that trusts the router, but that the router does not trust.
     let files = theirs.files(Role::ConnectionManager, "cm-1");
     write(&files.ca, &ours.authority.certificate);
     let half = Security::MutualTls(NodeTls::load(files).expect("usable files"));
