@@ -461,7 +461,7 @@ mod tests {
         (Arc::new(ManagerHandle::new(name(1), sender, true)), receiver)
     }
 
-    /// A manager that has found this router twice drops the second link: the first one still counts.
+    /// A manager that has connected to this router twice drops the second link. The first link must stay in use.
     #[test]
     fn a_second_link_that_goes_takes_nothing_along() {
         let (managers, now) = (Managers::default(), clock::instant());
@@ -530,7 +530,7 @@ mod tests {
         assert!(managers.is_lost(&name(1), start, much_later, grace), "also when it is forgotten");
     }
 
-    /// A message that is in a log.
+    /// A delivery frame with a stored message.
     fn message() -> ToManager {
         let stanza = Envelope { logged: 7, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
         ToManager::Deliver {
@@ -543,7 +543,7 @@ mod tests {
         }
     }
 
-    /// P1: what has waited for a client waits no longer when a manager has it.
+    /// P1: an offline message is removed from the store's queue once a manager has acked it.
     #[tokio::test]
     async fn a_manager_that_refuses_something_has_not_taken_all() {
         let (link, _receiver) = handle(8);
@@ -555,7 +555,7 @@ mod tests {
         }
     }
 
-    /// P7: else only those whose messages they are would bound what waits.
+    /// P7: otherwise only the senders' own limits would bound the unacked deliveries.
     #[tokio::test]
     async fn a_manager_that_gives_no_receipts_loses_its_link() {
         let (link, _receiver) = handle(ON_THE_WAY_MAX + 1);

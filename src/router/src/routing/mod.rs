@@ -1,10 +1,10 @@
-//! A stanza's way to the leader of its recipient's shard, and what all parts of a router share.
+//! Routes a stanza to the leader of its recipient's shard, and holds the state that all parts of a router share.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `core`, `leaders` | the shared state; who leads which shard |
+//! | `core`, `leaders` | the shared state; the leader of each shard |
 //! | `stanzas`, `commands` | routing and bouncing stanzas; routing administrators' commands |
-//! | `ack_guard`, `answers` | tracks a frame until its work is done; tells the router that has forwarded it |
+//! | `ack_guard`, `answers` | tracks a frame until its work is done; acks it to the router that forwarded it |
 //! | `lanes`, `lane`, `parcel` | the queues for other shards, their order and their timeouts |
 //! | `message_id`, `broadcast` | a message's deduplication id; a stanza for many sessions |
 //! | `managers` | the frames queued for connection managers |

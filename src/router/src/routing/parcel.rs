@@ -200,7 +200,7 @@ mod tests {
         assert_eq!(ids(give_up(&mut lane, late, false)), ["1", "2", "3"]);
     }
 
-    /// P3: the room may have got another one by the time that it comes, however soon that is.
+    /// P3: the room may have a new leader by the time the broadcast arrives, however short the delay.
     #[test]
     fn what_a_room_says_names_the_term_of_its_leader() {
         let stanza = Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Unavailable)));
@@ -209,7 +209,7 @@ mod tests {
         assert!(matches!(parcel, Parcel::Broadcast(Broadcast { term: Term(7), .. })), "{parcel:?}");
     }
 
-    /// P7: as long as there is room for it, here and at the clients.
+    /// P7: room messages stay queued for as long as there is space for them, here and at the clients.
     #[test]
     fn what_rooms_say_waits_for_longer() {
         let of_room = |kind| {

@@ -1,4 +1,4 @@
-//! Stanzas between accounts of different routers.
+//! Tests of stanza delivery between accounts on different routers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ async fn a_message_crosses_from_router_to_router_once_and_is_accepted_then() {
     }
 }
 
-/// P3: what waits for a link that breaks again and again goes again in order, and is recognised.
+/// P3: stanzas queued for a link that breaks repeatedly are retransmitted in order and deduplicated.
 #[tokio::test(start_paused = true)]
 async fn order_and_number_are_kept_while_links_between_routers_break() {
     let world = World::of_three().await;
@@ -53,7 +53,7 @@ async fn order_and_number_are_kept_while_links_between_routers_break() {
     manager.nothing_more(receiving).await;
 }
 
-/// RFC 6121 §8.5.2.2.1, RFC 6120 §10.5.3: whoever does not exist or is not served answers, from wherever.
+/// RFC 6121 §8.5.2.2.1, RFC 6120 §10.5.3: a stanza to an unknown account or an unserved domain bounces, from any shard.
 #[tokio::test(start_paused = true)]
 async fn what_nobody_takes_comes_back_as_an_error() {
     let world = World::of_three().await;
@@ -73,7 +73,7 @@ fn is_message(stanza: &Envelope) -> bool {
     matches!(stanza.kind, StanzaType::Message(_))
 }
 
-/// Juliet's account, for which 300 large messages of one sender wait.
+/// Juliet's account, with 300 large offline messages from one sender.
 struct Backlog {
     manager: Manager,
     sending: SessionId,
@@ -97,7 +97,7 @@ impl Backlog {
         Self { manager, sending, recipient, ids, world }
     }
 
-    /// A session that counts begins to take messages, and acknowledges none.
+    /// Binds a session with stream management that becomes available and acknowledges nothing.
     async fn comes(&mut self, resource: &str, digest: Digest) -> SessionId {
         let session = self.manager.bind_as(&self.recipient, Some(resource)).await;
         self.manager.counts(session, digest).await;
@@ -106,7 +106,7 @@ impl Backlog {
         session
     }
 
-    /// It reads until it has everything, a part at a time.
+    /// Reads and acknowledges batches until the session has received all messages.
     async fn reads_all(&mut self, session: SessionId) -> Vec<String> {
         let mut received = Vec::new();
         while received.len() < self.ids.len() {
@@ -121,7 +121,7 @@ impl Backlog {
     }
 }
 
-/// P1, P7: more has waited than a session may owe its client. What its sender says meanwhile comes behind it.
+/// P1, P7: the offline messages exceed a session's limit of unacked stanzas. A new message from the same sender arrives after them.
 #[tokio::test(start_paused = true)]
 async fn what_has_waited_comes_as_fast_as_its_client_reads() {
     let mut it = Backlog::gather().await;
@@ -134,7 +134,7 @@ async fn what_has_waited_comes_as_fast_as_its_client_reads() {
     it.manager.nothing_more(receiving).await;
 }
 
-/// P1, P2: its leader is killed when a part has come. The next one goes on by itself.
+/// P1, P2: the leader is killed after some of the offline messages have arrived. The next leader continues unprompted.
 #[tokio::test(start_paused = true)]
 async fn what_has_waited_goes_on_coming_from_the_next_leader() {
     let mut it = Backlog::gather().await;
@@ -146,7 +146,7 @@ async fn what_has_waited_goes_on_coming_from_the_next_leader() {
     it.manager.nothing_more(receiving).await;
 }
 
-/// Juliet's phone, which takes no messages yet, and for which a hundred wait.
+/// Juliet's phone, which is not available yet and has 100 offline messages.
 struct Phone {
     manager: Manager,
     session: SessionId,
@@ -170,7 +170,7 @@ impl Phone {
         Self { manager, session, recipient, ids, world }
     }
 
-    /// It takes messages, and its shard's leader is killed while it is handed them: it gets each once, in order.
+    /// Makes the phone available and kills its shard's leader during the flush. Each message must arrive once, in order.
     async fn comes_to_a_leader_that_dies(mut self) {
         self.manager.says(self.session, "<presence/>");
         self.manager.take_frames_for(Duration::from_secs(1)).await;
@@ -188,18 +188,18 @@ impl Phone {
     }
 }
 
-/// P2: the log does not know what was handed on.
+/// P2: the message store has not recorded which offline messages were flushed.
 #[tokio::test(start_paused = true)]
 async fn what_was_handed_on_and_waits_still_does_not_come_again() {
     let it = Phone::aside().await;
-    // The store takes nothing more from the leader.
+    // The store now refuses the leader's writes.
     let fence = it.world.router(NAMES[1]).leading(shard(&it.recipient)).expect("it leads the shard").state.fence;
     let successor = Fence { term: fence.term + 1, ..fence };
     it.world.store.log_state(successor, &it.recipient, 1).await.expect("it has a successor");
     it.comes_to_a_leader_that_dies().await;
 }
 
-/// P1: nobody but the leader has what it has handed on.
+/// P1: the flushed messages have not left the leader when it dies.
 #[tokio::test(start_paused = true)]
 async fn what_was_handed_on_and_has_not_come_waits_still() {
     let mut it = Phone::aside().await;
@@ -207,7 +207,8 @@ async fn what_was_handed_on_and_has_not_come_waits_still() {
     it.comes_to_a_leader_that_dies().await;
 }
 
-/// P1: one message has waited for the desktop alone, whose manager has not got it when the leader is killed. The phone has taken the rest.
+/// P1: one offline message is for the desktop only, whose manager has not received it when the leader is killed. The phone has received
+/// the rest.
 #[tokio::test(start_paused = true)]
 async fn what_has_waited_for_one_device_waits_until_that_has_it() {
     let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
@@ -237,7 +238,7 @@ async fn what_has_waited_for_one_device_waits_until_that_has_it() {
     first.nothing_more_but_presence(phone).await;
 }
 
-/// The manager of the desktop is slow to say what it has. The phone gets all that has waited meanwhile, and what is said now.
+/// The desktop's manager is slow to send receipts. Meanwhile the phone gets all offline messages, and new ones too.
 #[tokio::test(start_paused = true)]
 async fn what_has_waited_for_two_devices_comes_to_one_whatever_the_other_does() {
     let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
@@ -245,7 +246,7 @@ async fn what_has_waited_for_two_devices_comes_to_one_whatever_the_other_does() 
     let mut second = Manager::attach(&world, "cm-2").await;
     let (sender, recipient) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);
     let sending = first.bind_as(&sender, None).await;
-    // More than are handed on together.
+    // More than one flush batch.
     let mut ids: Vec<_> = (0..100).map(|number| number.to_string()).collect();
     ids.iter().for_each(|id| first.says(sending, &chat(&recipient, id)));
     first.all_accepted(sending).await;
@@ -270,7 +271,7 @@ async fn what_has_waited_for_two_devices_comes_to_one_whatever_the_other_does() 
     second.nothing_more_but_presence(desktop).await;
 }
 
-/// P1: the store fails while they are handed on, and nobody says anything more.
+/// P1: the store fails during the flush, and no later stanza triggers a retry.
 #[tokio::test(start_paused = true)]
 async fn what_has_waited_goes_on_coming_when_the_store_is_back() {
     let mut it = Phone::aside().await;
@@ -281,7 +282,7 @@ async fn what_has_waited_goes_on_coming_when_the_store_is_back() {
     it.receives_all().await;
 }
 
-/// P7: what is under way to a manager that has too much to do is not read again and again meanwhile.
+/// P7: messages in flight to an overloaded manager are not read from the store again.
 #[tokio::test(start_paused = true)]
 async fn what_was_handed_on_costs_the_store_nothing_until_it_has_come() {
     let mut it = Phone::aside().await;
@@ -293,16 +294,16 @@ async fn what_was_handed_on_costs_the_store_nothing_until_it_has_come() {
     assert!(!it.world.store.take_asked().contains(&"log_page"));
 }
 
-/// P7: a message to somebody who is offline does not cost more, the more came before it.
+/// P7: the cost of a message to an offline account does not grow with the number of earlier ones.
 #[tokio::test(start_paused = true)]
 async fn the_log_of_somebody_offline_is_looked_at_once() {
     let it = Backlog::gather().await;
     let asked = it.world.store.take_asked();
-    // And once for the sender.
+    // Once for the recipient and once for the sender.
     assert!(asked.iter().filter(|call| **call == "log_state").count() <= 2, "{asked:?}");
 }
 
-/// P3: another device comes while the first one, which had a part, has lost its connection.
+/// P3: a second device comes online after the first has received some of the messages and lost its connection.
 #[tokio::test(start_paused = true)]
 async fn what_has_waited_comes_to_the_next_device_from_its_beginning() {
     let mut it = Backlog::gather().await;

@@ -1,4 +1,4 @@
-//! Leaders that are killed, hand over, or are left without a majority.
+//! Tests of leaders that are killed, transfer leadership, or lose their quorum.
 
 use std::time::Duration;
 use vesta_telemetry::Trace;
@@ -19,13 +19,13 @@ fn ids(count: usize) -> Vec<String> {
     (0..count).map(|number| number.to_string()).collect()
 }
 
-/// A message that no log keeps.
+/// A message that is not stored.
 fn headline(to: &BareJid, id: &str) -> String {
     format!("<message type='headline' id='{id}' to='{to}'/>")
 }
 
-/// P1, P2, P3: the manager announces the session to the next leader and sends again what was not accepted; the recipient's shard
-/// recognises what it has had.
+/// P1, P2, P3: the manager announces the session to the next leader and retransmits the unaccepted stanzas. The recipient's shard
+/// deduplicates them.
 #[tokio::test(start_paused = true)]
 async fn when_the_sender_s_leader_is_killed_every_stanza_arrives_once_and_in_order() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -44,7 +44,7 @@ async fn when_the_sender_s_leader_is_killed_every_stanza_arrives_once_and_in_ord
     second.nothing_more(receiving).await;
 }
 
-/// P5: the session of the recipient goes on behind another leader.
+/// P5: the recipient's session continues under a new leader.
 #[tokio::test(start_paused = true)]
 async fn when_the_recipient_s_leader_is_killed_what_was_not_accepted_arrives_in_order() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -62,7 +62,7 @@ async fn when_the_recipient_s_leader_is_killed_what_was_not_accepted_arrives_in_
     second.nothing_more(receiving).await;
 }
 
-/// P3: leaderships that are handed over, there and back, while stanzas are on their way.
+/// P3: leaderships are transferred back and forth while stanzas are in flight.
 #[tokio::test(start_paused = true)]
 async fn order_is_kept_while_leaders_hand_over() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::together(NAMES[0], NAMES[1]).await;
@@ -82,7 +82,7 @@ async fn order_is_kept_while_leaders_hand_over() {
     manager.nothing_more(receiving).await;
 }
 
-/// P1: the recipient's manager hears of the next leader before it has what the last one has sent.
+/// P1: the recipient's manager must not learn of the next leader before it has received the previous leader's deliveries.
 #[tokio::test(start_paused = true)]
 async fn what_a_leader_has_sent_has_come_before_another_one_leads() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -92,7 +92,7 @@ async fn what_a_leader_has_sent_has_come_before_another_one_leads() {
     for id in &ids {
         first.says(sending, &headline(&recipient, id));
     }
-    // They are on the late link by then.
+    // By then the stanzas are on the delayed link.
     first.take_frames_for(Duration::from_millis(5)).await;
     let router = world.router(NAMES[1]);
     second.while_waiting("another leader", hand_over(&router)).await;
@@ -100,7 +100,7 @@ async fn what_a_leader_has_sent_has_come_before_another_one_leads() {
     second.nothing_more(receiving).await;
 }
 
-/// P1: nor before the shard has gone to other routers.
+/// P1: a leader's deliveries also arrive before its shard moves to other routers.
 #[tokio::test(start_paused = true)]
 async fn what_a_leader_has_sent_has_come_before_its_shard_moves_away() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -110,13 +110,13 @@ async fn what_a_leader_has_sent_has_come_before_its_shard_moves_away() {
     for id in &ids {
         first.says(sending, &headline(&recipient, id));
     }
-    // They are on the late link by then.
+    // By then the stanzas are on the delayed link.
     first.take_frames_for(Duration::from_millis(5)).await;
     let (shard, router) = (shard(&recipient), world.router(NAMES[1]));
     let voters = router.others();
     let moved = async {
         while router.leading(shard).is_some() {
-            // Where the new voters have not caught up yet, it is asked again.
+            // Retried until the new voters have caught up.
             let _ = change(&router, ShardChange { shard, voters: voters.clone(), leader: None }).await;
         }
     };
@@ -125,7 +125,7 @@ async fn what_a_leader_has_sent_has_come_before_its_shard_moves_away() {
     second.nothing_more(receiving).await;
 }
 
-/// A rolling upgrade: the router that stops hands everything over first.
+/// A rolling upgrade: the stopping router first transfers all its leaderships.
 #[tokio::test(start_paused = true)]
 async fn a_router_that_stops_in_order_loses_nothing() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::neighbours(NAMES[0]).await;
@@ -145,7 +145,7 @@ async fn a_router_that_stops_in_order_loses_nothing() {
     manager.nothing_more(receiving).await;
 }
 
-/// RFC 6121 §4.5: presence outlives a router, and so does the duty to take it back.
+/// RFC 6121 §4.5: presence survives the loss of a router, and so does the obligation to send unavailable presence later.
 #[tokio::test(start_paused = true)]
 async fn contacts_see_no_flap_when_a_leader_is_killed_and_see_the_end_that_comes_later() {
     let world = World::of_three().await;
@@ -177,8 +177,8 @@ async fn a_bind_that_finds_no_leader_succeeds_with_the_next_one() {
     assert_eq!(manager.jid(session).resource(), "phone");
 }
 
-/// P6: a leader without a majority does nothing that it could not take back. Requests are refused, to be asked again, and frames stay
-/// with their manager, until a majority is there again, whoever leads it.
+/// P6: a leader without a quorum does nothing irreversible. Requests are refused for a later retry, and frames stay with their manager
+/// until a quorum is back under any leader.
 #[tokio::test(start_paused = true)]
 async fn without_a_majority_everything_waits_and_goes_on_when_it_is_back() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::neighbours(NAMES[0]).await;
@@ -218,7 +218,7 @@ async fn without_a_majority_everything_waits_and_goes_on_when_it_is_back() {
     manager.bind_as(&sender, Some("again")).await;
 }
 
-/// P3: who is in doubt gives nothing up. The next leader would see to it once more, behind what was said later.
+/// P3: a suspended leader does not fail its stanzas in flight. Otherwise the next leader would process them again, after later stanzas.
 #[tokio::test(start_paused = true)]
 async fn what_was_on_its_way_when_the_majority_was_lost_goes_on_in_its_place() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::neighbours(NAMES[0]).await;
@@ -239,7 +239,7 @@ async fn what_was_on_its_way_when_the_majority_was_lost_goes_on_in_its_place() {
     manager.nothing_more(sending).await;
 }
 
-/// Nobody else can have led in this term: nothing is announced, nothing is lost, and no session is missed later.
+/// No other node can have led in this term, so no session is announced again or missed later, and no stanza is lost.
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_a_majority_answers_again_in_the_same_term_goes_on_where_it_was() {
     let world = World::of_one().await;
@@ -268,10 +268,11 @@ async fn a_leader_that_a_majority_answers_again_in_the_same_term_goes_on_where_i
     assert_eq!(manager.times_announced(), 0);
 }
 
-/// F7: a router that nobody hears, or that hears nobody either, stands in no election that it can't win, and deposes nobody when it is back.
+/// F7: a router that can't send, or can neither send nor receive, starts no election that it can't win, and deposes no leader when it
+/// returns.
 #[tokio::test(start_paused = true)]
 async fn a_router_that_is_out_of_hearing_causes_no_elections() {
-    /// Leaderships are spread anew when it is back. One that stood again and again would have cost some twenty terms by then.
+    /// Allows for the rebalancing of leaderships after it returns. Repeated elections would have used about twenty terms by then.
     const FEW: u64 = 5;
     let terms = |world: &World| -> Vec<u64> {
         let term = |shard| world.acting(ShardId(shard)).first().expect("somebody leads").1.0;
@@ -283,7 +284,7 @@ async fn a_router_that_is_out_of_hearing_causes_no_elections() {
             true => world.wires.silence(NAMES[0]),
             false => world.wires.cut(NAMES[0]),
         }
-        // Until the others lead everything, each its part.
+        // Wait until the other routers lead all shards and have balanced them.
         tokio::time::sleep(Duration::from_secs(30)).await;
         let meanwhile = terms(&world);
         tokio::time::sleep(Duration::from_secs(60)).await;
@@ -307,7 +308,7 @@ async fn a_stanza_for_a_shard_without_a_majority_comes_back_in_the_end() {
     let sender = world.account_at(NAMES[0]).await;
     let recipient = world.account_at(NAMES[1]).await;
     let sending = manager.online(&sender, "phone").await;
-    // Nobody can lead the recipient's shard, and nobody tells the sender's leader: as if its voters were others.
+    // The recipient's shard has no acting leader, and the sender's leader is not told, as if the shard had other voters.
     let verona = world.router(NAMES[0]);
     let lost = shard(&recipient);
     let padua = world.router(NAMES[1]);
@@ -323,7 +324,7 @@ async fn a_stanza_for_a_shard_without_a_majority_comes_back_in_the_end() {
     assert!(verona.leading(shard(&sender)).is_some());
 }
 
-/// P4: a message that is stored is accepted when its recipient's manager has it. Here the leader alone had delivered it, and dies.
+/// P4: a stored message is accepted once its recipient's manager has it. Here the leader dies before its delivery reaches the manager.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_only_the_leader_had_is_delivered_by_the_next_one() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -342,7 +343,7 @@ async fn a_message_that_only_the_leader_had_is_delivered_by_the_next_one() {
     second.nothing_more(receiving).await;
 }
 
-/// P4: nor is one accepted that the manager refuses, because it knows of a later leader than the one that it comes from.
+/// P4: a message is not accepted while the manager refuses it because it knows of a newer leader than the sending one.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_a_manager_refuses_is_accepted_when_that_has_it() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -359,7 +360,7 @@ async fn a_message_that_a_manager_refuses_is_accepted_when_that_has_it() {
     second.nothing_more(receiving).await;
 }
 
-/// Has this router lead a shard.
+/// Transfers a shard's leadership to the router `heir`.
 async fn hand_to(world: &World, shard: ShardId, heir: &str) {
     let leader = Some(world.router(heir).node());
     soon("it leads", async {
@@ -368,7 +369,7 @@ async fn hand_to(world: &World, shard: ShardId, heir: &str) {
                 && let Some(led) = router.leading(shard)
             {
                 let voters = led.state.group.membership().members;
-                // Where that can't be yet, it is asked again.
+                // Retried until the transfer is possible.
                 let _ = change(&router, ShardChange { shard, voters, leader }).await;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -377,7 +378,8 @@ async fn hand_to(world: &World, shard: ShardId, heir: &str) {
     .await;
 }
 
-/// P1: nor where the leader leads again by then, in a newer term: it holds nothing of what it had sent before.
+/// P1: a refused message is not accepted even if its router leads again by then. In the newer term it no longer holds its earlier
+/// deliveries.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_has_not_come_when_its_leader_leads_again_comes_from_there() {
     for is_link_lost in [false, true] {
@@ -386,7 +388,7 @@ async fn a_message_that_has_not_come_when_its_leader_leads_again_comes_from_ther
         let shard = shard(&recipient);
         first.says(sending, &chat(&recipient, "log-1"));
         first.take_frames_for(Duration::from_secs(1)).await;
-        // The recipient's manager is slow, and hears of the next leader before it looks at the message.
+        // The recipient's manager is slow, and learns of the next leader before it processes the message.
         second.foresees(shard);
         for heir in [NAMES[2], NAMES[0]] {
             hand_to(&world, shard, heir).await;
@@ -401,7 +403,7 @@ async fn a_message_that_has_not_come_when_its_leader_leads_again_comes_from_ther
     }
 }
 
-/// P2: what its manager has of it, a session does not get again, though the leader died before it could say so.
+/// P2: a session does not get a message again that its manager already has, even if the leader died before acking it.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_a_session_has_got_does_not_come_again_from_the_next_leader() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -417,12 +419,12 @@ async fn a_message_that_a_session_has_got_does_not_come_again_from_the_next_lead
     second.nothing_more(receiving).await;
 }
 
-/// P2: nor does it come from a leader that was cut off from everybody, when that is back and learns that it leads no longer.
+/// P2: a partitioned leader that returns and learns that it was deposed does not cause a duplicate either.
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_was_cut_off_hands_on_nothing_that_a_session_has_got() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[1], NAMES[0]).await;
-    // The leader does not learn that it has come.
+    // The leader does not learn that the message has arrived.
     second.stop_reading(receiving);
     first.says(sending, &chat(&recipient, "log-1"));
     assert_eq!(second.next_ids(receiving, 1).await, ["log-1"]);
@@ -437,7 +439,7 @@ async fn a_leader_that_was_cut_off_hands_on_nothing_that_a_session_has_got() {
     second.nothing_more(receiving).await;
 }
 
-/// P1, P4: nor is one accepted that waits for a session whose manager is away. It comes from the next leader, and in its place.
+/// P1, P4: a message for a session whose manager is disconnected is not accepted yet. The next leader delivers it, in order.
 #[tokio::test(start_paused = true)]
 async fn a_message_for_a_session_whose_manager_is_away_is_accepted_when_that_has_it() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -457,7 +459,7 @@ async fn a_message_for_a_session_whose_manager_is_away_is_accepted_when_that_has
     second.nothing_more(receiving).await;
 }
 
-/// P1: nor is it when it comes a second time, because the sender's shard has another leader meanwhile.
+/// P1: a message that waits for a manager is also not accepted when it is retransmitted after a leader change in the sender's shard.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_comes_again_while_it_waits_for_a_manager_waits_as_well() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -478,7 +480,7 @@ async fn a_message_that_comes_again_while_it_waits_for_a_manager_waits_as_well()
     second.nothing_more(receiving).await;
 }
 
-/// A manager that does not come back keeps nobody waiting.
+/// A manager that never returns does not block senders.
 #[tokio::test(start_paused = true)]
 async fn a_message_for_a_session_whose_manager_is_lost_is_accepted_in_the_end() {
     let (Cast { manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -494,8 +496,8 @@ async fn a_message_for_a_session_whose_manager_is_lost_is_accepted_in_the_end() 
     first.nothing_more(session).await;
 }
 
-/// P3: an entry of the log that somebody waits for still comes again from whoever sent it, in its order: the next leader hands on what was
-/// owed, and nothing else.
+/// P3: a stored message that is still unacked is retransmitted by its sender, in order. The next leader therefore delivers from the store
+/// only the messages recorded as owed to the session.
 #[tokio::test(start_paused = true)]
 async fn the_next_leader_takes_from_the_log_what_a_session_is_owed_and_nothing_more() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -521,7 +523,7 @@ async fn the_next_leader_takes_from_the_log_what_a_session_is_owed_and_nothing_m
     assert_eq!(held().map(|held| held.len()), Some(1));
 }
 
-/// A shard's leader that has begun to hand over takes nothing new: whoever asked for it may be gone by then.
+/// A leader that has started a transfer accepts no new work, so the transfer must finish even if its requester is gone.
 #[tokio::test(start_paused = true)]
 async fn a_handover_goes_to_its_end_without_whoever_asked_for_it() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -530,7 +532,7 @@ async fn a_handover_goes_to_its_end_without_whoever_asked_for_it() {
     let led = router.leading(shard(&recipient)).expect("it leads");
     let voters = led.state.group.membership().members;
     let leader = voters.iter().map(|voter| voter.node).find(|node| *node != router.node());
-    // Its manager does not say that it has it, so that the handover waits.
+    // The manager sends no receipt, so the transfer has to wait.
     second.set_deaf(true);
     first.says(sending, &chat(&recipient, "last"));
     first.take_frames_for(Duration::from_millis(100)).await;

@@ -1,4 +1,4 @@
-//! The order of frames from router to router.
+//! Tests of the order of frames between routers.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,11 +18,11 @@ use crate::routing::parcel::Parcel;
 use crate::routing::{AckGuard, Arrived};
 use crate::shard::leader::WAITING_MAX;
 
-/// A router of the test's own making, that forwards to Verona.
+/// A fake router that forwards to Verona.
 struct Sender {
     link: ForwardLink,
     recipient: BareJid,
-    /// Those that came with an earlier one.
+    /// Answers that arrived in one frame with an earlier answer.
     answers: VecDeque<(u64, bool)>,
 }
 
@@ -45,7 +45,7 @@ impl Sender {
         self.link.sender.send(frame).await.expect("the link is up");
     }
 
-    /// A session is told how somebody is in a room: by its next leader, and then by the last one.
+    /// Sends a session an occupant's presence, first from the room's new leader and then from its previous one.
     async fn tells_late(&self, world: &World, recipient: &FullJid) {
         let at = shard(&self.recipient);
         let room = |number: u32| BareJid::parse(&format!("coven{number}@rooms.example.com")).expect("a JID");
@@ -122,8 +122,8 @@ async fn a_stanza_that_comes_again_over_another_link_is_recognised() {
     manager.nothing_more(receiving).await;
 }
 
-/// P1: whoever has the client's frame is to say that the account has too much to do. An error on its way from here would be lost with this
-/// router, and its client would have been told that the message was handled.
+/// P1: the router that holds the client's frame must report the account's overload. An error sent from the owner could be lost with the
+/// owner, after the client was told that the message was handled.
 #[tokio::test(start_paused = true)]
 async fn what_finds_its_account_s_queue_full_fails_where_it_came_from() {
     let world = World::of_one().await;
@@ -138,7 +138,8 @@ async fn what_finds_its_account_s_queue_full_fails_where_it_came_from() {
     assert!(matches!(answer, Some(FromOwner::Failed { number, .. }) if number == too_many), "{answer:?}");
 }
 
-/// P3: who tells how people in a room are leads it, also where nobody has told of that yet. What its last leader still says of them is late.
+/// P3: a router that sends a room's presence is the room's leader, even if it has not been announced yet. Presence from the previous
+/// leader is then stale.
 #[tokio::test(start_paused = true)]
 async fn a_room_s_next_leader_is_known_by_what_it_says() {
     let world = World::of_one().await;
@@ -151,7 +152,7 @@ async fn a_room_s_next_leader_is_known_by_what_it_says() {
     manager.nothing_more(receiving).await;
 }
 
-/// P7: where so much waits that nobody would ask the room, its late presence is shown. Mostly it is true still.
+/// P7: if the queues are too full to query the room again, its stale presence is delivered. It is usually still correct.
 #[tokio::test(start_paused = true)]
 async fn what_a_room_s_last_leader_says_is_shown_where_nobody_can_ask() {
     let world = World::of_one().await;
@@ -172,7 +173,7 @@ async fn what_a_room_s_last_leader_says_is_shown_where_nobody_can_ask() {
     assert_eq!(manager.next_ids(receiving, 2).await, ["new", "old"]);
 }
 
-/// A leader that has yet to apply what came before it says that it knows none; its term is known to lead all the same.
+/// A leader that is still applying earlier entries reports no leader. The sender must keep the leader that it knows for that term.
 #[tokio::test(start_paused = true)]
 async fn a_refusal_without_a_leader_does_not_make_the_sender_forget_the_leader_that_it_knows() {
     let world = World::of_three().await;
@@ -193,8 +194,8 @@ async fn a_refusal_without_a_leader_does_not_make_the_sender_forget_the_leader_t
     manager.all_accepted(sending).await;
 }
 
-/// Whoever is told that a contact is removed may rely on it that the contact knows: a request is answered when all that it brought
-/// forth is done.
+/// A client that is told that a contact was removed may assume that the contact knows. A request is answered only after all its effects
+/// are complete.
 #[tokio::test(start_paused = true)]
 async fn a_request_is_answered_when_the_other_shards_have_what_follows_from_it() {
     let world = World::of_three().await;

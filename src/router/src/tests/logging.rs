@@ -1,4 +1,4 @@
-//! Messages that are accepted, and delivered, when they are durable.
+//! Tests that messages are accepted and delivered only once they are durable.
 
 use vesta_engine::Store;
 use vesta_engine::store::Fence;
@@ -19,7 +19,8 @@ fn entries(world: &World, account: &BareJid) -> usize {
     world.store.log(account).len()
 }
 
-/// P1: the frame waits for the entries of both sides; what is not stored goes on meanwhile, but not before it.
+/// P1: the frame waits for the sender's and the recipient's entries. Stanzas that are not stored continue meanwhile, but do not overtake
+/// it.
 #[tokio::test(start_paused = true)]
 async fn a_message_is_accepted_when_it_is_durable() {
     let world = World::of_three().await;
@@ -43,7 +44,7 @@ async fn a_message_is_accepted_when_it_is_durable() {
     assert_eq!((entries(&world, &sender), entries(&world, &recipient)), (1, 1));
 }
 
-/// P1: what can't be stored is nobody's, and its sender knows; then the frame is done.
+/// P1: a message that can't be stored is not delivered and bounces to its sender. The frame is then complete.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_can_not_be_stored_is_sent_back() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::together(NAMES[0], NAMES[1]).await;
@@ -59,7 +60,8 @@ async fn a_message_that_can_not_be_stored_is_sent_back() {
     manager.nothing_more(receiving).await;
 }
 
-/// P2, P3: the sender's frames come again to the next leader of its shard; the recipient's knows them, though they are not durable yet.
+/// P2, P3: the sender's frames are retransmitted to the next leader of its shard. The recipient's leader deduplicates them, although they
+/// are not durable yet.
 #[tokio::test(start_paused = true)]
 async fn when_the_sender_s_leader_is_killed_meanwhile_everything_is_stored_and_delivered_once() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::together(NAMES[0], NAMES[1]).await;
@@ -80,7 +82,7 @@ async fn when_the_sender_s_leader_is_killed_meanwhile_everything_is_stored_and_d
     assert_eq!((entries(&world, &sender), entries(&world, &recipient)), (ids.len(), ids.len()));
 }
 
-/// P2, P3: what the recipient's leader had under way is fenced; the next one stores and delivers it.
+/// P2, P3: the pending writes of the recipient's leader are fenced. The next leader stores and delivers the messages.
 #[tokio::test(start_paused = true)]
 async fn when_the_recipient_s_leader_is_killed_meanwhile_everything_is_stored_and_delivered_once() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::together(NAMES[0], NAMES[1]).await;
@@ -100,7 +102,7 @@ async fn when_the_recipient_s_leader_is_killed_meanwhile_everything_is_stored_an
     assert_eq!((entries(&world, &sender), entries(&world, &recipient)), (ids.len(), ids.len()));
 }
 
-/// P3: the sender's shard stays where it is, and the recipient's is led from there to another router, while the store takes its time.
+/// P3: while the store is slow, the recipient's shard moves its leadership to another router and the sender's shard stays.
 #[tokio::test(start_paused = true)]
 async fn what_is_being_stored_is_not_overtaken_when_the_recipient_s_shard_is_handed_over() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::neighbours(NAMES[0]).await;
@@ -112,7 +114,7 @@ async fn what_is_being_stored_is_not_overtaken_when_the_recipient_s_shard_is_han
     let led = verona.leading(shard(&recipient)).expect("it leads the shard");
     manager.while_waiting("another leader", hand_over_one(verona.node(), &led)).await;
     ids[10..20].iter().for_each(|id| manager.says(sending, &chat(&recipient, id)));
-    // Longer than the end of a leadership is waited for.
+    // Longer than the timeout for ending a leadership.
     manager.take_frames_for(std::time::Duration::from_secs(7)).await;
     ids[20..].iter().for_each(|id| manager.says(sending, &chat(&recipient, id)));
     world.store.release();
@@ -122,7 +124,7 @@ async fn what_is_being_stored_is_not_overtaken_when_the_recipient_s_shard_is_han
     assert_eq!((entries(&world, &sender), entries(&world, &recipient)), (ids.len(), ids.len()));
 }
 
-/// P3: the leadership comes back to the router that has them under way.
+/// P3: the leadership returns to the router whose writes are still pending.
 #[tokio::test(start_paused = true)]
 async fn what_is_being_stored_is_not_overtaken_when_its_router_leads_again() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::neighbours(NAMES[0]).await;
@@ -148,7 +150,7 @@ async fn what_is_being_stored_is_not_overtaken_when_its_router_leads_again() {
     manager.nothing_more(receiving).await;
 }
 
-/// P3: a leader that only the store tells of its successor says nothing in its place.
+/// P3: a leader that learns of its successor only from the store does not answer in the successor's place.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_comes_to_a_leader_that_is_fenced_off_waits_for_the_next_one() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::together(NAMES[1], NAMES[0]).await;
@@ -167,7 +169,7 @@ async fn a_message_that_comes_to_a_leader_that_is_fenced_off_waits_for_the_next_
     manager.nothing_more(sending).await;
 }
 
-/// P2: what is durable is known to the next leader.
+/// P2: the next leader deduplicates against the durable messages.
 #[tokio::test(start_paused = true)]
 async fn what_the_last_leader_has_stored_is_stored_and_delivered_no_second_time() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::together(NAMES[0], NAMES[1]).await;
@@ -184,7 +186,7 @@ async fn what_the_last_leader_has_stored_is_stored_and_delivered_no_second_time(
     assert_eq!((entries(&world, &sender), entries(&world, &recipient)), (1, 1));
 }
 
-/// A bug in what follows from an entry is told to the sender, and takes nothing else along.
+/// A bug in the processing after a message is stored is reported to the sender, and affects no other event.
 #[tokio::test(start_paused = true)]
 async fn a_bug_behind_an_entry_stays_within_its_event() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::together(NAMES[0], NAMES[1]).await;
@@ -203,7 +205,7 @@ async fn a_bug_behind_an_entry_stays_within_its_event() {
     assert_eq!(entries(&world, &recipient), 4);
 }
 
-/// Each host's archives are looked after by one router, whoever leads.
+/// Each host's archives are pruned by exactly one router, whichever is the leader.
 #[tokio::test(start_paused = true)]
 async fn what_archives_need_not_keep_any_longer_is_taken_away() {
     let world = World::of_three().await;

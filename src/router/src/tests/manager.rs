@@ -1,4 +1,5 @@
-//! Connection managers by hand: they speak their frames, keep the rules of `vesta_wire::attach`, and check that the router does.
+//! A fake connection manager for tests. It exchanges frames by the rules of `vesta_wire::attach`, and checks that the router follows them
+//! too.
 
 mod frames;
 
@@ -37,40 +38,40 @@ pub(super) struct Manager {
     requests: u64,
     streams: u64,
     announcements: u64,
-    /// Whether stanzas are lost on the way to it.
+    /// Whether stanzas sent to this manager are dropped.
     is_deaf: bool,
-    /// What routers are not told yet of what has come, each with its router. `None`: they are told at once.
+    /// Withheld receipts, each with its router. `None` if receipts are sent at once.
     withheld: Option<Vec<(&'static str, ToRouter)>>,
-    /// Sessions that are not confirmed what they receive.
+    /// Sessions whose deliveries are not confirmed.
     silent: HashSet<SessionId>,
     /// Sessions whose announcement was refused: they are announced again a little later.
     unsettled: HashSet<SessionId>,
-    /// When that is.
+    /// When those sessions are announced again.
     settled_at: Instant,
-    /// When routers that could not be reached are linked to.
+    /// When links to unreachable routers are retried.
     links_at: Instant,
     tasks: TaskTracker,
 }
 
-/// A session at its manager.
+/// The manager's state of one session.
 pub(super) struct Session {
     bound: BoundSession,
     stream: StreamId,
-    /// What was sent and is not accepted, and the number of the first of it.
+    /// The frames that were sent and not accepted yet. They follow the first `accepted` frames.
     window: VecDeque<Inbound>,
     accepted: u64,
     received: u64,
     entries: Entries,
     heard: Heard,
     inbox: VecDeque<Envelope>,
-    /// What its client has not acknowledged, where it counts (XEP-0198).
+    /// The stanzas that its client has not acknowledged, if it uses stream management (XEP-0198).
     twin: Option<VecDeque<Arc<Envelope>>>,
     /// Its connection is lost.
     is_detached: bool,
     closed: Option<StreamCondition>,
-    /// To the leader of which term it is announced, until that has answered.
+    /// The term of the leader to which the session was announced, until that leader answers.
     announced: Option<Term>,
-    /// How many frames came twice.
+    /// The number of duplicate frames received.
     pub(super) repeated: u64,
 }
 
@@ -93,7 +94,7 @@ impl Session {
         }
     }
 
-    /// The place of the last stanza that its client has got.
+    /// The sequence number of the last stanza that its client has received.
     fn delivered(&self) -> u64 {
         self.received - self.twin.as_ref().map_or(0, VecDeque::len) as u64
     }
@@ -157,7 +158,7 @@ impl Manager {
         }
     }
 
-    /// Does its work until something has happened.
+    /// Processes frames until `event` completes.
     pub(super) async fn while_waiting<T>(&mut self, what: &str, event: impl Future<Output = T>) -> T {
         let mut event = std::pin::pin!(event);
         soon(what, async {
@@ -175,7 +176,7 @@ impl Manager {
     pub(super) async fn settle(&mut self) {
         soon("all shards have leaders", async {
             while (0..SHARDS).any(|shard| self.link_to(ShardId(shard)).is_none()) {
-                // One that could not be reached may be there again.
+                // An unreachable router may be back.
                 self.link_all();
                 let _ = tokio::time::timeout(RETRY, self.take_frame()).await;
             }
@@ -196,7 +197,7 @@ impl Manager {
         .await
     }
 
-    /// Whom the manager takes for a shard's leader.
+    /// The leader of a shard, as far as the manager knows.
     pub(super) fn leader(&self, shard: ShardId) -> Option<&'static str> {
         self.nodes.get(&self.leaders.get(&shard)?.node?).copied()
     }
@@ -207,12 +208,12 @@ impl Manager {
 
     fn send(&self, shard: ShardId, frame: ToRouter) {
         if let Some(link) = self.link_to(shard) {
-            // A link that is lost is seen when its end comes in.
+            // A lost link is detected when its receiving side closes.
             let _ = link.try_send(frame);
         }
     }
 
-    /// Takes one frame from whatever link.
+    /// Processes one frame from any link.
     pub(super) async fn take_frame(&mut self) {
         let (router, frame) = loop {
             tokio::select! {
@@ -230,7 +231,7 @@ impl Manager {
         self.hear(router, frame);
     }
 
-    /// It hears that a shard gets another leader, before the one that it has does.
+    /// Makes the manager learn of a shard's next term before the current leader does.
     pub(super) fn foresees(&mut self, shard: ShardId) {
         let known = self.leaders.get_mut(&shard).expect("a leader");
         *known = Leader { shard, term: Term(known.term.0 + 1), node: None };
@@ -275,12 +276,12 @@ impl Manager {
         self.replies.remove(&request)
     }
 
-    /// Takes what comes until nothing has come for so long.
+    /// Processes frames until none has arrived for `quiet`.
     pub(super) async fn take_frames_for(&mut self, quiet: Duration) {
         while tokio::time::timeout(quiet, self.take_frame()).await.is_ok() {}
     }
 
-    /// Binds a resource, as a stream of its own.
+    /// Binds a resource on a new stream.
     pub(super) async fn bind(&mut self, jid: &str) -> SessionId {
         let jid = FullJid::parse(jid).expect("a full JID");
         self.bind_as(&jid.to_bare(), Some(jid.resource())).await
@@ -292,7 +293,7 @@ impl Manager {
         self.bind_stream(account, resource, StreamId(self.streams)).await
     }
 
-    /// Binds a resource for a stream that may have asked before.
+    /// Binds a resource on a given stream, which may be repeating its request.
     pub(super) async fn bind_stream(
         &mut self,
         account: &BareJid,
@@ -316,8 +317,8 @@ impl Manager {
         id
     }
 
-    /// Has a session's client become able to resume it, and waits until the router knows. From now on it acknowledges by
-    /// [`Manager::acknowledges`] alone.
+    /// Enables resumption for a session, and waits until the router knows. From then on its client acknowledges only through
+    /// [`Manager::acknowledges`].
     pub(super) async fn counts(&mut self, id: SessionId, digest: Digest) {
         self.counts_with_timeout(id, digest, 300).await;
     }
@@ -331,7 +332,7 @@ impl Manager {
         self.all_accepted(id).await;
     }
 
-    /// A client that counts has got so many stanzas more.
+    /// Makes a client with stream management acknowledge `count` more stanzas.
     pub(super) fn acknowledges(&mut self, id: SessionId, count: usize) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.twin.as_mut().expect("it counts").drain(..count);
@@ -339,7 +340,7 @@ impl Manager {
         self.send(id.shard, ToRouter::Delivered { session: id, epoch, sequence });
     }
 
-    /// A client that counts has got all that has come so far.
+    /// Makes a client with stream management acknowledge all stanzas so far.
     pub(super) fn acknowledges_all(&mut self, id: SessionId) {
         let count = self.sessions[&id].twin.as_ref().map_or(0, VecDeque::len);
         self.acknowledges(id, count);
@@ -350,7 +351,7 @@ impl Manager {
         self.sessions.remove(&id)?.closed
     }
 
-    /// The connection of a session that can be resumed is lost.
+    /// Simulates the loss of a resumable session's connection.
     pub(super) fn loses_connection(&mut self, id: SessionId) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.is_detached = true;
@@ -386,7 +387,7 @@ impl Manager {
         let ToManager::Resumed { result, .. } = reply else { panic!("neither resumed nor refused: {reply:?}") };
         let resumed = result?;
         let id = resumed.bound.session;
-        // What came behind the answer has been taken already.
+        // The frames that followed the answer have already been processed.
         let session = self.sessions.get_mut(&id).expect("put in when the answer came");
         session.stream = stream;
         self.announce_if_led_anew(id);
@@ -403,7 +404,7 @@ impl Manager {
         self.sessions.insert(resumed.bound.session, session);
     }
 
-    /// Binds a resource, and has it ask for its roster and send its presence. Forgets what it receives meanwhile.
+    /// Binds a resource and sends its initial presence. Discards the stanzas received up to the echo of that presence.
     pub(super) async fn online(&mut self, account: &BareJid, resource: &str) -> SessionId {
         let id = self.bind_as(account, Some(resource)).await;
         self.says(id, "<presence/>");
@@ -422,17 +423,17 @@ impl Manager {
         &self.sessions[&id].bound.jid
     }
 
-    /// From now on stanzas are lost on their way to this manager, or no longer.
+    /// Sets whether stanzas sent to this manager are dropped.
     pub(super) fn set_deaf(&mut self, is_deaf: bool) {
         self.is_deaf = is_deaf;
     }
 
-    /// From now on routers are not told that stanzas have come.
+    /// Stops sending receipts to routers.
     pub(super) fn withhold_receipts(&mut self) {
         self.withheld = Some(Vec::new());
     }
 
-    /// They are told now.
+    /// Sends the withheld receipts, and later ones at once.
     pub(super) fn give_receipts(&mut self) {
         for (router, taken) in self.withheld.take().unwrap_or_default() {
             self.tell(router, taken);
@@ -441,7 +442,7 @@ impl Manager {
 
     fn tell(&self, router: &str, frame: ToRouter) {
         if let Some(link) = self.links.get(router) {
-            // A link that is lost is seen when its end comes in.
+            // A lost link is detected when its receiving side closes.
             let _ = link.try_send(frame);
         }
     }

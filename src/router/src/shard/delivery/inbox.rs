@@ -25,7 +25,7 @@ pub struct Inbox {
     received: u64,
     /// The end of the finished prefix.
     accepted: u64,
-    /// The last frame that an earlier leader may have been sent.
+    /// The last frame that may have been sent to an earlier leader.
     inherited: u64,
     /// Finished frames after `accepted`, sorted. Bounded by the manager's window.
     finished: Vec<u64>,

@@ -1,4 +1,4 @@
-//! What a shard's leader holds of each session in memory, and how stanzas reach connection managers.
+//! The in-memory queues that a shard's leader keeps for each session, and the delivery of stanzas to connection managers.
 //!
 //! | file | subject |
 //! |---|---|
@@ -70,7 +70,7 @@ pub struct Announcement {
     pub lacks: bool,
 }
 
-/// What is left of a session that has ended.
+/// The remaining queue contents of a session that has ended.
 #[derive(Debug, Default)]
 pub struct Remains {
     pub link: Option<Arc<ManagerHandle>>,
@@ -84,7 +84,7 @@ pub struct Remains {
 #[derive(Debug)]
 pub struct Left {
     pub key: SessionKey,
-    /// Oldest first.
+    /// The unconfirmed stanzas, oldest first.
     pub stanzas: Vec<Unconfirmed>,
     /// How many of them were sent to a manager whose link is lost.
     pub sent: usize,
@@ -348,7 +348,7 @@ impl Delivery {
         });
     }
 
-    /// The manager confirms what it has delivered.
+    /// Handles the manager's confirmation of the stanzas up to `sequence`.
     pub fn confirm(&self, number: u64, epoch: Epoch, sequence: Sequence) {
         let released = self.with(number, epoch, |mailbox| {
             let before = mailbox.outbox.bytes();

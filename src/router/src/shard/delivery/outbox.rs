@@ -104,7 +104,7 @@ pub type Released = Vec<AckGuard>;
 /// An idle outbox owns no heap memory.
 #[derive(Debug, Default)]
 pub struct Outbox {
-    /// Oldest first.
+    /// The unconfirmed stanzas, oldest first.
     stanzas: VecDeque<Unconfirmed>,
     load: Load,
     /// The first stanza's number. `None` until the manager has announced the session.

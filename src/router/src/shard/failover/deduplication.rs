@@ -32,7 +32,7 @@ impl Window {
         Self { recent, turned: Mutex::new(clock::instant()), no_earlier: AtomicU64::new(window_start.newest.0) }
     }
 
-    /// The time, for ids.
+    /// The timestamp for new ids: the current time, but never before `no_earlier`.
     pub fn now(&self) -> Timestamp {
         Timestamp(clock::now().0.max(self.no_earlier.load(Ordering::Relaxed)))
     }
