@@ -8,17 +8,17 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed={}", directory.display());
     let files = ["attach.proto", "forward.proto", "raft.proto", "cluster.proto", "administration.proto"];
     tonic_prost_build::configure()
-        // A received `bytes` field shares the buffer that it came in.
+        // A received `bytes` field shares the receive buffer.
         .bytes(".")
-        // The one message that is written by hand: see there.
+        // The only message with a hand-written implementation. Its type's documentation says why.
         .extern_path(".vesta.v1.Envelope", "crate::convert::WireEnvelope")
-        // Every frame is as large as the largest, and these are rare.
+        // Box these rare variants, because every frame is as large as the largest variant.
         .boxed(".vesta.v1.ToRouter.frame.announce")
         .boxed(".vesta.v1.ToManager.frame.resumed")
         .boxed(".vesta.v1.ToRouter.frame.peer_call")
         .boxed(".vesta.v1.ToRouter.frame.login")
         .boxed(".vesta.v1.ToManager.frame.verdict")
-        // Passwords and messages of users are never printed.
+        // No `Debug` output, so that users' passwords and messages are never printed.
         .skip_debug(["."])
         .compile_fds(protox::compile(files, [directory])?)?;
     Ok(())

@@ -1,5 +1,5 @@
-//! What a writer does for an account within its transaction. Each statement may run twice without harm, so that a
-//! transaction whose outcome is unknown can be repeated.
+//! The operations that a writer runs for an account within its transaction. Each statement is idempotent, so a transaction with an unknown
+//! outcome can be retried.
 
 use crate::{access, collections};
 use vesta_engine::Timestamp;
@@ -15,15 +15,15 @@ use crate::fault::Fault;
 use crate::log::append::{self, Pending};
 use crate::verifiers::encode_keys;
 
-/// A write as the store is asked for it.
+/// A write request to the store.
 pub(crate) enum Operation {
-    /// Makes the account: `false` if it is there.
+    /// Creates the account: `false` if it already exists.
     Create { credentials: Credentials, now: Timestamp },
     /// Replaces the verifiers: `false` if there is no account.
     SetCredentials(Credentials),
     /// Stores a change with the next credential generation: `false` if there is no account.
     RaiseGeneration(Box<AccessChange>),
-    /// Removes the account with all that hangs on it: `false` if there is none.
+    /// Removes the account and all its data: `false` if there is no account.
     Remove,
     /// Like [`Operation::Remove`], and records the removal as pending.
     BeginRemoval,
@@ -31,22 +31,22 @@ pub(crate) enum Operation {
     FinishRemoval,
     /// Changes the account's data.
     Change(Vec<Change>),
-    /// Reads what has to be known of the account's log before it is written, with so many marks. An operation like the others:
-    /// it stands behind the fence.
+    /// Reads the message store state that is needed before writing, with this many recent deduplication keys. It runs as a write operation
+    /// so that it is fenced.
     ReadLogState(u32),
 }
 
-/// What an operation comes to.
+/// The result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Answer {
-    /// Whether there was something to do: always, if data were changed.
+    /// Whether the operation had an effect. Always true for data changes.
     Done(bool),
-    /// Of [`Operation::ReadLogState`].
+    /// The result of [`Operation::ReadLogState`].
     LogState(LogState),
 }
 
 impl Operation {
-    /// Whether the operation's outcome is the same when it had already been committed.
+    /// Whether a retry gives the same result if the first attempt was committed.
     pub(crate) fn may_be_repeated(&self) -> bool {
         match self {
             Operation::SetCredentials(_)
@@ -69,7 +69,7 @@ impl Operation {
         matches!(self, Operation::Change(changes) if changes.iter().any(inserts))
     }
 
-    /// About how many bytes it takes while it waits.
+    /// The operation's approximate size in bytes while it is queued.
     pub(crate) fn size(&self) -> usize {
         let own = |change: &Change| match change {
             Change::Log(entry) => entry.stanza.len(),
@@ -89,8 +89,8 @@ impl Operation {
         }
     }
 
-    /// Carries the operation out in the connection's transaction. Entries of a log may stay in `pending` for the end of the
-    /// transaction: what has to see them flushes them first.
+    /// Runs the operation in the connection's transaction. Message store entries may stay in `pending` until the transaction ends, so an
+    /// operation that must see them flushes them first.
     pub(crate) async fn apply<'a>(
         &'a self,
         account: &'a BareJid,
@@ -172,7 +172,7 @@ async fn set_credentials(
     credentials: &Credentials,
 ) -> Result<bool, Fault> {
     let key = [Value::Text(account.as_str())];
-    // Changes nothing, tells whether the account is there, and keeps it there until the transaction ends.
+    // This no-op update checks that the account exists and locks its row until the transaction ends.
     if connection.execute("UPDATE accounts SET domain = domain WHERE account = $1", &key).await? == 0 {
         return Ok(false);
     }
@@ -287,7 +287,7 @@ async fn remove_roster_item(connection: &mut Connection, account: &BareJid, cont
     connection.execute(sql, &[Value::Text(account.as_str()), Value::Text(contact.as_str())]).await.map(drop)
 }
 
-/// How a hash function is called in the table.
+/// A hash function's name in the database.
 pub(crate) fn hash_name(hash: Hash) -> &'static str {
     match hash {
         Hash::Sha1 => "SHA-1",
@@ -296,7 +296,7 @@ pub(crate) fn hash_name(hash: Hash) -> &'static str {
     }
 }
 
-/// How a subscription state is called in the table: as in the attribute `subscription` (RFC 6121 §2.1.2.5).
+/// A subscription state's name in the database, the same as in the `subscription` attribute (RFC 6121 §2.1.2.5).
 pub(crate) fn subscription_name(subscription: Subscription) -> &'static str {
     match subscription {
         Subscription::None => "none",

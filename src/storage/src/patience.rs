@@ -1,8 +1,7 @@
-//! How long the database is waited for while it is away: through a restart or a fail-over (F11), but not for ever.
+//! Retries operations during a database outage, long enough for a restart or failover (F11) but with a timeout.
 //!
-//! What needs the database is tried again until it has been away for as long as is allowed; from then on everything fails at
-//! once, until something goes well again. So nothing waits longer than one absence may last, and whoever comes in the middle of
-//! a long one is told at once.
+//! Operations are retried until the outage has lasted for the timeout. After that every operation fails immediately, until one succeeds
+//! again. So no operation waits longer than the timeout, and one that starts during a long outage fails fast.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,26 +12,26 @@ use tokio_util::sync::CancellationToken;
 
 use crate::fault::Fault;
 
-/// The pause after the first attempt; it doubles each time, up to [`LONGEST_PAUSE`].
+/// The backoff after the first attempt. It doubles each time, up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
-/// The longest pause: so much later than the database itself the server is back.
+/// The maximum backoff, which bounds how much later than the database the server recovers.
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// See the module's documentation. A clone shares what is known of the database.
+/// Tracks database outages and their timeout. Clones share the state.
 #[derive(Clone, Debug)]
 pub(crate) struct Patience {
     limit: Duration,
     known: Arc<Mutex<Known>>,
-    /// The store is closed: nothing is tried again.
+    /// Cancelled when the store closes, which ends all retries.
     stop: CancellationToken,
 }
 
-/// What is known of the database.
+/// The database's observed availability.
 #[derive(Debug, Default)]
 struct Known {
-    /// `None`: it is there.
+    /// The start of the current outage, or `None` if the database is available.
     away_since: Option<Instant>,
-    /// When something last went well.
+    /// The time of the last successful attempt.
     well_at: Option<Instant>,
 }
 
@@ -41,22 +40,22 @@ impl Patience {
         Self { limit, known: Arc::default(), stop }
     }
 
-    /// Whether an attempt has found the database away, and nothing has gone well since that began.
+    /// Whether an attempt has found the database unavailable, and none has succeeded since that attempt began.
     pub(crate) fn is_away(&self) -> bool {
         self.known.lock().away_since.is_some()
     }
 
-    /// For what is about to be tried.
+    /// Creates the retry state for a new operation.
     pub(crate) fn waiting(&self) -> Waiting<'_> {
         let now = Instant::now();
         Waiting { patience: self, begun: now, tried: now, pause: FIRST_PAUSE }
     }
 }
 
-/// What is tried until the database is there.
+/// The retry state of one operation.
 pub(crate) struct Waiting<'a> {
     patience: &'a Patience,
-    /// When the first attempt began: an absence is noticed only when an attempt has failed.
+    /// When the first attempt began. An outage counts from here, although it is noticed only when an attempt fails.
     begun: Instant,
     /// When the last attempt began.
     tried: Instant,
@@ -64,8 +63,8 @@ pub(crate) struct Waiting<'a> {
 }
 
 impl Waiting<'_> {
-    /// Learns from an attempt whether the database is there. One that fails while others go well does not tell: perhaps all connections
-    /// were taken.
+    /// Updates the database's availability from an attempt's result. A failure while other attempts succeed is ignored, because the pool
+    /// may just have been exhausted.
     pub(crate) fn note(&self, fault: Option<&Fault>) {
         let mut known = self.patience.known.lock();
         match fault {
@@ -77,7 +76,7 @@ impl Waiting<'_> {
         }
     }
 
-    /// After an attempt that found the database away: waits until the next one is due. `false`: it is not to be made.
+    /// Backs off after an attempt that found the database unavailable. Returns `false` if the operation must not be retried.
     pub(crate) async fn goes_on(&mut self) -> bool {
         let away_since = self.patience.known.lock().away_since.unwrap_or(self.begun).min(self.begun);
         if away_since.elapsed() >= self.patience.limit {
@@ -105,7 +104,7 @@ mod tests {
         Err(Fault::Away("restarting".into()))
     }
 
-    /// Tries something on a database that is back at a moment.
+    /// Retries an operation against a simulated database that recovers at `moment`.
     async fn back_at(patience: &Patience, moment: Instant) -> Result<(), Fault> {
         let mut waiting = patience.waiting();
         loop {
@@ -138,11 +137,11 @@ mod tests {
         tokio::time::sleep_until(back).await;
         assert_eq!(back_at(&patience, back).await, Ok(()));
         assert!(!patience.is_away());
-        // The next absence is another one.
+        // The next outage gets a fresh timeout.
         assert_eq!(back_at(&patience, Instant::now() + Duration::from_secs(20)).await, Ok(()));
     }
 
-    /// P3: what waits is not looked for in a database that is away.
+    /// P3: offline messages are not looked up while the database is considered unavailable.
     #[tokio::test(start_paused = true)]
     async fn who_has_waited_in_vain_while_others_were_served_has_not_found_it_away() {
         let patience = patience();

@@ -1,4 +1,4 @@
-//! Where writes wait for their turn. Whoever hands one in is never held up: where there is no room the write fails at once.
+//! The queue of pending writes. Submitting never blocks: if the queue is full, the write fails immediately.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,31 +11,31 @@ use vesta_xmpp::BareJid;
 
 use crate::operation::{Answer, Operation};
 
-/// How many writes may wait for one writer. Further ones fail as `Unavailable` (P7). It is enough for what all clients may have
-/// under way while the database is away for some seconds.
+/// The maximum number of queued writes per writer. Further ones fail as `Unavailable` (P7). This covers all clients' writes in flight
+/// during a database outage of a few seconds.
 const WAITING_MAX: usize = 65_536;
-/// How many bytes may wait for all writers of a store together. Further writes fail as `Unavailable` (P7).
+/// The maximum number of bytes queued across all writers of a store. Further writes fail as `Unavailable` (P7).
 const WAITING_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-/// What a write's caller is told.
+/// The result of a write.
 pub(crate) type Outcome = Result<Answer, StoreError>;
 
-/// A write that waits for its turn.
+/// A queued write.
 pub(crate) struct Write {
     pub(crate) fence: Fence,
     pub(crate) account: BareJid,
     pub(crate) operation: Operation,
     pub(crate) reply: Reply,
-    /// Given back when the write is dropped.
+    /// The write's share of the byte budget, released on drop.
     _place: Option<Place>,
 }
 
-/// Who is told what has become of a write. Dropped without a word it says that the store was closed.
+/// Delivers a write's result to its caller. If dropped unanswered, it reports that the store was closed.
 pub(crate) struct Reply(Option<Receiver>);
 
 enum Receiver {
     Task(oneshot::Sender<Outcome>),
-    /// Never locked: the lock is there because a writer shares the writes of a batch with its own steps.
+    /// The mutex is never locked. It makes writes `Sync`, because a writer shares a batch by reference across its async steps.
     Callback(Mutex<Callback>),
 }
 
@@ -49,7 +49,7 @@ impl Reply {
     fn tell(&mut self, outcome: Outcome) {
         match self.0.take() {
             Some(Receiver::Task(task)) => {
-                // Whoever asked may have gone.
+                // The caller may have stopped waiting.
                 let _ = task.send(outcome);
             }
             Some(Receiver::Callback(done)) => done.into_inner()(outcome.map(drop)),
@@ -64,11 +64,11 @@ impl Drop for Reply {
     }
 }
 
-/// How much of the bytes that may wait is taken.
+/// The byte budget of a store's write queues. Counts the bytes in use.
 #[derive(Clone, Default)]
 pub(crate) struct Room(Arc<AtomicUsize>);
 
-/// A write's part of the room.
+/// One write's reservation in the byte budget.
 struct Place {
     room: Room,
     bytes: usize,
@@ -81,7 +81,7 @@ impl Room {
 
     fn take(&self, bytes: usize) -> Option<Place> {
         let taken = self.0.fetch_add(bytes, Ordering::Relaxed);
-        // Dropped, it is given back.
+        // If the budget is exceeded, dropping `place` releases the bytes.
         let place = Place { room: self.clone(), bytes };
         (taken + bytes <= WAITING_BYTES_MAX).then_some(place)
     }
@@ -93,27 +93,27 @@ impl Drop for Place {
     }
 }
 
-/// The callers' end of a writer's queue.
+/// The sending end of a writer's queue.
 pub(crate) struct Queue {
     writes: mpsc::Sender<Write>,
     room: Room,
 }
 
 impl Queue {
-    /// A queue, and the writer's end of it.
+    /// Creates a queue and the writer's receiving end.
     pub(crate) fn new(room: Room) -> (Self, mpsc::Receiver<Write>) {
         let (writes, queue) = mpsc::channel(WAITING_MAX);
         (Self { writes, room }, queue)
     }
 
-    /// Has an operation written, and waits until it is durable.
+    /// Queues an operation and waits until it is durable.
     pub(crate) async fn write(&self, fence: Fence, account: &BareJid, operation: Operation) -> Outcome {
         let (task, outcome) = oneshot::channel();
         self.put(fence, account, operation, Receiver::Task(task));
         outcome.await.unwrap_or_else(|_| Err(StoreError::Unavailable("the store was closed meanwhile".into())))
     }
 
-    /// Has an operation written; `done` is told when it is durable, or that it can't be.
+    /// Queues an operation. `done` is called when the operation is durable or has failed.
     pub(crate) fn submit(&self, fence: Fence, account: &BareJid, operation: Operation, done: Callback) {
         self.put(fence, account, operation, Receiver::Callback(Mutex::new(done)));
     }
@@ -141,7 +141,7 @@ impl Queue {
         Level::of(self.waiting(), WAITING_MAX).and(Level { items: 0, ..bytes })
     }
 
-    /// How many writes wait.
+    /// The number of queued writes.
     pub(crate) fn waiting(&self) -> usize {
         self.writes.max_capacity() - self.writes.capacity()
     }
@@ -149,7 +149,7 @@ impl Queue {
 
 #[cfg(test)]
 impl Write {
-    /// A write that nobody waits for.
+    /// Creates a write whose result is discarded.
     pub(crate) fn of(fence: Fence, account: BareJid, operation: Operation) -> Self {
         Self { fence, account, operation, reply: Reply(None), _place: None }
     }

@@ -1,4 +1,4 @@
-//! Reads: refused until the tables are there, tried again while the database is away.
+//! Runs database reads. They are refused until the schema is migrated, and retried while the database is unavailable.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::fault::Fault;
 use crate::metrics::METRICS;
 use crate::patience::Patience;
 
-/// See the module's documentation. Clones read from the same database.
+/// A handle for database reads. Clones share the database.
 #[derive(Clone)]
 pub(crate) struct Reader {
     database: Arc<Database>,
@@ -25,7 +25,7 @@ impl Reader {
         Self { database, patience, readiness }
     }
 
-    /// The database, once its tables are known to be right.
+    /// The database, or an error if the schema is not migrated yet.
     pub(crate) fn ready(&self) -> Result<&Database, StoreError> {
         match &*self.readiness.borrow() {
             Readiness::Ready => Ok(&self.database),
@@ -34,7 +34,7 @@ impl Reader {
         }
     }
 
-    /// All rows that a statement yields. It may run twice.
+    /// Runs a statement and returns all rows. A retry may run the statement twice.
     pub(crate) async fn rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
         let mut waiting = self.patience.waiting();
         loop {
@@ -49,12 +49,12 @@ impl Reader {
         }
     }
 
-    /// The first row that a statement yields. It may run twice.
+    /// Runs a statement and returns the first row. A retry may run the statement twice.
     pub(crate) async fn row(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Option<Row>, StoreError> {
         Ok(self.rows(sql, values).await?.into_iter().next())
     }
 
-    /// Asks now: whoever wants to know how the database is does not wait for it.
+    /// Checks the database once, without retries, so that a health check does not wait out an outage.
     pub(crate) async fn ping(&self) -> Result<(), StoreError> {
         let waiting = self.patience.waiting();
         let answer = self.ready()?.row("SELECT 1 AS one", &[]).await;
@@ -64,7 +64,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Whether nothing has gone well since an attempt found the database away.
+    /// Whether no attempt has succeeded since one found the database unavailable.
     pub(crate) fn is_away(&self) -> bool {
         self.patience.is_away()
     }

@@ -86,7 +86,7 @@ pub(crate) async fn update(
 pub struct Found {
     /// The account or room whose archive has it.
     pub owner: String,
-    /// Its id there.
+    /// The entry's id in the owner's archive.
     pub id: LogId,
     /// The stanza.
     pub stanza: Vec<u8>,

@@ -1,4 +1,4 @@
-//! The implementation of [`Store`]: reads here, writes by way of [`crate::writer`].
+//! Implements [`Store`]. Reads run here, and writes go through [`crate::writer`].
 
 use std::ops::RangeInclusive;
 
@@ -124,7 +124,7 @@ impl Store for SqlStore {
     }
 
     async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {
-        // One statement, so that version and items are of one moment.
+        // A single statement, so that the version and the items come from one snapshot.
         let sql = "SELECT a.roster_version, i.contact, i.name, i.item_groups, i.subscription, \
                    i.pending_out, i.pending_in, i.approved, i.listed \
                    FROM accounts a LEFT JOIN roster_items i ON i.account = a.account WHERE a.account = $1";
@@ -229,7 +229,7 @@ impl Store for SqlStore {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<(BareJid, Bytes)>, StoreError> {
-        // CROSS JOIN: few have the key, so that SQLite must begin with them.
+        // Few accounts have the key, so CROSS JOIN forces SQLite to start from `account_data`.
         let sql = "SELECT d.account, d.value FROM account_data d CROSS JOIN accounts a \
                    WHERE d.key = $2 AND d.account > $3 AND a.account = d.account AND a.domain = $1 \
                    ORDER BY d.account LIMIT $4";
@@ -283,10 +283,10 @@ impl Store for SqlStore {
 }
 
 impl SqlStore {
-    /// Forgets a secret of this deployment: whoever asks for it next makes another one. For operators.
+    /// Deletes a deployment secret, so that the next request for it creates a new one. Meant for operators' commands.
     ///
     /// # Errors
-    /// The database does not answer.
+    /// The database is unavailable.
     pub async fn forget_deployment_secret(&self, name: &str) -> Result<(), StoreError> {
         let sql = "DELETE FROM deployment_secrets WHERE name = $1";
         self.reader.rows(sql, &[Value::Text(name)]).await.map(drop)
@@ -342,7 +342,7 @@ pub(crate) fn read_owner(row: &Row) -> Result<BareJid, Fault> {
     BareJid::parse(&account).map_err(|error| Fault::Broken(format!("account {account}: {error}")))
 }
 
-/// `None`: the row of an account without contacts.
+/// Returns `None` for the single row that an empty roster yields.
 fn read_roster_item(row: &Row) -> Result<Option<RosterItem>, Fault> {
     let Some(contact) = row.get::<Option<String>>("contact")? else { return Ok(None) };
     let groups: String = row.get("item_groups")?;

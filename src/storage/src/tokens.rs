@@ -17,7 +17,7 @@ pub struct StoredToken {
     pub hash: String,
     /// `api`, `session` or `setup`.
     pub kind: String,
-    /// Its name.
+    /// The token's name.
     pub name: String,
     /// The account whose login it descends from.
     pub account: Option<BareJid>,

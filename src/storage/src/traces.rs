@@ -23,7 +23,7 @@ pub struct MessageCursor([u64; 2]);
 pub struct Message {
     /// The account whose archive or offline messages have it.
     pub owner: String,
-    /// Its id there.
+    /// The entry's id in the owner's message store.
     pub id: LogId,
     /// The stanza.
     pub stanza: Vec<u8>,

@@ -1,5 +1,5 @@
-//! The verifiers of accounts. Reads that come together are one statement: in a storm of logins the way to the database and back
-//! is most of what a read costs (measured on SQLite, where it is two switches of threads: 20 of 50 CPU seconds of 100,000 logins).
+//! Reads accounts' password verifiers, batching concurrent reads into one statement. In a login storm, the round trip to the database is
+//! most of a read's cost. On SQLite, where it is two thread switches, it measured 20 of the 50 CPU seconds for 100,000 logins.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -18,9 +18,9 @@ use crate::fault::Fault;
 use crate::operation::hash_name;
 use crate::reader::Reader;
 
-/// How many reads may wait. Further ones fail as `Unavailable` (P7).
+/// The maximum number of queued reads. Further ones fail as `Unavailable` (P7).
 const WAITING_MAX: usize = 8_192;
-/// How many accounts one statement asks for. What is left over repeats the last account, so that few statements are prepared.
+/// The account counts for which statements exist. Unused parameters repeat the last account, so that few statements are prepared.
 const SIZES: [usize; 3] = [1, 8, 32];
 
 static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| SIZES.map(statement));
@@ -41,7 +41,7 @@ fn statement(accounts: usize) -> String {
     )
 }
 
-/// A read that waits.
+/// A queued read.
 struct Asked {
     account: BareJid,
     hash: Hash,
@@ -50,10 +50,10 @@ struct Asked {
 
 type Answer = Result<Option<(Verifier, Generation)>, StoreError>;
 
-/// Where reads are handed in.
+/// The handle for submitting verifier reads.
 pub(crate) struct Verifiers(mpsc::Sender<Asked>);
 
-/// Who carries them out: one statement at a time, while the next ones gather.
+/// The task that runs the reads, one statement at a time, while the next batch accumulates.
 pub(crate) struct Gatherer {
     reader: Reader,
     asked: mpsc::Receiver<Asked>,
@@ -61,7 +61,7 @@ pub(crate) struct Gatherer {
 }
 
 impl Verifiers {
-    /// The entrance, and what [`Gatherer::run`] serves.
+    /// Creates the handle and the task that serves it through [`Gatherer::run`].
     pub(crate) fn new(reader: Reader, stop: CancellationToken) -> (Self, Gatherer) {
         let (sender, asked) = mpsc::channel(WAITING_MAX);
         (Self(sender), Gatherer { reader, asked, stop })
@@ -86,7 +86,7 @@ impl Verifiers {
 }
 
 impl Gatherer {
-    /// Serves until it is stopped; what waits then fails.
+    /// Serves reads until it is stopped. Reads that are still queued then fail.
     pub(crate) async fn run(mut self) {
         let stop = self.stop.clone();
         let _ = stop.run_until_cancelled(self.serve()).await;
@@ -95,7 +95,7 @@ impl Gatherer {
     async fn serve(&mut self) {
         let mut asked = Vec::new();
         while self.asked.recv_many(&mut asked, SIZES[SIZES.len() - 1]).await > 0 {
-            // Nearly always the same for all.
+            // Batch by hash function, which is nearly always the same for all reads.
             while let Some(hash) = asked.first().map(|first| first.hash) {
                 let alike: Vec<_> = asked.extract_if(.., |it| it.hash == hash).collect();
                 answer(&self.reader, hash, alike).await;
@@ -111,12 +111,12 @@ async fn answer(reader: &Reader, hash: Hash, asked: Vec<Asked>) {
             Ok(found) => found.get(account.as_str()).cloned().transpose(),
             Err(error) => Err(error.clone()),
         };
-        // Whoever asked may have gone.
+        // The caller may have stopped waiting.
         let _ = reply.send(answer);
     }
 }
 
-/// What was found, by account. A row that can't be read fails its own account alone.
+/// The verifiers found, by account. An unreadable row fails only its own account.
 type Found = HashMap<String, Result<(Verifier, Generation), StoreError>>;
 
 async fn read(reader: &Reader, hash: Hash, asked: &[Asked]) -> Result<Found, StoreError> {

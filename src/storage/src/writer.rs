@@ -1,9 +1,9 @@
-//! Group commit. Writes wait in a queue; a writer takes all that wait, carries them out in one transaction and answers them
-//! when it is on disk. While one transaction is committed the next batch gathers, so that the batches grow with the load.
+//! Writes to the database with group commit. A writer takes all queued writes, runs them in one transaction, and answers them once it is
+//! on disk. The next batch accumulates during the commit, so batches grow with the load.
 //!
-//! One write must neither fail nor delay the others. A fenced write is left out of the transaction. A refused transaction is retried
-//! once, without the writes for accounts that do not exist and tolerating entries that are already stored. If it is refused again, it
-//! is split by shard and then in halves until the refused write is alone.
+//! One write must neither fail nor delay the others. A fenced write is left out of the transaction. A refused transaction is retried once,
+//! without the writes for accounts that do not exist and tolerating entries that are already stored. If it is refused again, it is split
+//! by shard and then in halves until the refused write is alone.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -27,15 +27,15 @@ use crate::operation::Operation;
 use crate::patience::Patience;
 use crate::queue::{Outcome, Queue, Room, Write};
 
-/// How many writes one transaction takes at most.
+/// The maximum number of writes per transaction.
 const BATCH_MAX: usize = 1024;
-/// A batch of so many writes says that more are coming: the next one gathers for a moment.
+/// A batch of this size suggests that more writes are coming, so the next batch waits briefly to fill.
 const CROWD: usize = 4;
-/// How long after the beginning of the last transaction the next one begins at the earliest, while writes come in crowds: what a
-/// transaction costs by itself is then spread over more of them. Timers are as fine as a millisecond: it takes one more.
+/// The minimum interval between transaction starts under load, which amortizes a transaction's fixed cost over more writes. Timers have
+/// millisecond resolution, so the actual wait is 1 ms longer.
 const GATHER: Duration = Duration::from_millis(2);
 
-/// Owns one connection and writes what comes through its queue, in order within each shard.
+/// Owns one connection and runs the writes from its queue, in order within each shard.
 pub(crate) struct Writer {
     database: Arc<Database>,
     is_indexed: Arc<AtomicBool>,
@@ -46,23 +46,23 @@ pub(crate) struct Writer {
     connection: Option<Connection>,
     /// When the next transaction may begin.
     due: Instant,
-    /// Whether the batch was refused once: where nobody knows what became of an earlier commit, entries of logs may be there already.
+    /// Whether the batch was refused once. After a commit with an unknown outcome, its message store entries may already exist.
     is_again: bool,
-    /// Writes since `checkpoint_due` was told.
+    /// The number of writes since `checkpoint_due` was last notified.
     written: usize,
-    /// Told whenever there is something to copy from a write-ahead log.
+    /// Notified when the write-ahead log has pages to checkpoint.
     checkpoint_due: Arc<Notify>,
 }
 
 /// Why a transaction failed.
 struct Failure {
     fault: Fault,
-    /// The fault came with the commit: it may have happened.
+    /// Whether the commit itself failed, in which case it may have taken effect.
     commit_unknown: bool,
 }
 
 impl Writer {
-    /// A writer and its queue. It ends when `stop` is cancelled and all that waited is answered.
+    /// Creates a writer and its queue. The writer exits once `stop` is cancelled and all queued writes are answered.
     pub(crate) fn new(
         database: Arc<Database>,
         patience: Patience,
@@ -104,8 +104,8 @@ impl Writer {
                 }
             }
             self.gather(&mut batch).await;
-            // Stable: writes of one shard keep their order. All writers lock shards in the same order, so none deadlock. With the keys in a list of
-            // their own, which is what is sorted, writes are hardly moved.
+            // The sort is stable, so each shard's writes keep their order. All writers lock shards in the same order, so they cannot
+            // deadlock. Sorting cached keys avoids most moves of the writes.
             batch.sort_by_cached_key(|write| write.fence.shard);
             self.write(std::mem::take(&mut batch)).await;
         }
@@ -114,7 +114,7 @@ impl Writer {
         }
     }
 
-    /// Lets more writes come to the batch, if the last transaction was a moment ago and had many.
+    /// Waits for more writes to join the batch, if the last transaction was recent and large.
     async fn gather(&mut self, batch: &mut Vec<Write>) {
         if Instant::now() < self.due && batch.len() < BATCH_MAX {
             let _ = self.stop.run_until_cancelled(sleep_until(self.due)).await;
@@ -149,7 +149,7 @@ impl Writer {
         }
     }
 
-    /// Tries again while the database is away, if that can do no harm.
+    /// Runs the transaction, retrying while the database is unavailable if a retry is safe.
     async fn attempt_patiently(&mut self, part: &[Write]) -> Result<Vec<Outcome>, Failure> {
         let patience = self.patience.clone();
         let mut waiting = patience.waiting();
@@ -214,7 +214,7 @@ impl Failure {
     }
 }
 
-/// All of a transaction but its commit. The writes are in the order of their shards.
+/// Runs a transaction up to, but not including, its commit. The writes must be sorted by shard.
 async fn transact(
     connection: &mut Connection,
     part: &[Write],

@@ -1,4 +1,4 @@
-//! Administration: what an operator may ask of any router, and what `vesta ctl` and the console are built on.
+//! The administration interface that every router offers. `vesta ctl` and the console are built on it.
 
 use std::path::PathBuf;
 
@@ -14,35 +14,35 @@ use crate::{NodeId, ShardId, Term};
 pub struct AccountCommand {
     /// The account.
     pub account: BareJid,
-    /// What is to be done.
+    /// The action to perform.
     pub action: AccountAction,
 }
 
-/// What may be done to an account.
+/// An administrative action on an account.
 #[derive(Clone, Debug)]
 pub enum AccountAction {
     /// Make it.
     Create {
-        /// Its password, as typed.
+        /// The account's password, as typed.
         password: Secret,
     },
-    /// Replace its password; its sessions end.
+    /// Replace the account's password and end its sessions.
     SetPassword {
-        /// The new one, as typed.
+        /// The new password, as typed.
         password: Secret,
     },
-    /// Remove it, its data and its sessions.
+    /// Remove the account, its data and its sessions.
     Remove,
     /// End one session, or all.
     CloseSessions {
         /// The resourcepart, `None` for all.
         resource: Option<String>,
     },
-    /// Ask something that a service keeps under a domain of its own, a room for instance, in the service's name.
+    /// Send an IQ on a service's own behalf to one of its entities, such as a room.
     Ask {
-        /// Whether something is to change.
+        /// Whether the IQ has type `set` rather than `get`.
         is_set: bool,
-        /// What would stand in an IQ.
+        /// The IQ's payload.
         payload: Element,
     },
     /// Exports the traces of all logins and messages of the account or room.
@@ -53,7 +53,7 @@ pub enum AccountAction {
 }
 
 impl AccountAction {
-    /// What is to be done, in a few words.
+    /// A short description of the action.
     pub fn name(&self) -> &'static str {
         match self {
             AccountAction::Create { .. } => "create an account",
@@ -69,37 +69,37 @@ impl AccountAction {
 /// A command to the cluster, carried out by the leader of `meta`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterCommand {
-    /// Relieve a router of its shards and let it go.
+    /// Move a router's shards to other routers and remove it from the cluster.
     Decommission {
-        /// Its name.
+        /// The router's name.
         router: String,
     },
-    /// Have so many routers at most. Those that are too many are decommissioned.
+    /// Limit the number of routers. Surplus routers are decommissioned.
     Resize {
-        /// At least 1; `None` for as many as come.
+        /// The limit, at least 1. `None` for no limit.
         size: Option<u32>,
     },
 }
 
-/// What became of a command.
+/// The result of a successful command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// Done.
     Done,
-    /// The answer to [`AccountAction::Ask`], where there is more to say.
+    /// The result payload of [`AccountAction::Ask`], if it has one.
     Answered(Element),
 }
 
 /// Why a command was not carried out.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AdministrationError {
-    /// There is such an account.
+    /// The account already exists.
     #[error("the account exists already")]
     Exists,
     /// No such account or session.
     #[error("{0}")]
     NotFound(String),
-    /// The request makes no sense: an unknown domain, an unusable password.
+    /// The request is invalid, for example because of an unknown domain or an unusable password.
     #[error("{0}")]
     Invalid(String),
     /// No router leads the account's shard. Nothing was done.
@@ -107,7 +107,7 @@ pub enum AdministrationError {
         "the account's shard has no leader just now, nothing was done: see `vesta ctl cluster status`, and try again"
     )]
     NoLeader,
-    /// The cluster or the database can't do it just now.
+    /// The cluster or the database is temporarily unavailable.
     #[error("{0}")]
     Unavailable(String),
 }
@@ -117,31 +117,31 @@ pub enum AdministrationError {
 pub struct UserRecord {
     /// The account.
     pub account: BareJid,
-    /// When it was made, in milliseconds since 1970.
+    /// The creation time, in milliseconds since the Unix epoch.
     pub created_at_ms: u64,
 }
 
 /// A row of `vesta ctl session list`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionRecord {
-    /// Its address.
+    /// The session's full JID.
     pub jid: FullJid,
     /// The connection manager that holds it.
     pub manager: String,
     /// The shard of its account.
     pub shard: ShardId,
-    /// When it was bound, in milliseconds since 1970.
+    /// The bind time, in milliseconds since the Unix epoch.
     pub bound_at_ms: u64,
-    /// Its priority, if it is available.
+    /// The presence priority, if the session is available.
     pub priority: Option<i8>,
 }
 
-/// `vesta ctl cluster status`.
+/// The data shown by `vesta ctl cluster status`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterStatus {
-    /// The cluster's number, in hexadecimal.
+    /// The cluster id, in hexadecimal.
     pub cluster: String,
-    /// The version of Vesta of the node that answers.
+    /// The answering node's Vesta version.
     pub version: String,
     /// All routers.
     pub routers: Vec<RouterStatus>,
@@ -149,13 +149,13 @@ pub struct ClusterStatus {
     pub managers: Vec<ManagerStatus>,
     /// `meta` (as shard `None`) and all shards.
     pub groups: Vec<GroupStatus>,
-    /// What the answering node thinks of the database.
+    /// The database's status as the answering node sees it.
     pub database: DatabaseStatus,
-    /// How many shards are still to be moved or led by another router, or are just now; 0: everything is in its place.
+    /// The number of shards with a replica move or leadership transfer pending or in progress. 0 means that rebalancing is complete.
     pub unsettled: u32,
-    /// How many routers there are to be at most, where that is said.
+    /// The maximum number of routers, if one is set.
     pub size: Option<u32>,
-    /// The feature level: the version that all routers know.
+    /// The feature level: the protocol version that all routers support.
     pub level: u32,
 }
 
@@ -169,17 +169,17 @@ impl ClusterStatus {
 /// A router in [`ClusterStatus`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RouterStatus {
-    /// Its Raft id.
+    /// The router's Raft node id.
     pub node: NodeId,
-    /// Its name.
+    /// The router's name.
     pub name: String,
-    /// Its address.
+    /// The router's network address.
     pub address: String,
     /// Whether the answering node reaches it.
     pub reachable: bool,
-    /// Whether it is to leave: decommissioned, one too many, or replaced by another one of the same name.
+    /// Whether the router is leaving because it is decommissioned, surplus, or replaced by another of the same name.
     pub leaves: bool,
-    /// Where it stands; empty where it does not say.
+    /// The router's zone, or empty if it reports none.
     pub zone: String,
     /// Why the router is unreachable or not ready, if it is.
     pub problem: Option<String>,
@@ -188,7 +188,7 @@ pub struct RouterStatus {
 /// A connection manager in [`ClusterStatus`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManagerStatus {
-    /// Its name.
+    /// The connection manager's name.
     pub name: String,
     /// How many sessions it holds in the shards that the answering node has a replica of.
     pub sessions: u64,
@@ -199,33 +199,33 @@ pub struct ManagerStatus {
 pub struct GroupStatus {
     /// The shard, `None` for `meta`.
     pub shard: Option<ShardId>,
-    /// Its leader.
+    /// The group's leader.
     pub leader: Option<NodeId>,
     /// The leader's term.
     pub term: Term,
-    /// Its voters.
+    /// The group's voters.
     pub voters: Vec<NodeId>,
     /// How many sessions it holds; `None` where the answering node has no replica.
     pub sessions: Option<u64>,
-    /// The voters that it is about to get; none while nothing changes.
+    /// The voters after the pending membership change. Empty if none is pending.
     pub next: Vec<NodeId>,
 }
 
 /// The database in [`ClusterStatus`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DatabaseStatus {
-    /// Whether it answers.
+    /// Whether the database is reachable.
     pub reachable: bool,
-    /// What it is and what it promises, in words.
+    /// A description of the database and its durability guarantees.
     pub note: String,
 }
 
-/// What an operator may ask of any router.
+/// The administration interface that every router offers.
 #[async_trait]
 pub trait Administration: Send + Sync + 'static {
-    /// Carries a command out, on whichever node leads the account's shard; waits a while for one to lead it.
+    /// Runs a command on the leader of the account's shard. Waits a limited time if the shard has no leader.
     async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError>;
-    /// At most `limit` accounts of a host behind `after`, in order.
+    /// Lists at most `limit` accounts of a host that sort after `after`, in order.
     async fn users(
         &self,
         host: &str,
@@ -234,9 +234,9 @@ pub trait Administration: Send + Sync + 'static {
     ) -> Result<Vec<UserRecord>, AdministrationError>;
     /// At most `limit` sessions, of all hosts or one, from the whole cluster.
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, AdministrationError>;
-    /// How the cluster does.
+    /// Reports the cluster's status.
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError>;
-    /// Carries a command to the cluster out, on whichever node leads `meta`.
+    /// Runs a cluster command on the leader of `meta`.
     async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError>;
 
     /// Runs a command of the registry. Request and response are JSON.
@@ -245,10 +245,10 @@ pub trait Administration: Send + Sync + 'static {
     }
 }
 
-/// Where a router's administration listens.
+/// The address of a router's administration listener.
 #[derive(Clone, Debug)]
 pub enum AdministrationAddress {
-    /// A Unix socket on this machine; whoever may open it may administer.
+    /// A Unix socket on this machine. Anyone who can open it may administer the server.
     Socket(PathBuf),
     /// `host:port`, with mutual TLS.
     Network(String),

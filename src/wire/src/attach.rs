@@ -1,9 +1,8 @@
-//! What a connection manager and a router say to each other, over one [`crate::link::Link`] per pair.
+//! The protocol between a connection manager and a router, over one [`crate::link::Link`] per pair.
 //!
-//! A manager keeps one link to every router. A session's frames go to the router that leads the session's shard; when that
-//! changes, the manager [`ToRouter::Announce`]s the shard's sessions to the new leader and sends again what was not yet
-//! accepted. Frames of a session carry its epoch and a sequence number of their direction, so that what comes twice is
-//! recognised.
+//! A manager keeps one link to every router. A session's frames go to the leader of the session's shard. When the leader changes, the
+//! manager [`ToRouter::Announce`]s the shard's sessions to the new leader and retransmits the frames that were not yet accepted. A
+//! session's frames carry its epoch and a per-direction sequence number, so that duplicates are detected.
 //!
 //! ```text
 //! manager                                   router (leader of the session's shard)
@@ -38,15 +37,16 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaError, StreamError};
 use crate::heard::{Entries, Heard};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 
-/// The version of all that nodes say to each other and write into logs. A side that is told an older one leaves out what that did not
-/// know; what all routers have to read, logs and snapshots, waits until `meta` says that none of them is older (its feature level).
+/// The version of the protocol between nodes and of the Raft log format. A node omits whatever a peer's older version does not support.
+/// Raft logs and snapshots must be readable by all routers, so they use a version only once `meta` records that no router is older (the
+/// feature level).
 ///
-/// | version | what came with it |
+/// | version | additions |
 /// |---|---|
 /// | 5 | release 0.1.0 |
 /// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests, call services and hold peers' streams; logins with any credential |
 pub const VERSION: u32 = 6;
-/// The oldest version that can still be talked to: that of the release before. Who says an older one is refused.
+/// The oldest supported version, which is that of the previous release. Nodes with an older version are refused.
 pub const OLDEST: u32 = 5;
 
 /// The first version with [`ToRouter::Relay`].
@@ -66,32 +66,32 @@ pub struct StreamDetails {
     pub generation: Option<u64>,
 }
 
-/// Number of a request within its link, chosen by the manager.
+/// A request id, chosen by the manager and unique within its link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RequestId(pub u64);
 
-/// From a connection manager to a router.
+/// A frame from a connection manager to a router.
 #[derive(Clone, Debug)]
 pub enum ToRouter {
     /// The first frame of a link.
     Hello {
-        /// Who is there.
+        /// The manager's name.
         manager: ManagerName,
         /// [`VERSION`] of the sender.
         version: u32,
     },
     /// A step of SASL. Answered by [`ToManager::Answered`] or [`ToManager::NotLeader`].
     Ask {
-        /// To be repeated in the answer.
+        /// The request id, echoed in the answer.
         request: RequestId,
-        /// What is asked.
+        /// The SASL step.
         question: Question,
         /// The login's trace.
         trace: Trace,
     },
     /// A login with any credential. Answered by [`ToManager::Verdict`] or [`ToManager::NotLeader`].
     Login {
-        /// To be repeated in the answer.
+        /// The request id, echoed in the answer.
         request: RequestId,
         /// The attempt.
         attempt: Box<Attempt>,
@@ -101,11 +101,11 @@ pub enum ToRouter {
     /// Binds a resource (RFC 6120 §7) for a stream that has authenticated. Answered by [`ToManager::Bound`] or
     /// [`ToManager::NotLeader`].
     Bind {
-        /// To be repeated in the answer.
+        /// The request id, echoed in the answer.
         request: RequestId,
         /// The authenticated account.
         account: BareJid,
-        /// What the client asked for, prepared.
+        /// The resource that the client requested, normalized.
         resource: Option<String>,
         /// The stream, for the session's record.
         stream: StreamId,
@@ -116,15 +116,15 @@ pub enum ToRouter {
     },
     /// Resumes a session over another stream (XEP-0198 §5). Answered by [`ToManager::Resumed`] or [`ToManager::NotLeader`].
     Resume {
-        /// To be repeated in the answer.
+        /// The request id, echoed in the answer.
         request: RequestId,
         /// The authenticated account.
         account: BareJid,
-        /// The session's number, as the client's id for resumption says.
+        /// The session's number, taken from the client's resumption id.
         session: u64,
-        /// The digest of that id.
+        /// The digest of the secret in the resumption id.
         digest: Digest,
-        /// How many stanzas the client says it got, modulo 2³².
+        /// The number of stanzas that the client reports as handled, modulo 2³².
         handled: u32,
         /// The stream, for the session's record.
         stream: StreamId,
@@ -136,88 +136,88 @@ pub enum ToRouter {
     /// In-band registration before authentication (XEP-0077), or the manager's own request to a service's entity. Answered by
     /// [`ToManager::Registered`].
     Register {
-        /// To be repeated in the answer.
+        /// The request id, echoed in the answer.
         request: RequestId,
-        /// The account that the request names, or the virtual host where it names none.
+        /// The account that the request names, or the virtual host if it names none.
         account: BareJid,
         /// The IQ.
         stanza: Arc<Envelope>,
     },
-    /// A session of this manager, told to a router that has become its leader or has lost the link for a while. Answered
-    /// by [`ToManager::Announced`].
+    /// Announces one of this manager's sessions to a router that has become its leader, or whose link was down. Answered by
+    /// [`ToManager::Announced`].
     Announce {
-        /// The term of the leadership that this is for. Another leadership of the same router
-        /// must not hear it: the session may have been sent more since.
+        /// The term of the addressed leader. The same router must ignore the frame in any other term, because the session may have
+        /// received more stanzas since.
         term: Term,
         /// The session.
         session: SessionId,
-        /// Its epoch at the manager.
+        /// The session's epoch at the manager.
         epoch: Epoch,
-        /// Its address.
+        /// The session's full JID.
         jid: FullJid,
-        /// Its stream.
+        /// The session's stream.
         stream: StreamId,
-        /// The last [`ToManager::Deliver`] that came in.
+        /// The last [`ToManager::Deliver`] that the manager received.
         received: Sequence,
-        /// The last of them that the client has got, as in [`ToRouter::Delivered`].
+        /// The last of those that reached the client, as in [`ToRouter::Delivered`].
         delivered: Sequence,
         /// The last [`ToRouter::Inbound`] that was accepted.
         accepted: Sequence,
         /// The last one that a leader may have been sent: it may have done a part of each up to here.
         sent: Sequence,
-        /// The entries of the account's log among what came in.
+        /// The account's message store entries among the received stanzas.
         entries: Entries,
-        /// Likewise, of the rooms that the session is in.
+        /// The high-water mark of the received stanzas for each room that the session is in.
         heard: Heard,
     },
-    /// Every [`ToManager::Deliver`] up to this receipt has come, and what has to be kept is kept: it is held by two nodes.
+    /// Confirms every [`ToManager::Deliver`] up to this receipt. The stanzas that must be retained are now held by two nodes.
     Taken {
-        /// The greatest receipt that came.
+        /// The highest receipt number received.
         receipt: u64,
-        /// Those up to there that were refused, because another router leads the shard by now or their sessions have ended: the manager has nothing
-        /// of them.
+        /// The receipts up to that number whose frames the manager refused and discarded, because the shard has a newer leader or the
+        /// sessions have ended.
         refused: Vec<u64>,
     },
-    /// What the manager has of a session and its client has not acknowledged, told to a leader that lacks it
-    /// ([`Announced::Continues`]). Pieces come from the newest to the oldest, each joined to the one before it.
+    /// Sends a session's unacked stanzas to a leader that lacks them ([`Announced::Continues`]). The chunks are sent newest first, each
+    /// contiguous with the previous one.
     Restore {
         /// The session.
         session: SessionId,
-        /// Its epoch.
+        /// The session's epoch.
         epoch: Epoch,
-        /// The place of the last of these stanzas; the others come before it, without gaps.
+        /// The sequence number of the last stanza in this chunk. The others precede it without gaps.
         last: Sequence,
-        /// Oldest first.
+        /// The stanzas, oldest first.
         stanzas: Vec<Arc<Envelope>>,
     },
-    /// The connection of a session that can be resumed is lost: the session waits for its client. Said again after each
-    /// announcement. What the client sent before has been sent before.
+    /// A resumable session has lost its connection and waits for its client. Repeated after each announcement. All of the client's earlier
+    /// frames precede this one.
     Detached {
         /// The session.
         session: SessionId,
-        /// Its epoch.
+        /// The session's epoch.
         epoch: Epoch,
     },
-    /// A session's client has become active or inactive (XEP-0352). Inactivity is said again after each announcement.
+    /// A session's client has become active or inactive (XEP-0352). The inactive state is repeated after each announcement.
     State {
         /// The session.
         session: SessionId,
-        /// Its epoch.
+        /// The session's epoch.
         epoch: Epoch,
-        /// What it is.
+        /// The client's state.
         state: ClientState,
-        /// Whether it has been so for a while: a leader that does not know of it has missed what another one held back.
+        /// Whether the client was already in this state. A leader that did not know the state lacks the previous leader's CSI buffer.
         since_before: bool,
     },
-    /// Something from a session's client.
+    /// An event from a session's client.
     Inbound {
         /// The session.
         session: SessionId,
-        /// Its epoch.
+        /// The session's epoch.
         epoch: Epoch,
-        /// Its place.
+        /// The event's sequence number.
         sequence: Sequence,
-        /// What came.
+        /// The event.
         event: Inbound,
     },
     /// Everything up to `sequence` has been handed to the client (with XEP-0198: acknowledged by it; without:
@@ -225,7 +225,7 @@ pub enum ToRouter {
     Delivered {
         /// The session.
         session: SessionId,
-        /// Its epoch.
+        /// The session's epoch.
         epoch: Epoch,
         /// The last one delivered.
         sequence: Sequence,
@@ -234,14 +234,14 @@ pub enum ToRouter {
     Relay(Relay),
     /// Concerns a stream to another server or a component. Answered by [`ToManager::PeerReply`] or [`ToManager::NotLeader`].
     PeerCall {
-        /// To be repeated in the answer.
+        /// The request id, echoed in the answer.
         request: RequestId,
         /// The [queue](crate::peers).
         queue: BareJid,
-        /// What is asked.
+        /// The requested operation.
         call: Box<crate::peers::PeerCall>,
     },
-    /// Sent when nothing else was for a while; answered by [`ToManager::Pong`].
+    /// A keepalive for an idle link. Answered by [`ToManager::Pong`].
     Ping,
 }
 
@@ -276,23 +276,22 @@ pub enum RelayKind {
     Unreachable,
 }
 
-/// What comes from a session's client, in order.
+/// An event from a session's client. Events are ordered.
 #[derive(Clone, Debug)]
 pub enum Inbound {
     /// A stanza, `from` stamped, and its trace if it is a message.
     Stanza(Arc<Envelope>, Trace),
-    /// What would be a stanza but for an address or attribute, and the error that answers it, if one does. It goes to the router
-    /// because both are counted: what came, and what the client gets (XEP-0198).
+    /// A stanza with an invalid address or attribute, and its error reply if there is one. It goes through the router because XEP-0198
+    /// counts both the rejected stanza and the reply.
     Rejected(Option<Arc<Envelope>>),
     /// The stream has ended; the session ends with it.
     Ended(EndReason),
-    /// From here on the client counts (XEP-0198 §3), and may resume the session. The event's own place is not counted, those behind it
-    /// are.
+    /// The client has enabled stanza counting (XEP-0198 §3) and may resume the session. Counting starts after this event's own sequence
+    /// number.
     Resumable(Resumable),
 }
 
-/// SHA-256 of the secret in a client's id for resumption: only the client and, while the session is with it, its manager know
-/// the secret itself.
+/// The SHA-256 digest of the secret in a resumption id. Only the client and the session's current manager know the secret itself.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Digest(pub [u8; 32]);
 
@@ -302,14 +301,14 @@ impl std::fmt::Debug for Digest {
     }
 }
 
-/// How a session can be resumed.
+/// The parameters for resuming a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Resumable {
-    /// What proves that it is the session's client.
+    /// The digest of the secret that authorizes resumption.
     pub digest: Digest,
-    /// For how long after the loss of its connection, in seconds.
+    /// How long the session stays resumable after losing its connection, in seconds.
     pub seconds: u32,
-    /// The last [`ToManager::Deliver`] that is not counted.
+    /// The last [`ToManager::Deliver`] before stanza counting starts.
     pub sent_before: Sequence,
 }
 
@@ -320,7 +319,7 @@ pub enum EndReason {
     Closed,
     /// The connection broke, timed out or was reset.
     Lost,
-    /// The manager ended it: a stream error, a limit.
+    /// The manager ended the session because of a stream error or a limit.
     Failed,
     /// The manager is being drained.
     Draining,
@@ -331,35 +330,35 @@ pub enum EndReason {
 pub struct Target {
     /// The session's number within the frame's shard.
     pub session: u64,
-    /// Its epoch.
+    /// The session's epoch.
     pub epoch: Epoch,
-    /// The frame's place among those to this session.
+    /// The frame's sequence number for this session.
     pub sequence: Sequence,
 }
 
-/// Who leads a shard, as far as the sender knows.
+/// A shard's leader, as far as the sender knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leader {
     /// The shard.
     pub shard: ShardId,
-    /// The term of that knowledge: older news is to be ignored.
+    /// The term that this information is from. Receivers ignore information from older terms.
     pub term: Term,
     /// The leader; `None` while there is an election.
     pub node: Option<NodeId>,
 }
 
-/// A router of the cluster, as managers must know it.
+/// A router's identity and address, as connection managers need them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RouterInfo {
-    /// Its Raft id.
+    /// The router's Raft node id.
     pub node: NodeId,
-    /// Its configured name; empty where only the address is known yet.
+    /// The router's configured name. Empty while only the address is known.
     pub name: Arc<str>,
-    /// Where it listens for links: `host:port`. Empty within one process.
+    /// The `host:port` where the router accepts links. Empty within one process.
     pub address: Arc<str>,
 }
 
-/// From a router to a connection manager.
+/// A frame from a router to a connection manager.
 #[derive(Clone, Debug)]
 pub enum ToManager {
     /// The answer to [`ToRouter::Hello`].
@@ -372,12 +371,12 @@ pub enum ToManager {
         shards: u32,
         /// All routers.
         routers: Vec<RouterInfo>,
-        /// Whom the sender takes for the leaders.
+        /// The shard leaders, as far as the sender knows.
         leaders: Vec<Leader>,
     },
-    /// News of leaders.
+    /// An update of shard leaders.
     Leaders(Vec<Leader>),
-    /// To [`ToRouter::Ask`].
+    /// The answer to [`ToRouter::Ask`].
     Answered {
         /// The request's number.
         request: RequestId,
@@ -395,74 +394,74 @@ pub enum ToManager {
         /// For [`StreamDetails::generation`], if the verdict grants.
         generation: Option<u64>,
     },
-    /// To [`ToRouter::Bind`].
+    /// The answer to [`ToRouter::Bind`].
     Bound {
         /// The request's number.
         request: RequestId,
-        /// The session, or why there is none.
+        /// The bound session, or the error.
         result: Result<BoundSession, StanzaError>,
     },
-    /// To [`ToRouter::Resume`].
+    /// The answer to [`ToRouter::Resume`].
     Resumed {
         /// The request's number.
         request: RequestId,
-        /// The session, or why it does not go on.
+        /// The resumed session, or the reason for refusal.
         result: Result<ResumedSession, Refusal>,
     },
-    /// To [`ToRouter::Register`].
+    /// The answer to [`ToRouter::Register`].
     Registered {
         /// The request's number.
         request: RequestId,
         /// The result or error to send.
         stanza: Arc<Envelope>,
     },
-    /// To a request that this router can't serve: ask the shard's leader, or again after a while.
+    /// The answer to a request that this router cannot serve. The manager should ask the shard's leader, or retry later.
     NotLeader {
         /// The request's number.
         request: RequestId,
-        /// Whom the sender takes for the leader.
+        /// The shard's leader, as far as the sender knows.
         leader: Leader,
     },
-    /// To [`ToRouter::Announce`].
+    /// The answer to [`ToRouter::Announce`].
     Announced {
         /// The session.
         session: SessionId,
         /// The epoch that was announced.
         epoch: Epoch,
-        /// What is to be done.
+        /// The result of the announcement.
         outcome: Announced,
     },
-    /// A stanza for sessions of this manager; it writes each one's full JID into `to` only where the stanza has none.
+    /// A stanza for sessions of this manager. If the stanza has no `to`, the manager fills in each session's full JID.
     Deliver {
         /// The shard that sends.
         shard: ShardId,
-        /// The term of its leader: frames of an older one are to be refused.
+        /// The term of the shard's leader. The manager must refuse frames from an older term.
         term: Term,
         /// The recipients.
         targets: Vec<Target>,
         /// The stanza.
         stanza: Arc<Envelope>,
-        /// Wants [`ToRouter::Taken`] by this number, which grows on each link; 0: it wants none.
+        /// The receipt number to confirm with [`ToRouter::Taken`], increasing on each link. 0 requests no confirmation.
         receipt: u64,
         /// The trace of the message that caused this delivery.
         trace: Trace,
     },
-    /// Every [`ToRouter::Inbound`] of the session up to `sequence` is done with: durable where it must be.
+    /// Every [`ToRouter::Inbound`] of the session up to `sequence` has been processed, and is durable where required.
     Accepted {
         /// The session.
         session: SessionId,
-        /// Its epoch.
+        /// The session's epoch.
         epoch: Epoch,
-        /// The last one done.
+        /// The last processed frame.
         sequence: Sequence,
     },
-    /// Ends the session's stream with an error. The session is gone already.
+    /// Closes the session's stream with an error. The session has already ended at the router.
     Close {
         /// The session.
         session: SessionId,
-        /// Its epoch.
+        /// The session's epoch.
         epoch: Epoch,
-        /// What to tell the client.
+        /// The stream error to send to the client.
         error: StreamError,
     },
     /// From another connection manager, or the router's report that it cannot pass a [`ToRouter::Relay`] on.
@@ -476,7 +475,7 @@ pub enum ToManager {
     },
     /// Asks the manager to open a stream for this [queue](crate::peers).
     Dial(BareJid),
-    /// To [`ToRouter::Ping`].
+    /// The answer to [`ToRouter::Ping`].
     Pong,
     /// Samples all traces that involve an account. Only managers of version 6 or later can read this frame.
     TraceAccount {
@@ -492,48 +491,48 @@ pub enum ToManager {
 pub struct BoundSession {
     /// The session.
     pub session: SessionId,
-    /// Its epoch.
+    /// The session's epoch.
     pub epoch: Epoch,
-    /// Its address.
+    /// The session's full JID.
     pub jid: FullJid,
-    /// The term of the leader that says so: the next one has yet to hear of the session.
+    /// The term of the answering leader. The session must be announced to any later leader.
     pub term: Term,
 }
 
-/// A session that goes on over another stream.
+/// A session that was resumed on a new stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResumedSession {
-    /// The session, in its new epoch: frames of the old one are refused from now on.
+    /// The session in its new epoch. Frames of the old epoch are refused from now on.
     pub bound: BoundSession,
-    /// For how long it can be resumed once more, in seconds.
+    /// How long the session stays resumable after its next disconnect, in seconds.
     pub seconds: u32,
-    /// The last [`ToRouter::Inbound`]; all of them are done with.
+    /// The last [`ToRouter::Inbound`]. All frames up to it have been processed.
     pub accepted: Sequence,
-    /// The last of them that is not counted.
+    /// The last inbound frame before stanza counting starts.
     pub received_before: Sequence,
-    /// The last [`ToManager::Deliver`] that the client has got. The next one has the next number.
+    /// The last [`ToManager::Deliver`] that reached the client. Numbering continues from here.
     pub delivered: Sequence,
-    /// The last of them that is not counted.
+    /// The last delivery before stanza counting starts.
     pub sent_before: Sequence,
-    /// The entries of the account's log among what the client has got.
+    /// The account's message store entries among the stanzas that reached the client.
     pub entries: Entries,
-    /// Likewise, of the rooms that the session is in.
+    /// The high-water mark of those stanzas for each room that the session is in.
     pub heard: Heard,
 }
 
-/// What became of an announced session.
+/// The result of announcing a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Announced {
-    /// It goes on: send again every inbound frame behind `accepted`.
+    /// The session continues. The manager must retransmit every inbound frame after `accepted`.
     Continues {
-        /// The term of the leader that says so: it means nothing in a newer one.
+        /// The term of the answering leader. The answer is void in any newer term.
         term: Term,
-        /// The last inbound frame that is done with.
+        /// The last inbound frame that has been processed.
         accepted: Sequence,
-        /// Whether the router lacks what the client has not acknowledged: then the manager restores it.
+        /// Whether the router lacks the session's unacked stanzas, in which case the manager restores them.
         lacks: bool,
     },
-    /// The shard does not know it, or knows a newer epoch: close the stream.
+    /// The shard does not know the session, or knows a newer epoch. The manager must close the stream.
     Unknown,
     /// This router does not lead the shard: announce to its leader.
     NotLeader(Leader),

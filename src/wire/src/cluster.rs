@@ -1,5 +1,4 @@
-//! What routers say to each other about the cluster itself: who is there, who is to be admitted, and commands that only another
-//! node can carry out.
+//! The protocol between routers for managing the cluster: discovery, admission, and commands that only another node can run.
 
 use async_trait::async_trait;
 
@@ -10,70 +9,70 @@ use crate::attach::{Leader, RouterInfo};
 use crate::link::LinkError;
 use crate::{NodeId, ShardId, Term};
 
-/// A cluster, drawn at random when it was founded. Keeps nodes of different clusters apart.
+/// A cluster's id, chosen at random at bootstrap. It keeps nodes of different clusters apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ClusterId(pub u64);
 
-/// A router, by its own account.
+/// A router's description of itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// Its configured name.
+    /// The router's configured name.
     pub name: String,
-    /// The cluster it belongs to and its Raft id there; `None` while its disk is empty.
+    /// The router's cluster and its Raft node id there. `None` while its disk is empty.
     pub member: Option<(ClusterId, NodeId)>,
-    /// Whether it is about to stop: it should not be given anything to lead.
+    /// Whether the router is shutting down, and so should not be given any leadership.
     pub stops: bool,
     /// Why the router is not ready, if it is not.
     pub problem: Option<String>,
 }
 
-/// A router with an empty disk asks to be admitted, or one that was before says where it is.
+/// A request from a router with an empty disk to join the cluster, or from an existing member to report its address.
 #[derive(Clone, Debug)]
 pub struct AdmitRequest {
-    /// Its configured name.
+    /// The router's configured name.
     pub name: String,
-    /// Where the other routers reach it.
+    /// The address at which other routers reach this one.
     pub address: String,
-    /// Drawn once per empty disk, so that a request repeated is recognised.
+    /// A random id, chosen once per empty disk, so that a repeated request is recognised.
     pub disk: u64,
-    /// What shows that the router uses the cluster's database: the join token that stands there.
+    /// The join token from the cluster's database, which proves that the router uses that database.
     pub token: Secret,
-    /// Where it stands, for placement; empty where it does not say.
+    /// The router's zone, for replica placement. Empty if it has none.
     pub zone: String,
-    /// The cluster it belongs to and its Raft id there; `None` while its disk is empty.
+    /// The router's cluster and its Raft node id there. `None` while its disk is empty.
     pub member: Option<(ClusterId, NodeId)>,
-    /// [`crate::attach::VERSION`] of its release.
+    /// The router's [`crate::attach::VERSION`].
     pub version: u32,
 }
 
 /// The answer to an [`AdmitRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Admission {
-    /// Admitted under a Raft id that nobody had before.
+    /// The router is admitted under a Raft node id that was never used before.
     Admitted {
         /// The cluster.
         cluster: ClusterId,
         /// The id.
         node: NodeId,
     },
-    /// Ask this address: the receiver does not lead `meta`, or does not know who does (`None`: ask again later).
+    /// The receiver does not lead `meta`, so ask the leader at this address. `None` if the leader is unknown: retry later.
     Elsewhere(Option<String>),
     /// Refused, for this reason.
     Refused(String),
-    /// The Raft id of the request was let go: its disk is of no use any more.
+    /// The request's Raft node id was removed from the cluster, so the data on the router's disk is obsolete.
     LetGo,
-    /// Not now, for this reason: ask again.
+    /// Temporarily refused for this reason. Retry later.
     Later(String),
 }
 
-/// What a shard is to become.
+/// A shard's target voters and leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardChange {
     /// The shard.
     pub shard: ShardId,
-    /// All its voters.
+    /// The complete set of voters.
     pub voters: Vec<RouterInfo>,
-    /// Who is to lead it, where that matters.
+    /// The desired leader, if there is a preference.
     pub leader: Option<NodeId>,
 }
 
@@ -104,33 +103,33 @@ pub struct HandedOverSession {
 /// Calls another router.
 #[async_trait]
 pub trait ClusterDialer: Send + Sync + 'static {
-    /// The addresses that a name (`host:port`) stands for: one, or those of all routers.
+    /// Resolves a name (`host:port`) to the address of one router, or of all routers.
     async fn resolve(&self, name: &str) -> Result<Vec<String>, LinkError>;
-    /// Asks who is there.
+    /// Asks the router at `address` for its identity.
     async fn identify(&self, address: &str) -> Result<Identity, LinkError>;
     /// Asks for admission.
     async fn admit(&self, address: &str, request: AdmitRequest) -> Result<Admission, LinkError>;
-    /// Tells which shards the caller leads; returns those that the other one leads.
+    /// Sends the shards that the caller leads, and returns those that the other router leads.
     async fn tell(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError>;
-    /// Has a shard get other voters or another leader. To be repeated until it succeeds.
+    /// Asks a shard's leader to change the voters or transfer leadership. Retry until it succeeds.
     async fn change_shard(
         &self,
         address: &str,
         change: ShardChange,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError>;
-    /// Has an administrator's command to the cluster carried out by the leader of `meta`.
+    /// Forwards an administrator's cluster command to the leader of `meta`.
     async fn order(
         &self,
         address: &str,
         command: ClusterCommand,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError>;
-    /// Has an account's command carried out by the leader of its shard.
+    /// Forwards an account command to the leader of the account's shard.
     async fn administer(
         &self,
         address: &str,
         command: AccountCommand,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError>;
-    /// Asks for the sessions in the shards that a router leads: as [`crate::administration::SessionRecord`]s.
+    /// Lists the sessions in the shards that a router leads, as [`crate::administration::SessionRecord`]s.
     async fn sessions(
         &self,
         address: &str,
@@ -156,17 +155,17 @@ pub trait ClusterDialer: Send + Sync + 'static {
 /// Serves the calls of other routers.
 #[async_trait]
 pub trait ClusterAcceptor: Send + Sync + 'static {
-    /// Says who is here.
+    /// Returns this router's identity.
     async fn identify(&self) -> Identity;
     /// Admits a router, if this node leads `meta`.
     async fn admit(&self, request: AdmitRequest) -> Admission;
-    /// Takes note of the shards that another router leads; returns those that this node leads.
+    /// Records the shards that another router leads, and returns those that this node leads.
     async fn tell(&self, leaders: Vec<Leader>) -> Vec<Leader>;
-    /// Gives a shard other voters or another leader, if this node leads it.
+    /// Changes a shard's voters or leader, if this node leads the shard.
     async fn change_shard(&self, change: ShardChange) -> Result<Outcome, AdministrationError>;
-    /// Carries a command to the cluster out, if this node leads `meta`.
+    /// Runs a cluster command, if this node leads `meta`.
     async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError>;
-    /// Carries an account's command out, if this node leads its shard.
+    /// Runs an account command, if this node leads the account's shard.
     async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError>;
     /// The sessions in the shards that this node leads.
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Vec<crate::administration::SessionRecord>;

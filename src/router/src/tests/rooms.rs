@@ -1,4 +1,4 @@
-//! Rooms whose leaders are killed, hand over, or lose their links while everybody talks (P5).
+//! Tests rooms whose leaders are killed, hand over leadership or lose their links while all occupants send messages (P5).
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -20,17 +20,17 @@ use super::resumption::DIGEST;
 use super::world::{NAMES, SHARDS, World, shard, soon};
 use crate::cluster::shards::{hand_over, set_acting};
 
-/// A room with an occupant for each of some accounts, dealt out over two connection managers.
+/// A room with one occupant per test account, spread over two connection managers.
 struct Talk {
     world: World,
     room: BareJid,
     managers: [Manager; 2],
-    /// The manager, the session, and how many messages it has sent.
+    /// Each occupant's manager index, session and count of sent messages.
     occupants: Vec<(usize, SessionId, usize)>,
 }
 
 impl Talk {
-    /// Verona leads the room; the occupants' accounts are led by all three.
+    /// Sets up a room that Verona leads. The occupants' accounts are spread over all three routers.
     async fn begin() -> Self {
         let modules: Vec<Arc<dyn vesta_engine::module::Module>> =
             vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))];
@@ -45,7 +45,7 @@ impl Talk {
                 talk.enter(&account).await;
             }
         }
-        // Who has entered would do so once more at a next leader, until all managers have been told.
+        // Until all managers have been notified of a join, the next leader would process it again.
         talk.settle().await;
         talk
     }
@@ -61,7 +61,7 @@ impl Talk {
         self.occupants.push((at, session, 0));
     }
 
-    /// Everybody says so many things.
+    /// Makes every occupant send `count` messages.
     fn all_say(&mut self, count: usize) {
         for _ in 0..count {
             for (number, (at, session, said)) in self.occupants.iter_mut().enumerate() {
@@ -73,7 +73,7 @@ impl Talk {
         }
     }
 
-    /// An occupant has another presence.
+    /// Changes an occupant's presence.
     fn shows(&mut self, occupant: usize, show: &str) {
         let (at, session, _) = self.occupants[occupant];
         let presence = format!("<presence to='{}'><show>{show}</show></presence>", self.address(occupant));
@@ -87,14 +87,14 @@ impl Talk {
         self.room.with_resource(nick).expect("a nick")
     }
 
-    /// Lets both managers take what comes, until nothing more does.
+    /// Lets both managers receive frames until the links are quiet.
     async fn settle(&mut self) {
         let [one, other] = &mut self.managers;
         let quiet = Duration::from_secs(2);
         tokio::join!(one.take_frames_for(quiet), other.take_frames_for(quiet));
     }
 
-    /// How often stanzas for many have gone over a link, in the whole cluster.
+    /// The number of fan-out copies sent over links in the whole cluster.
     fn copies(&self) -> u64 {
         let of_router = |name| {
             let (mut registry, mut text) = (Registry::default(), String::new());
@@ -106,7 +106,7 @@ impl Talk {
         NAMES.into_iter().map(of_router).sum()
     }
 
-    /// Everybody has last seen an occupant so.
+    /// Asserts that every occupant's latest presence from `occupant` contains `show`.
     fn all_see(&mut self, occupant: usize, show: &str) {
         let address = self.address(occupant);
         for (at, session, _) in &self.occupants {
@@ -121,7 +121,8 @@ impl Talk {
         self.occupants.iter().map(|(at, session, _)| self.managers[*at].unaccepted(*session)).sum()
     }
 
-    /// Everybody has heard everything once, in one order, and that in which each has said it; nobody was seen to leave.
+    /// Asserts that every occupant received every message once, all in the same order and in each sender's order, and that nobody was seen
+    /// to leave.
     async fn end(mut self) {
         soon("everything is accepted", async {
             while self.unaccepted() > 0 {
@@ -151,7 +152,7 @@ impl Talk {
     }
 }
 
-/// A session enters a room, or makes it.
+/// Makes a session join a room, creating the room if necessary.
 pub(super) async fn enter(manager: &mut Manager, session: SessionId, room: &BareJid) {
     let nick = manager.jid(session).local().expect("a localpart");
     let join = "<x xmlns='http://jabber.org/protocol/muc'/>";
@@ -160,7 +161,7 @@ pub(super) async fn enter(manager: &mut Manager, session: SessionId, room: &Bare
     manager.until(session, |stanza| stanza.kind == StanzaType::Message(MessageType::Groupchat)).await;
 }
 
-/// Whoever has made a room hands in its configuration: these fields.
+/// Submits the room's configuration form with these fields, as the room's creator.
 pub(super) async fn configure(manager: &mut Manager, session: SessionId, room: &BareJid, fields: &str) {
     let form = format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>");
     let query = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>");
@@ -177,7 +178,7 @@ async fn when_a_room_s_leader_is_killed_everybody_hears_everything_once_and_in_o
     let mut talk = Talk::begin().await;
     for _ in 0..3 {
         talk.all_say(5);
-        // So that the leader dies in the midst of it.
+        // Start the delivery, so that the leader dies in the middle of it.
         for manager in &mut talk.managers {
             manager.take_frame().await;
         }
@@ -198,7 +199,7 @@ async fn a_room_that_is_handed_over_while_everybody_talks_goes_on() {
     talk.end().await;
 }
 
-/// P1: a message is not done with while an occupant's manager refuses it, because it waits for a later leader of the occupant's shard.
+/// P1: a message is not accepted while an occupant's manager refuses it because the manager expects a later leader of the occupant's shard.
 #[tokio::test(start_paused = true)]
 async fn what_a_manager_refuses_comes_from_the_next_leader() {
     let mut talk = Talk::begin().await;
@@ -213,7 +214,7 @@ async fn what_a_manager_refuses_comes_from_the_next_leader() {
     talk.end().await;
 }
 
-/// P1: the same while a manager is away for a moment, and the leader of an occupant's shard alone has what was said.
+/// P1: a message is not accepted while a manager is briefly unreachable and only the leader of an occupant's shard holds the message.
 #[tokio::test(start_paused = true)]
 async fn what_is_said_while_a_manager_is_away_comes_from_the_next_leader() {
     let mut talk = Talk::begin().await;
@@ -225,7 +226,7 @@ async fn what_is_said_while_a_manager_is_away_comes_from_the_next_leader() {
     talk.end().await;
 }
 
-/// P5: who speaks is kept waiting for no more than ten seconds by a shard that nobody leads; its people hear all of it when somebody does.
+/// P5: a leaderless shard delays the sender by at most ten seconds. Its occupants receive every message once it has a leader.
 #[tokio::test(start_paused = true)]
 async fn what_is_said_waits_for_shards_without_a_leader() {
     let mut talk = Talk::begin().await;
@@ -233,7 +234,7 @@ async fn what_is_said_waits_for_shards_without_a_leader() {
     let padua = talk.world.router(NAMES[1]);
     let held = padua.held_shards();
     held.iter().for_each(|leading| set_acting(&padua, leading, false));
-    // The first one is behind Verona, as the room is.
+    // Verona leads the first occupant's shard, as it does the room's.
     let (at, session, said) = &mut talk.occupants[0];
     let xml = format!("<message type='groupchat' id='0-{said}' to='{}'><body>!</body></message>", talk.room);
     talk.managers[*at].says(*session, &xml);
@@ -248,12 +249,12 @@ async fn what_is_said_waits_for_shards_without_a_leader() {
     talk.end().await;
 }
 
-/// P3: a leader that was cut off still has to say how somebody was before the next one said something newer.
+/// P3: a partitioned leader still has an old presence to broadcast after the next leader has broadcast a newer one.
 #[tokio::test(start_paused = true)]
 async fn what_an_old_leader_says_late_of_people_is_not_shown() {
     let mut talk = Talk::begin().await;
     talk.settle().await;
-    // Verona can't tell Padua's people.
+    // Verona cannot deliver to the occupants on Padua.
     let padua = talk.world.router(NAMES[1]);
     let held = padua.held_shards();
     held.iter().for_each(|leading| set_acting(&padua, leading, false));
@@ -274,7 +275,7 @@ async fn what_an_old_leader_says_late_of_people_is_not_shown() {
     talk.all_see(0, "dnd");
 }
 
-/// P5: what a leader has yet to tell its people of others is not lost with its leadership.
+/// P5: presence updates that a leader has not yet delivered to its occupants survive the end of its leadership.
 #[tokio::test(start_paused = true)]
 async fn how_somebody_is_comes_from_the_room_where_a_leader_could_not_tell_it_any_more() {
     let mut talk = Talk::begin().await;
@@ -288,12 +289,13 @@ async fn how_somebody_is_comes_from_the_room_where_a_leader_could_not_tell_it_an
     talk.all_see(1, "away");
 }
 
-/// However many shards the occupants belong to, however many of them there are, and however much is said at once.
+/// The number of copies per link does not depend on the number of shards, occupants or concurrent messages.
 #[tokio::test(start_paused = true)]
 async fn what_is_said_goes_once_over_each_link() {
     let mut talk = Talk::begin().await;
     talk.settle().await;
-    // From the room's leader to the other routers that lead occupants, and from each of them to the connection managers of those.
+    // One copy from the room's leader to each other router that leads occupants, and one from each router to each of its occupants'
+    // managers.
     let leader = |shard| talk.world.leader(shard).expect("every shard is led");
     let links: HashSet<_> = talk.occupants.iter().map(|(at, session, _)| (leader(session.shard), *at)).collect();
     let mut routers: HashSet<_> = links.iter().map(|(router, _)| *router).collect();
@@ -305,13 +307,13 @@ async fn what_is_said_goes_once_over_each_link() {
         let message = format!("<message type='groupchat' to='{}'><body>!</body></message>", talk.room);
         (0..messages).for_each(|_| talk.managers[at].says(session, &message));
         talk.settle().await;
-        // It is counted by where stanzas lie in memory: one may be taken for another.
+        // Copies are counted by the stanza's memory address, so two stanzas may be counted as one.
         let copies = talk.copies() - before;
         assert!((1..=messages * once).contains(&copies), "{copies} copies of {messages} went over {once} links");
     }
 }
 
-/// What archives need not keep any longer goes from those of rooms as well.
+/// Archive retention also applies to room archives.
 #[tokio::test(start_paused = true)]
 async fn what_a_room_s_archive_need_not_keep_any_longer_is_taken_away() {
     let archive = xep0313_archive::Config { retention_days: 1, ..xep0313_archive::Config::default() };
@@ -327,7 +329,7 @@ async fn what_a_room_s_archive_need_not_keep_any_longer_is_taken_away() {
     .await;
 }
 
-/// A single process forgets with its end who was in which room.
+/// A single process loses all room occupancy when it exits.
 #[tokio::test(start_paused = true)]
 async fn a_room_that_is_not_to_stay_goes_when_the_whole_cluster_has_begun_anew() {
     let world = World::of_one_with(vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))]).await;
@@ -351,11 +353,11 @@ async fn a_room_that_is_not_to_stay_goes_when_the_whole_cluster_has_begun_anew()
     assert_eq!(world.store.account_exists(&heath).await, Ok(true));
 }
 
-/// P5: the next leader knows who is there, and takes none of them for gone.
+/// P5: the next leader knows the occupants and treats none of them as gone.
 #[tokio::test(start_paused = true)]
 async fn a_room_that_is_not_to_stay_stays_while_somebody_is_there_whoever_leads_it() {
     let mut talk = Talk::begin().await;
-    // Who is not let in for good yet enters again.
+    // A join that is not yet complete would be processed again.
     talk.settle().await;
     talk.world.kill(NAMES[0]);
     let [one, other] = &mut talk.managers;
@@ -365,7 +367,7 @@ async fn a_room_that_is_not_to_stay_stays_while_somebody_is_there_whoever_leads_
     talk.end().await;
 }
 
-/// P1: the room's next leader says it again while the first copy is still on its way to a manager, and that copy is lost.
+/// P1: the room's next leader retransmits a message while the first copy is still in flight to a manager, and that copy is lost.
 #[tokio::test(start_paused = true)]
 async fn what_is_said_again_is_not_done_while_the_first_copy_is_on_its_way() {
     let mut talk = Talk::begin().await;
@@ -375,7 +377,7 @@ async fn what_is_said_again_is_not_done_while_the_first_copy_is_on_its_way() {
     let session = third.online(&account, "tablet").await;
     enter(&mut third, session, &talk.room).await;
     tokio::join!(talk.settle(), third.take_frames_for(Duration::from_secs(1)));
-    // From now on it takes nothing.
+    // From here on, the third manager reads no frames.
     let (at, speaker, _) = talk.occupants[2];
     talk.managers[at].says(speaker, &format!("<message type='groupchat' to='{}'><body>!</body></message>", talk.room));
     talk.settle().await;
@@ -385,7 +387,7 @@ async fn what_is_said_again_is_not_done_while_the_first_copy_is_on_its_way() {
     assert_eq!(talk.unaccepted(), 1);
 }
 
-/// P2, P5: its new manager can tell the next leader how far it has come, though nothing was said since.
+/// P2, P5: the session's new manager can report the room's high-water mark to the next leader, even with no messages since the resumption.
 #[tokio::test(start_paused = true)]
 async fn who_has_resumed_a_session_misses_nothing_when_its_leader_is_killed() {
     let mut talk = Talk::begin().await;
@@ -406,7 +408,7 @@ async fn who_has_resumed_a_session_misses_nothing_when_its_leader_is_killed() {
     assert_eq!(heard, (0..talk.occupants.len()).map(|number| format!("{number}-0")).collect::<Vec<_>>());
 }
 
-/// A session that is lost leaves the room, once, for all that are there.
+/// Every occupant sees a lost session leave the room exactly once.
 #[tokio::test(start_paused = true)]
 async fn who_is_lost_leaves_the_room() {
     let mut talk = Talk::begin().await;

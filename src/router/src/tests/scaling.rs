@@ -1,4 +1,4 @@
-//! Routers that join, leave, lose their disks, and shards that lose their voters.
+//! Tests routers that join, leave or lose their disks, and shards that lose their voters.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::meta::plan::REPLICAS;
 use crate::meta::propose;
 use crate::meta::state::{FOUNDER, MetaCommand, MetaState};
 
-/// The state of `meta`, as some router that lives knows it.
+/// The state of `meta` on one of the running routers.
 fn state(world: &World) -> MetaState {
     let living = world.living();
     living[0].meta().expect("it is in the cluster").read(|machine| machine.0.clone())
@@ -33,13 +33,13 @@ fn assert_spread(world: &World, routers: usize) {
     assert!(loads.iter().max() <= loads.iter().min().map(|least| least + 1).as_ref(), "{loads:?}");
 }
 
-/// An account of a shard.
+/// An account in the given shard.
 fn in_shard(wanted: u32) -> BareJid {
     let mut accounts = (0..).map(|it| BareJid::parse(&format!("user{it}@example.com")).expect("a JID"));
     accounts.find(|account| shard(account) == ShardId(wanted)).expect("one of them")
 }
 
-/// P1, P2, P3, P5: nobody notices that shards move.
+/// P1, P2, P3, P5: rebalancing is invisible to clients.
 #[tokio::test(start_paused = true)]
 async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::neighbours(NAMES[0]).await;
@@ -72,7 +72,7 @@ async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
     manager.nothing_more(receiving).await;
 }
 
-/// F7. No election follows that would tell it, and the placement would stand still.
+/// F7. No election follows that would reveal the leader to the router, so rebalancing would stall.
 #[tokio::test(start_paused = true)]
 async fn a_router_that_has_lost_sight_of_a_leader_finds_it_again() {
     let world = World::of_three().await;
@@ -80,7 +80,7 @@ async fn a_router_that_has_lost_sight_of_a_leader_finds_it_again() {
         world.start(name).await.expect("it joins");
     }
     soon("everything is spread", world.settled()).await;
-    // Until nobody has anything left to tell.
+    // Wait until all leader updates have been sent.
     tokio::time::sleep(Duration::from_secs(5)).await;
     let router = world.router(NAMES[0]);
     let far = (0..SHARDS).map(ShardId).find(|shard| router.group(*shard).is_none()).expect("it does not hold all");
@@ -91,7 +91,7 @@ async fn a_router_that_has_lost_sight_of_a_leader_finds_it_again() {
     assert_eq!(router.leader(far), leader);
 }
 
-/// D1: a disk that is lost takes its id with it, also that of the founder, who does not found a second cluster.
+/// D1: a router that loses its disk loses its node id. That includes the bootstrap router, which must not bootstrap a second cluster.
 #[tokio::test(start_paused = true)]
 async fn a_router_that_has_lost_its_disk_takes_its_own_place_under_a_new_id() {
     let world = World::of_three().await;
@@ -106,7 +106,7 @@ async fn a_router_that_has_lost_its_disk_takes_its_own_place_under_a_new_id() {
     assert_spread(&world, 3);
 }
 
-/// Whoever has no token is in no position to say that it needs none.
+/// A router without the join token cannot get around it by claiming to be a member.
 #[tokio::test(start_paused = true)]
 async fn a_router_that_claims_a_place_which_is_not_its_own_is_refused() {
     let world = World::of_three().await;
@@ -144,7 +144,7 @@ async fn a_cluster_that_is_to_be_smaller_lets_the_last_routers_go_and_takes_no_m
     assert!(joining.is_err(), "it waits: {joining:?}");
 }
 
-/// P1, P2, P3, P5: the shards go on with what one of their voters knew. Clients wait, and notice nothing else.
+/// P1, P2, P3, P5: the shards recover from the state of one surviving voter. Clients notice only a delay.
 #[tokio::test(start_paused = true)]
 async fn a_shard_that_has_lost_its_majority_goes_on_where_one_voter_is_left() {
     let world = World::of_three().await;
@@ -157,13 +157,13 @@ async fn a_shard_that_has_lost_its_majority_goes_on_where_one_voter_is_left() {
     world.befriend(&sender, &recipient).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let (sending, receiving) = (manager.online(&sender, "desk").await, manager.online(&recipient, "phone").await);
-    // Their presence.
+    // Drain their presence stanzas.
     manager.take_frames_for(Duration::from_secs(5)).await;
     drop((manager.take_inbox(sending), manager.take_inbox(receiving)));
     manager.says(sending, &chat(&recipient, "before"));
     assert_eq!(manager.next_ids(receiving, 1).await, ["before"]);
 
-    // Two of five: `meta` goes on, and some shards do not.
+    // Kill two of five routers: `meta` keeps its quorum, but some shards lose theirs.
     let lost = &before.placement(ShardId(0)).expect("a shard").voters[..2];
     let names: Vec<_> = lost.iter().map(|node| before.router(*node).expect("a router").name.clone()).collect();
     names.iter().for_each(|name| world.kill(name));
@@ -176,7 +176,7 @@ async fn a_shard_that_has_lost_its_majority_goes_on_where_one_voter_is_left() {
     assert_eq!(manager.next_ids(receiving, 2).await, ["meanwhile", "after"]);
     manager.says(receiving, &chat(&sender, "answer"));
     assert_eq!(manager.next_ids(sending, 1).await, ["answer"]);
-    // Longer than a session may be unheard of.
+    // Longer than the timeout for unannounced sessions.
     manager.take_frames_for(Duration::from_secs(45)).await;
     for session in [sending, receiving] {
         assert_eq!(manager.is_closed(session), None);
@@ -186,7 +186,7 @@ async fn a_shard_that_has_lost_its_majority_goes_on_where_one_voter_is_left() {
     assert!(later.number > 1 << 32, "logs remember what came from the sessions before");
 }
 
-/// RFC 6121 §4.5.2: only connection managers know who was there, and nobody stays online for others who is not.
+/// RFC 6121 §4.5.2: only the connection managers still know the lost sessions, and none of those may keep appearing online to contacts.
 #[tokio::test(start_paused = true)]
 async fn contacts_see_those_leave_whose_sessions_are_lost_with_all_voters_of_a_shard() {
     let world = World::of_three().await;
@@ -202,10 +202,10 @@ async fn contacts_see_those_leave_whose_sessions_are_lost_with_all_voters_of_a_s
     assert_eq!(manager.closed(balcony).await, StreamCondition::Reset);
 }
 
-/// In milliseconds: from when a router's disk says that it is to begin a shard anew until it has begun, and a little longer.
+/// Delays in milliseconds, from when a router has persisted the order to recover a shard until shortly after the recovery.
 const MOMENTS: std::ops::Range<u64> = 0..20;
 
-/// Two who are there, of the first two shards of a cluster with disks. Every router has heard of both.
+/// Starts a cluster with disks and two online accounts in its first two shards. Every router knows both sessions.
 async fn on_disks() -> Cast {
     let world = World::with_disks(&NAMES, Vec::new()).await;
     let (sender, recipient) = (in_shard(1), in_shard(0));
@@ -216,14 +216,14 @@ async fn on_disks() -> Cast {
     Cast { world, manager, sender, sending, recipient, receiving }
 }
 
-/// P4: who begins a shard anew with what it knows may itself be started again, at whatever moment. Its disk still has it then.
+/// P4: the router that recovers a shard from its own replica may restart at any moment. Its disk must still hold the shard's state.
 #[tokio::test(start_paused = true)]
 async fn a_shard_that_begins_anew_loses_nobody_when_its_router_is_started_again_meanwhile() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = on_disks().await;
     for moment in MOMENTS.step_by(4) {
         let last = NAMES[moment as usize % NAMES.len()];
         open_anew(&world, ShardId(0), world.router(last).node()).await;
-        // What has been agreed on is written with what comes behind it: from then on the router starts with it.
+        // A commit is persisted with the entries that follow it. Only then does the router see it on restart.
         for _ in 0..2 {
             decide(&world, &MetaCommand::Resize(None)).await;
         }
@@ -231,7 +231,7 @@ async fn a_shard_that_begins_anew_loses_nobody_when_its_router_is_started_again_
         world.crash(last);
         manager.while_waiting("it is back", world.start(last)).await.expect("it is a member");
         manager.while_waiting("everything is in its place", world.settled()).await;
-        // Longer than a session may be unheard of.
+        // Longer than the timeout for unannounced sessions.
         manager.take_frames_for(Duration::from_secs(45)).await;
         assert_eq!(manager.is_closed(receiving), None, "started again after {moment} ms");
         let id = moment.to_string();
@@ -241,7 +241,7 @@ async fn a_shard_that_begins_anew_loses_nobody_when_its_router_is_started_again_
     assert_eq!(manager.is_closed(sending), None);
 }
 
-/// P4: the same where it is to begin anew once more, whether it has begun by then or not.
+/// P4: no session is lost if a second quorum recovery is ordered, whether or not the first has started.
 #[tokio::test(start_paused = true)]
 async fn a_shard_that_begins_anew_twice_in_a_row_loses_nobody() {
     let Cast { world, mut manager, receiving, .. } = on_disks().await;
@@ -251,18 +251,18 @@ async fn a_shard_that_begins_anew_twice_in_a_row_loses_nobody() {
             tokio::time::sleep(Duration::from_millis(moment)).await;
         }
         manager.while_waiting("everything is in its place", world.settled()).await;
-        // Longer than a session may be unheard of.
+        // Longer than the timeout for unannounced sessions.
         manager.take_frames_for(Duration::from_secs(45)).await;
         assert_eq!(manager.is_closed(receiving), None, "opened anew after {moment} ms");
     }
 }
 
-/// P4: the same where the disk is so slow that nobody can tell whether the new group has agreed on what it begins with.
+/// P4: no session is lost if the disk is so slow that it is unknown whether the new Raft group has committed its initial state.
 #[tokio::test(start_paused = true)]
 async fn a_shard_that_begins_anew_on_a_slow_disk_loses_nobody() {
-    /// Longer than a proposal is waited for.
+    /// Longer than the proposal timeout.
     const SYNC: Duration = Duration::from_millis(5_500);
-    /// Several proposals' time, and not enough for the shard to be opened anew once more.
+    /// Several proposal timeouts, but too short to trigger another quorum recovery.
     const SLOW_FOR: Duration = Duration::from_secs(40);
     let Cast { world, mut manager, receiving, .. } = on_disks().await;
     let leads_meta = |name: &str| world.router(name).meta().is_some_and(|meta| meta.leads_now());
@@ -281,12 +281,12 @@ async fn a_shard_that_begins_anew_on_a_slow_disk_loses_nobody() {
     manager.while_waiting("some time has passed", tokio::time::sleep(SLOW_FOR)).await;
     world.platter(name).set_slow(None);
     manager.while_waiting("everything is in its place", world.settled()).await;
-    // Longer than a session may be unheard of.
+    // Longer than the timeout for unannounced sessions.
     manager.take_frames_for(Duration::from_secs(45)).await;
     assert_eq!(manager.is_closed(receiving), None);
 }
 
-/// Has a shard begin anew at a router that knows nothing of it, as when none of its voters answers any more.
+/// Orders quorum recovery of a shard on a router without a replica, as happens when all voters are lost.
 async fn open_where_nothing_is_left(world: &World, shard: ShardId) {
     let state = state(world);
     let voters = &state.placement(shard).expect("a shard").voters;
@@ -294,16 +294,16 @@ async fn open_where_nothing_is_left(world: &World, shard: ShardId) {
     open_anew(world, shard, on).await;
 }
 
-/// Has a shard begin anew at a router.
+/// Orders quorum recovery of a shard on the router `on`.
 async fn open_anew(world: &World, shard: ShardId, on: NodeId) {
     let generation = world.store.next_generation().await.expect("the store works");
     decide(world, &MetaCommand::Reopen { shard, generation, on }).await;
 }
 
-/// Has `meta` agree on something.
+/// Commits a command to `meta`.
 async fn decide(world: &World, command: &MetaCommand) {
     for router in world.living() {
-        // Only its leader can.
+        // Only the leader of `meta` succeeds.
         if propose(router.meta().expect("it is in the cluster"), command).await.is_ok() {
             return;
         }

@@ -1,4 +1,4 @@
-//! Logging in, binding, conflicts, and sessions that end in whatever way.
+//! Tests login, resource binding, conflicts, and the ways in which sessions end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,7 +40,7 @@ async fn world_with_accounts() -> World {
     world
 }
 
-/// Waits for unavailable presence of somebody.
+/// Waits for unavailable presence from `who`.
 async fn sees_leave(manager: &mut Manager, session: SessionId, who: &str) {
     manager
         .until(session, |stanza| {
@@ -50,7 +50,7 @@ async fn sees_leave(manager: &mut Manager, session: SessionId, who: &str) {
         .await;
 }
 
-/// A shard that has no majority for a while, or is handed over, is nothing that a client has to know of.
+/// A shard's temporary loss of quorum, or a leadership transfer, causes no error for clients.
 #[tokio::test(start_paused = true)]
 async fn a_request_that_needs_the_shard_s_agreement_waits_for_it() {
     let world = World::of_three().await;
@@ -59,7 +59,7 @@ async fn a_request_that_needs_the_shard_s_agreement_waits_for_it() {
     let session = manager.bind_as(&account, None).await;
     NAMES[1..].iter().for_each(|name| world.wires.cut(name));
     manager.says(session, "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>");
-    // Longer than a proposal takes at most.
+    // Longer than the proposal timeout.
     manager.take_frames_for(Duration::from_secs(6)).await;
     manager.nothing_more(session).await;
     NAMES[1..].iter().for_each(|name| world.wires.heal(name));
@@ -146,14 +146,14 @@ async fn a_client_that_leaves_is_seen_to_leave_and_its_end_is_accepted() {
     sees_leave(&mut manager, contact, "juliet@example.com/balcony").await;
 }
 
-/// The first frame that a session's client has sent: for what it brings forth.
+/// The ack guard of a session's first inbound frame, for the stanzas that the frame causes.
 fn first_frame(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard {
     let frame = IngressId { session, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
     assert_eq!(leader.delivery.arrive(session.number, frame.epoch, frame.sequence, None), Some(Arrival::Next));
     AckGuard::of_session(leader, frame, Trace::NONE)
 }
 
-/// P7: a room has looked for its people just before one of them goes. Whoever has spoken there does not wait for that one for ever.
+/// P7: a room looks up its occupants just before one of them leaves. The sender must not wait forever for that occupant.
 #[tokio::test(start_paused = true)]
 async fn nobody_waits_for_a_session_that_has_gone() {
     let world = world_with_accounts().await;
@@ -176,7 +176,7 @@ async fn nobody_waits_for_a_session_that_has_gone() {
     assert!(speaker.delivery.settled(key(speaking)).is_some());
 }
 
-/// A room passes something on to somebody who can't be reached: that is for the room to know, and not for whoever has said it there.
+/// When a room relays a message to an unreachable recipient, the error goes to the room, not to the original sender.
 #[tokio::test(start_paused = true)]
 async fn who_speaks_is_told_of_no_error_that_is_for_somebody_else() {
     let world = world_with_accounts().await;
@@ -191,8 +191,8 @@ async fn who_speaks_is_told_of_no_error_that_is_for_somebody_else() {
     manager.nothing_more(speaking).await;
 }
 
-/// P1: that somebody has too much to do is told with the frame that was for them. On a way of its own the error could be lost when the frame
-/// has been counted.
+/// P1: the error for a recipient's full queue is delivered as part of the sender's frame. Sent separately, the error could be lost after
+/// the frame has been acked.
 #[tokio::test(start_paused = true)]
 async fn who_finds_a_neighbour_s_queue_full_is_told_before_the_frame_is_done() {
     let world = World::of_three().await;
@@ -202,7 +202,7 @@ async fn who_finds_a_neighbour_s_queue_full_is_told_before_the_frame_is_done() {
     let verona = world.router(VERONA);
     let leaders = [0, 1].map(|at| verona.leading(shard(&accounts[at])).expect("it leads"));
     let guard = first_frame(&leaders[0], speaking);
-    // Nothing that comes to either of them goes on.
+    // Suspend both shards, so that their events stay queued.
     leaders.iter().for_each(ShardLeader::suspend);
     let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(manager.jid(speaking).clone());
     let stanza = Arc::new(message.with_to(accounts[1].clone()));
@@ -225,13 +225,13 @@ async fn sessions_of_a_lost_manager_end_after_the_grace_and_their_contacts_see_i
     world.wires.cut("cm-2");
     sees_leave(&mut there, contact, "juliet@example.com/balcony").await;
     world.wires.heal("cm-2");
-    // It was only its links: it is told, and closes the streams.
+    // Only the manager's links were down. On reconnecting, it learns that its sessions have ended and closes their streams.
     lost.link_all();
     let session = lost.sessions().remove(0);
     assert_eq!(lost.closed(session).await, StreamCondition::Reset);
 }
 
-/// The sweep looks at the replicated state, where a session is before its manager has heard of it.
+/// The sweep reads the replicated state, where a session appears before its manager knows of it.
 #[tokio::test(start_paused = true)]
 async fn a_session_that_the_sweep_saw_while_it_was_bound_goes_on() {
     let world = world_with_accounts().await;
@@ -277,7 +277,7 @@ async fn a_newer_run_of_a_manager_ends_the_sessions_of_the_older_one_at_once() {
     assert!(begun.elapsed() < super::world::GRACE);
 }
 
-/// P7: the client's session ends, and nothing that it did not take is lost.
+/// P7: the client's session ends, and none of its undelivered stanzas are lost.
 #[tokio::test(start_paused = true)]
 async fn a_full_outbox_ends_the_session_and_its_stanzas_go_where_others_go_that_nobody_takes() {
     let world = world_with_accounts().await;
@@ -290,7 +290,7 @@ async fn a_full_outbox_ends_the_session_and_its_stanzas_go_where_others_go_that_
     let ids: Vec<String> = (0..=STANZAS_MAX + 10).map(|number| number.to_string()).collect();
     for id in &ids {
         manager.says(orchard, &chat(&juliet(), id));
-        // As a manager does, that keeps no more than its window.
+        // Like a real manager, limit the unaccepted frames to a window.
         if manager.unaccepted(orchard) > 200 {
             manager.all_accepted(orchard).await;
         }
@@ -301,7 +301,7 @@ async fn a_full_outbox_ends_the_session_and_its_stanzas_go_where_others_go_that_
     assert_eq!(world.module.kept(), ids);
 }
 
-/// A leader has ended a session and died before it told anybody; or its proposal was applied after it had given up.
+/// A leader ended a session and died before notifying anyone, or its proposal was applied after it had timed out.
 #[tokio::test(start_paused = true)]
 async fn contacts_learn_of_an_end_that_nobody_told_them_of() {
     let world = World::of_one().await;
@@ -317,7 +317,8 @@ async fn contacts_learn_of_an_end_that_nobody_told_them_of() {
     assert_eq!(leading.state.read(|state| state.all_departed().count()), 0, "and then it is forgotten");
 }
 
-/// P1: nor does such an end take a message along that another session had, which ends before anybody notices.
+/// P1: such an unnotified end must not lose a message that a second session also held, if that session ends before the first end is
+/// noticed.
 #[tokio::test(start_paused = true)]
 async fn what_two_sessions_had_that_end_together_comes_to_who_came_later() {
     let world = world_with_accounts().await;
@@ -340,7 +341,7 @@ async fn what_two_sessions_had_that_end_together_comes_to_who_came_later() {
     manager.nothing_more_but_presence(laptop).await;
 }
 
-/// P2: a leadership that is over when a session ends leaves to the next one only what no other session has.
+/// P2: when a session ends after its leader's term, that leader forwards to the new leader only the stanzas that no other session has.
 #[tokio::test(start_paused = true)]
 async fn what_another_session_has_is_not_passed_on_to_the_next_leader() {
     let world = World::of_one().await;
@@ -374,7 +375,7 @@ async fn a_bug_in_a_handler_costs_its_own_event_and_nothing_else() {
     manager.all_accepted(session).await;
 }
 
-/// T20: also when the stream's own link to the router is away.
+/// T20: the stream is closed even if its manager's link to the router is down at the time.
 #[tokio::test(start_paused = true)]
 async fn a_session_that_is_closed_while_its_manager_is_away_is_closed_when_it_is_back() {
     let world = World::of_one().await;
@@ -390,6 +391,6 @@ async fn a_session_that_is_closed_while_its_manager_is_away_is_closed_when_it_is
     assert_eq!(closed, Ok(Outcome::Done));
     world.wires.heal("cm-1");
     manager.link_all();
-    // At once or on its announcement: with what error depends on who is first.
+    // The stream closes either immediately or when it is announced. The error depends on which comes first.
     manager.closed(session).await;
 }

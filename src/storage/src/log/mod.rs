@@ -1,5 +1,5 @@
-//! The message log in its tables: `append` writes it, `page` reads it, `waiting` tells for whom something waits, `prune` takes away what is
-//! too old.
+//! The SQL of the message store. `append` writes entries, `page` reads them, `waiting` finds accounts with offline messages, and `prune`
+//! deletes expired entries.
 
 pub(crate) mod append;
 pub(crate) mod page;

@@ -1,5 +1,5 @@
-//! Questions about a log. Whatever is asked, an index is walked from where the page begins, so that a page costs the same
-//! wherever it lies.
+//! Paged queries on an account's message store. Every query scans an index from the start of the page, so a page costs the same at any
+//! position.
 
 use std::sync::LazyLock;
 
@@ -12,17 +12,17 @@ use crate::database::{Row, Value};
 use crate::fault::Fault;
 use crate::reader::Reader;
 
-/// For how many ids there is a statement. What is left over is [`NO_ID`], so that few statements are prepared.
+/// The id counts for which statements exist. Unused parameters are padded with [`NO_ID`], so that few statements are prepared.
 const ID_SIZES: [usize; 3] = [1, 8, 32];
-/// What no entry has.
+/// An id that matches no entry.
 const NO_ID: Value<'static> = Value::Integer(-1);
 
-/// How a question is put: each form is a statement.
+/// The shape of a query. Each shape has its own statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Form {
     view: View,
     peer: Option<PeerKind>,
-    /// Which of [`ID_SIZES`].
+    /// An index into [`ID_SIZES`].
     ids: Option<usize>,
     answer: Answer,
 }
@@ -56,8 +56,9 @@ static STATEMENTS: LazyLock<Vec<(Form, String)>> = LazyLock::new(|| {
 });
 
 impl Form {
-    /// The parameters: account; after, before and, if it is no count, limit, unless there are ids; hash and JID of the peer; the
-    /// ids, each looked up by itself: asked for many at once, the planners look for them all through the log.
+    /// Builds the SQL. The parameters are, in order: the account; after, before and (except for a count) the limit, unless there are ids;
+    /// the peer's hash and JID; the ids. Each id is looked up separately, because the planners scan the account's whole store when given a
+    /// list.
     fn statement(self) -> String {
         let mut sql = match self.answer {
             Answer::Count => "SELECT COUNT(*) AS count FROM log_entries".to_owned(),
@@ -76,7 +77,7 @@ impl Form {
         if let Some(kind) = self.peer {
             let (hash, jid) = (place, place + 1);
             place += 2;
-            // What waits is little, and ids say it all: the index by peer is the wrong one, and the sign keeps it away.
+            // Offline messages are few and ids are exact, so the peer index is the wrong one for both. The unary plus disables it.
             let sign = if self.view == View::Waiting || self.ids.is_some() { "+" } else { "" };
             sql += &format!(" AND {sign}peer_hash = ${hash}");
             sql += &match kind {
@@ -104,7 +105,7 @@ impl Form {
     }
 }
 
-/// A question, put to one account's log.
+/// A query on one account's message store.
 pub(crate) struct Question<'a> {
     reader: &'a Reader,
     account: &'a BareJid,
@@ -116,7 +117,7 @@ impl<'a> Question<'a> {
         Self { reader, account, query }
     }
 
-    /// The entries, in the order of their ids.
+    /// The matching entries, in id order.
     pub(crate) async fn page(&self) -> Result<Vec<LoggedMessage>, StoreError> {
         let limit = self.query.limit as usize;
         let answer = if self.query.backwards { Answer::Last } else { Answer::First };
@@ -140,7 +141,7 @@ impl<'a> Question<'a> {
         Ok(found)
     }
 
-    /// How many there are.
+    /// The number of matching entries.
     pub(crate) async fn count(&self) -> Result<u64, StoreError> {
         let mut count = 0;
         for ids in self.id_chunks() {
@@ -151,8 +152,8 @@ impl<'a> Question<'a> {
         Ok(count)
     }
 
-    /// The ids that may be among the answer, in its order, in portions that a statement takes; one portion without ids where none are
-    /// asked for.
+    /// The requested ids that are within the query's range, in result order, in chunks that fit one statement. Returns a single `None` if
+    /// the query does not filter by id.
     fn id_chunks(&self) -> Vec<Option<Vec<LogId>>> {
         let LogQuery { ids: Some(ids), after, before, backwards, .. } = self.query else { return vec![None] };
         let between = |id: &LogId| after.is_none_or(|after| *id > after) && before.is_none_or(|before| *id < before);
@@ -199,7 +200,7 @@ fn read_message(row: &Row) -> Result<LoggedMessage, Fault> {
     })
 }
 
-/// Which index a question is to walk along.
+/// The index that a query is expected to use.
 #[cfg(test)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PlannedIndex {

@@ -1,15 +1,15 @@
-//! The other side of a conversation as the index has it.
+//! Hashes a conversation's peer for the message store's peer index.
 
 use vesta_xmpp::Jid;
 
-/// A hash of the bare JID, FNV-1a of 32 bits: it is stored, so it must be the same for ever. It narrows down; what is asked for is
-/// compared with the JID itself.
+/// The 32-bit FNV-1a hash of the bare JID. It is stored, so it must never change. The hash only narrows the search: queries also compare
+/// the JID itself.
 pub(crate) fn hash(peer: &Jid) -> i64 {
     let mut hash: u32 = 0x811c_9dc5;
     for byte in peer.bare_str().bytes() {
         hash = (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
     }
-    // As the column has it: an integer of 32 bits with a sign.
+    // The column is a signed 32-bit integer.
     hash.cast_signed().into()
 }
 

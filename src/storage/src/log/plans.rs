@@ -1,5 +1,5 @@
-//! Every question about a log walks along the index that is meant for it: that is what makes a page cost the same wherever it
-//! lies. Asked of the databases themselves, whose planners decide it.
+//! Tests that every message store query uses its intended index, so that a page costs the same at any position. The tests ask the
+//! databases' own planners.
 
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _, SqliteConnection, raw_sql};
 
@@ -7,7 +7,7 @@ use super::page::{PlannedIndex, planned_statements};
 use super::waiting;
 use crate::{PostgresOptions, SqlStore};
 
-/// The index that a plan uses for the entries, as SQLite and PostgreSQL call it; and what no plan may do.
+/// Asserts that a plan uses the expected index, under its SQLite or PostgreSQL name, and has no forbidden step.
 fn assert_good(plan: &str, index: PlannedIndex, sql: &str) {
     let wanted: &[&str] = match index {
         PlannedIndex::Key => &["sqlite_autoindex_log_entries_1 (owner=? AND id>? AND id<?)", "log_entries_pkey"],
@@ -55,7 +55,7 @@ async fn questions_walk_along_their_index_on_postgres() {
     let url = format!("{server}?options=-csearch_path%3D{schema}");
     SqlStore::open_postgres(&url, PostgresOptions::default()).await.expect("opens").close().await;
 
-    // One archive among many small ones, with few contacts: what a planner that believes in averages gets wrong.
+    // One large archive with few contacts among many small ones. This skew misleads a planner that relies on averages.
     let fill = "INSERT INTO accounts (account, domain, created_at) SELECT 'a' || n || '@b', 'b', 0 FROM generate_series(1, 500) n; \
                 INSERT INTO logs (account) SELECT account FROM accounts; \
                 INSERT INTO log_entries (owner, id, peer_hash, peer, archived, waiting, stanza) \

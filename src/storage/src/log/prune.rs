@@ -1,7 +1,7 @@
-//! Takes away what is too old, and the logs of accounts that are gone, in small steps.
+//! Deletes expired entries and the message stores of removed accounts, in small steps.
 //!
-//! A host's entries are found account by account: an index by time would be one more to keep with every message, for what is done
-//! now and then. Where a pass through a host's accounts stands is remembered between the calls.
+//! A host's entries are found account by account, because an index by time would slow every write for the sake of an occasional job. The
+//! position of the pass over a host's accounts is kept between calls.
 
 use std::collections::HashMap;
 
@@ -12,18 +12,18 @@ use vesta_engine::log::LogId;
 use crate::database::{Row, Value};
 use crate::reader::Reader;
 
-/// How many accounts one statement looks at.
+/// The number of accounts that one statement examines.
 const ACCOUNTS: i64 = 256;
 
-/// See the module's documentation.
+/// The progress of the pruning passes.
 #[derive(Default)]
 pub(crate) struct Pruner {
-    /// By host: the account up to which the pass has come. An entry for each host that is in the middle of a pass.
+    /// The last account that the pass has reached, for each host with a pass in progress.
     reached: Mutex<HashMap<String, String>>,
 }
 
 impl Pruner {
-    /// Takes away at most `limit` entries and tells how many it took: fewer mean that there are no more.
+    /// Deletes at most `limit` entries and returns the count. A count below `limit` means that none are left.
     pub(crate) async fn step(&self, reader: &Reader, host: &str, before: LogId, limit: u32) -> Result<u64, StoreError> {
         let limit = u64::from(limit);
         let taken = forsaken(reader, limit).await?;
@@ -55,7 +55,7 @@ impl Pruner {
     }
 }
 
-/// The next accounts of a host, and which of them have something to be taken.
+/// The next accounts of a host, each with whether it has expired entries.
 async fn accounts(reader: &Reader, host: &str, after: &str, before: LogId) -> Result<Vec<Row>, StoreError> {
     let sql = "SELECT a.account, CAST(COALESCE(l.number, 0) AS BIGINT) AS number, \
                EXISTS (SELECT 1 FROM log_entries e WHERE e.owner = l.number AND e.id < $3 AND NOT e.waiting) AS aged \
@@ -65,14 +65,15 @@ async fn accounts(reader: &Reader, host: &str, after: &str, before: LogId) -> Re
     reader.rows(sql, &values).await
 }
 
-/// Takes the oldest entries of an account, up to a number.
+/// Deletes up to `limit` of an account's oldest expired entries.
 async fn take(reader: &Reader, number: u64, before: LogId, limit: u64) -> Result<u64, StoreError> {
     let number = Value::number(number);
-    // What is taken may be the newest entry: its id is not given again. By itself this says what is true anyway.
+    // The newest entry may be deleted, so record its id to prevent reuse. The update is harmless if the deletion does not follow.
     let sql = "UPDATE logs SET last_id = (SELECT MAX(id) FROM log_entries WHERE owner = $1) WHERE number = $1 \
                AND (SELECT MAX(id) FROM log_entries WHERE owner = $1) BETWEEN last_id + 1 AND $2";
     reader.rows(sql, &[number, Value::number(before.0)]).await?;
-    // A range, so that it is found along the key however long the log is. What begins to wait meanwhile stays.
+    // Delete a range, so that the primary key finds it however large the store is. An entry that becomes an offline message meanwhile is
+    // kept.
     let sql = "DELETE FROM log_entries WHERE owner = $1 AND NOT waiting AND id <= (SELECT MAX(id) FROM (SELECT id \
                FROM log_entries WHERE owner = $1 AND id < $2 AND NOT waiting ORDER BY id LIMIT $3) AS oldest) RETURNING id";
     let taken = reader.rows(sql, &[number, Value::number(before.0), Value::number(limit)]).await?;
@@ -96,7 +97,7 @@ async fn unindex_all(reader: &Reader, number: Value<'_>, step: u64) -> Result<()
     Ok(())
 }
 
-/// Takes entries of logs that have no account any more.
+/// Deletes entries from the message stores of removed accounts.
 async fn forsaken(reader: &Reader, limit: u64) -> Result<u64, StoreError> {
     let mut taken = 0;
     while taken < limit {

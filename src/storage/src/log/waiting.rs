@@ -1,4 +1,4 @@
-//! For whom of many accounts something waits.
+//! Finds which of many accounts have offline messages.
 
 use std::sync::LazyLock;
 
@@ -8,12 +8,13 @@ use vesta_xmpp::BareJid;
 use crate::database::Value;
 use crate::reader::Reader;
 
-/// How many accounts one statement asks for. What is left over repeats the last account, so that few statements are prepared.
+/// The account counts for which statements exist. Unused parameters repeat the last account, so that few statements are prepared.
 const SIZES: [usize; 2] = [1, 64];
 
 static STATEMENTS: LazyLock<[String; 2]> = LazyLock::new(|| SIZES.map(statement));
 
-/// Looks for the first entry of each account by itself: what waits for all others is much more.
+/// Builds a statement that looks up each account's first offline message separately, to avoid scanning the far more numerous ones of other
+/// accounts.
 fn statement(accounts: usize) -> String {
     let places: Vec<_> = (1..=accounts).map(|place| format!("${place}")).collect();
     format!(
@@ -23,7 +24,7 @@ fn statement(accounts: usize) -> String {
     )
 }
 
-/// Those of these accounts for which entries wait.
+/// The subset of `accounts` that have offline messages.
 pub(crate) async fn among(reader: &Reader, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {
     let mut found = Vec::new();
     for accounts in accounts.chunks(SIZES[SIZES.len() - 1]) {

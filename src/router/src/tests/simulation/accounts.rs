@@ -1,5 +1,5 @@
-//! Accounts under a seed (P1 to P4): they write to each other and to some who are away, while anything goes wrong with routers, connection
-//! managers and their own connections.
+//! A seeded simulation of accounts (P1 to P4). They send messages to each other and to offline accounts while faults hit routers,
+//! connection managers and client connections.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -17,12 +17,12 @@ use super::stage::{MANAGERS, Stage, account, cluster};
 use super::talker::Talker;
 use crate::tests::world::World;
 
-/// Accounts that take part, in pairs of contacts.
+/// The number of active accounts, in pairs of contacts.
 const TALKERS: u32 = 8;
-/// Accounts that come only when all is over.
+/// The number of accounts that log in only after the faults have ended.
 const AWAY: u32 = 2;
 
-/// Plays one seed.
+/// Runs the simulation for one seed.
 pub(super) async fn play(seed: u64, bug: Option<Bug>, archives: Archives) -> Outcome {
     let begun = Instant::now();
     let mut stage = Stage::set(world(seed, archives).await, seed, bug);
@@ -54,7 +54,7 @@ async fn world(seed: u64, archives: Archives) -> World {
     world
 }
 
-/// Lets everybody talk through the faults of a seed. Gives the rules that were broken, and what all have seen.
+/// Runs the clients' traffic through a seed's faults. Returns the violated invariants and the clients' history.
 async fn live_through(stage: &mut Stage<Talker>, seed: u64, archives: Archives) -> (Vec<Breach>, History) {
     stage.enter(TALKERS).await;
     nemesis::during(nemesis::ANY, seed, stage, 0..60, |stage| {
@@ -74,7 +74,7 @@ async fn live_through(stage: &mut Stage<Talker>, seed: u64, archives: Archives) 
     (breaches, history)
 }
 
-/// Now and then one dies with all its connections, or is stopped. Another one comes after a while.
+/// Occasionally kills a connection manager with all its connections, or drains one. A replacement starts after a while.
 fn befalls_a_manager(Stage { managers, people, chance, .. }: &mut Stage<Talker>) {
     let running = managers.running();
     let manager = running[chance.of(running.len())];
@@ -98,7 +98,7 @@ fn somebody_moves(stage: &mut Stage<Talker>) {
     let (talker, number) = (&mut stage.people[which], which as u32);
     let to = match stage.chance.of(40) {
         0 => return talker.client.loses_connection(),
-        // What it has just said is on its way.
+        // Change networks while the message just sent is in flight.
         1 => {
             talker.says(number ^ 1);
             return talker.client.changes_network();

@@ -1,5 +1,5 @@
-//! Somebody who keeps a roster and the presence of contacts as a client does: by what comes, without ever asking again. Each request for a
-//! subscription is approved, each IQ answered.
+//! A simulated client that tracks its roster and its contacts' presence from incoming stanzas alone, without querying again. It approves
+//! every subscription request and answers every IQ.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,23 +10,23 @@ use super::client::{Client, News};
 use super::runs::Breach;
 use super::stage::{Person, account, number_of};
 
-/// See the module's documentation. Others are known by their numbers.
+/// A simulated client with its view of roster and presence. Contacts are identified by number.
 #[derive(Debug)]
 pub(super) struct Acquaintance {
     number: u32,
     pub(super) client: Client,
-    /// How many stanzas it has given an id.
+    /// The number of stanza ids generated.
     ids: usize,
-    /// How many of its stanzas the server has counted.
+    /// The number of this client's stanzas that the server has acked.
     pub(super) counted: usize,
-    /// The id of its own last presence.
+    /// The id of this client's last presence.
     pub(super) shows: String,
-    /// The same of those who are available.
+    /// The id of each available contact's last presence.
     pub(super) sees: BTreeMap<u32, String>,
     roster: BTreeMap<u32, Subscription>,
-    /// The ids of its requests that have no answer yet.
+    /// The ids of this client's unanswered requests.
     pub(super) unanswered: BTreeSet<String>,
-    /// Those of requests that others have sent to this session.
+    /// The ids of the requests that this session has received.
     asked: BTreeSet<String>,
     pub(super) breaches: Vec<Breach>,
 }
@@ -67,17 +67,17 @@ impl Person for Acquaintance {
 }
 
 impl Acquaintance {
-    /// Who sees whom, as its roster has it.
+    /// The subscription state of `contact` in this client's roster.
     pub(super) fn subscription(&self, contact: u32) -> Subscription {
         self.roster.get(&contact).copied().filter(|it| *it != Subscription::Remove).unwrap_or(Subscription::None)
     }
 
-    /// Whether it waits for nothing.
+    /// Whether the client has nothing pending.
     pub(super) fn is_at_ease(&self) -> bool {
         self.client.is_done() && self.unanswered.is_empty()
     }
 
-    /// Sends a presence that differs from all before.
+    /// Sends a presence with a new, unique id.
     pub(super) fn changes_presence(&mut self) {
         self.shows = self.next_id();
         self.says(&format!("<presence id='{}'/>", self.shows));
