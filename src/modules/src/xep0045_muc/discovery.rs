@@ -1,4 +1,4 @@
-//! What the service and its rooms tell of themselves (XEP-0045 §6).
+//! Service discovery for the MUC service and its rooms (XEP-0045 §6).
 
 use std::sync::Arc;
 
@@ -14,12 +14,12 @@ use super::commands;
 use super::room::{DIRECTORY, Listing, MODERATION_0, ROOM, Room, TOMBSTONES};
 use super::service::{Outcome, answer};
 
-/// How many rooms one answer lists. Who wants more asks on (XEP-0059).
+/// The maximum number of rooms in one response. Clients page through the rest (XEP-0059).
 const ROOMS_MAX: u32 = 200;
-/// §7.12: who asks for it learns the nick that is reserved.
+/// §7.12: the disco node that returns the requester's reserved nick.
 const RESERVED_NICK: &str = "x-roomuser-item";
 
-/// A stanza to the service itself.
+/// Handles a stanza addressed to the service itself.
 pub(super) async fn of_service(context: &mut Context<'_>, stanza: &Arc<Envelope>, by_administrator: bool) -> Outcome {
     let StanzaType::Iq(kind) = stanza.kind else {
         return Err(Condition::ServiceUnavailable.into());
@@ -64,7 +64,7 @@ pub(super) async fn of_service(context: &mut Context<'_>, stanza: &Arc<Envelope>
         }
         (ns::DISCO_ITEMS, IqType::Get) => {
             refuse_node(&payload)?;
-            // §6.3: the public rooms, in the order of their addresses.
+            // §6.3: the public rooms, sorted by address.
             Some(list(context, &payload, if by_administrator { ROOM } else { DIRECTORY }).await?)
         }
         (ns::COMMANDS, IqType::Set) => {
@@ -75,7 +75,7 @@ pub(super) async fn of_service(context: &mut Context<'_>, stanza: &Arc<Envelope>
             Some(answer)
         }
         (ns::PING, IqType::Get) => None,
-        // XEP-0307: a name that no room has.
+        // XEP-0307: a unique room name.
         (ns::MUC_UNIQUE, IqType::Get) => Some(Element::new(ns::MUC_UNIQUE, "unique").with_text(context.random_id())),
         _ => return Err(Condition::ServiceUnavailable.into()),
     };
@@ -83,13 +83,13 @@ pub(super) async fn of_service(context: &mut Context<'_>, stanza: &Arc<Envelope>
     Ok(())
 }
 
-/// All rooms, for administrators.
+/// Lists all rooms, for administrators.
 pub(super) async fn all_rooms(context: &Context<'_>, request: &Envelope) -> Result<Element, StanzaError> {
     let payload = request.payload_element().ok().flatten().filter(|it| it.is(ns::DISCO_ITEMS, "query"));
     list(context, &payload.ok_or(Condition::ServiceUnavailable)?, ROOM).await
 }
 
-/// The rooms that have said something of themselves under this key.
+/// Lists the rooms that have stored a listing under `key`.
 async fn list(context: &Context<'_>, payload: &Element, key: &str) -> Result<Element, StanzaError> {
     let asked = payload.child(ns::RSM, "set").map(rsm::Request::parse).transpose()?;
     let limit = asked.as_ref().and_then(|asked| asked.max).unwrap_or(ROOMS_MAX).min(ROOMS_MAX);
@@ -100,7 +100,7 @@ async fn list(context: &Context<'_>, payload: &Element, key: &str) -> Result<Ele
     };
     let Found { items, ends, may_have_more } = page(context, key, after.as_ref(), limit).await?;
     let mut result = Items { node: None, items }.to_element();
-    // §6.3: who has not asked for a page learns that this is one.
+    // §6.3: a partial list is marked as a page even if the client did not request paging.
     if asked.is_some() || may_have_more {
         let (first, last) = ends.map(|(first, last)| (first.to_string(), last.to_string())).unzip();
         result.push(rsm::Page { first, last, ..rsm::Page::default() }.to_element());
@@ -108,16 +108,16 @@ async fn list(context: &Context<'_>, payload: &Element, key: &str) -> Result<Ele
     Ok(result)
 }
 
-/// A page of the rooms that there are.
+/// A page of existing rooms.
 struct Found {
     items: Vec<Item>,
-    /// The first and the last room that was looked at.
+    /// The first and the last room that was scanned.
     ends: Option<(BareJid, BareJid)>,
     /// Whether the page is full.
     may_have_more: bool,
 }
 
-/// Those of the next `limit` rooms behind `after` that are there.
+/// Scans the next `limit` listings after `after`, and returns the rooms that still exist.
 async fn page(context: &Context<'_>, key: &str, after: Option<&BareJid>, limit: u32) -> Result<Found, StanzaError> {
     let found = context.store().data_by_account(context.account.jid.domain(), key, after, limit).await?;
     let generation = context.generation();
@@ -130,7 +130,7 @@ async fn page(context: &Context<'_>, key: &str, after: Option<&BareJid>, limit: 
     Ok(Found { items, ends, may_have_more: found.len() >= limit as usize })
 }
 
-/// The first ones of all rooms, and whether there are more.
+/// The first page of all rooms, and whether there are more.
 pub(super) async fn first_rooms(context: &Context<'_>) -> Result<(Vec<Item>, bool), StanzaError> {
     let Found { items, ends, .. } = page(context, ROOM, None, ROOMS_MAX).await?;
     let more = match ends {
@@ -140,7 +140,7 @@ pub(super) async fn first_rooms(context: &Context<'_>) -> Result<(Vec<Item>, boo
     Ok((items, more))
 }
 
-/// §6.4: what a room is.
+/// Answers disco#info for a room (§6.4).
 pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &Element) -> Result<Element, StanzaError> {
     if payload.attribute("node") == Some(RESERVED_NICK) {
         let nick = room.reserved_nick(asker).map(|nick| Identity::new("conference", "text").with_name(nick));
@@ -148,7 +148,7 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
         return Ok(info.to_element());
     }
     if payload.attribute("node") == Some(ns::MUC_TRAFFIC) {
-        // §18.1.1: everything is passed on.
+        // §18.1.1: the room forwards all traffic, so it has no list of allowed namespaces.
         return Err(Condition::ServiceUnavailable.into());
     }
     refuse_node(payload)?;
@@ -205,7 +205,7 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
         .with(field("muc#roominfo_subjectmod", FieldKind::Boolean, flag(config.participants_change_subject)))
         .with(field("muc#roominfo_slow_mode_duration", FieldKind::TextSingle, config.slow_mode_s.to_string()))
         .with(field("muc#maxhistoryfetch", FieldKind::TextSingle, config.history_max.to_string()));
-    // "Information Leaks": what goes on in a hidden room is for those who may read it.
+    // "Information Leaks": only users who may read a hidden room see its occupant count and subject.
     if config.is_public || room.may_read(asker) {
         let (occupants, subject) = (room.occupants().len().to_string(), room.subject().unwrap_or_default());
         form = form.with(field("muc#roominfo_occupants", FieldKind::TextSingle, occupants));
@@ -216,7 +216,7 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
         form = form.with(Field { kind: Some(FieldKind::JidMulti), ..Field::new("muc#roominfo_contactjid", contacts) });
     }
     if !config.pubsub.is_empty() {
-        // COMPAT: Smack and Movim read the name that it had before version 1.35.5 (2026-05).
+        // COMPAT: Smack and Movim read the field name from before version 1.35.5 (2026-05).
         for name in ["muc#roomconfig_pubsub", "muc#roominfo_pubsub"] {
             form = form.with(field(name, FieldKind::TextSingle, config.pubsub.clone()));
         }
@@ -230,7 +230,8 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
     Ok(Info { node: None, identities: vec![identity], features, forms: vec![form] }.to_element())
 }
 
-/// §6.5: who is there, for those who may know (T35): as much as they are told in the room.
+/// Answers disco#items for a room (§6.5). Only occupants and members get the occupant list (T35), limited to the occupants that they would
+/// see in the room.
 pub(super) fn items(room: &Room, asker: &Jid, payload: &Element) -> Result<Element, StanzaError> {
     if payload.attribute("node") == Some(ns::COMMANDS) {
         return Ok(Items { node: Some(ns::COMMANDS.into()), items: room.commands(asker) }.to_element());

@@ -1,26 +1,26 @@
 //! XEP-0045: Multi-User Chat (version 1.35.6).
 //!
-//! Rooms live under a domain of their own beside each virtual host's, one or more services for each ([`vesta_engine::service`]). A room is an entity
-//! of its shard: who is in it, with nick, role and presence, is replicated, so that nobody leaves when its leader dies; configuration,
-//! affiliations, subject and archive are in the store.
+//! Each virtual host has one or more MUC services, each under its own domain ([`vesta_engine::service`]). A room is an entity of its
+//! shard. Its occupants, with their nicks, roles and presence, are replicated, so they stay in the room when its leader fails. Its
+//! configuration, affiliations, subject and archive are in the store.
 //!
 //! | part | subject |
 //! |---|---|
-//! | `room` | the rules, without I/O: what a stanza changes, and what follows |
-//! | `service` | has rooms loaded, asked, and what follows done |
-//! | `requests` | what a room itself is asked |
+//! | `room` | the rules, without I/O: the state changes and effects of a stanza |
+//! | `service` | loads rooms, passes stanzas to them, and applies the effects |
+//! | `requests` | requests to a room itself |
 //! | `guests` | keeps guests from reaching other servers |
-//! | `commands` | what administrators ask of the service (XEP-0050) |
+//! | `commands` | administrators' ad-hoc commands to the service (XEP-0050) |
 //! | [`administration`] | the commands of `vesta ctl`, REST and the console; export and erasure |
 //! | `settings` | the configuration |
-//! | `discovery` | what the service and its rooms tell of themselves (§6) |
+//! | `discovery` | service discovery for the service and its rooms (§6) |
 //! | `directory` | the public rooms, for searches |
 //! | `removal` | revokes a removed account's affiliations |
-//! | `relay` | requests between occupants, who know each other by their nicks only (§17.4) |
+//! | `relay` | requests between occupants, who know only each other's nicks (§17.4) |
 //!
-//! Of what the specification leaves open, rooms don't change nicks or lock them down (status code 210), don't write to people whose
-//! affiliation changes while they are away (101), and don't show absent members (102, 103). Nobody has to be told that the service ends
-//! (332): rooms outlive the process that leads them, and a single process ends all sessions with them.
+//! These optional parts are omitted: rooms do not rewrite or lock down nicks (status code 210), do not notify absent users of affiliation
+//! changes (101), and do not show absent members (102, 103). The shutdown notice (332) is not needed: in a cluster, rooms outlive the
+//! process that leads them, and a single process ends all sessions when it stops.
 
 pub mod administration;
 mod commands;
@@ -47,7 +47,7 @@ pub(crate) use directory::{Channel, channels};
 pub use room::stored::{Person, StoredRoom};
 pub use settings::{Config, Creation, Limits};
 
-/// What is fulfilled.
+/// This module's entry in the table of supported XEPs.
 pub const SPEC: Spec = Spec {
     number: 45,
     title: "Multi-User Chat",
@@ -57,7 +57,7 @@ pub const SPEC: Spec = Spec {
     note: "occupants outlive the router that leads their room",
 };
 
-/// Invitations that need no room to carry them.
+/// Invitations that are sent directly instead of through the room.
 const DIRECT_INVITATIONS: Spec = Spec {
     number: 249,
     title: "Direct MUC Invitations",
@@ -67,7 +67,7 @@ const DIRECT_INVITATIONS: Spec = Spec {
     note: "passed on, and added to mediated ones",
 };
 
-/// Who is who, whatever the nick.
+/// Stable occupant identifiers that do not depend on the nick.
 const OCCUPANT_IDS: Spec = Spec {
     number: 421,
     title: "Occupant identifiers for semi-anonymous MUCs",
@@ -77,7 +77,7 @@ const OCCUPANT_IDS: Spec = Spec {
     note: "",
 };
 
-/// Whether a client is still in a room.
+/// Lets a client check whether it is still in a room.
 const SELF_PING: Spec = Spec {
     number: 410,
     title: "MUC Self-Ping (Schrödinger's Chat)",
@@ -87,7 +87,7 @@ const SELF_PING: Spec = Spec {
     note: "answered by the room itself",
 };
 
-/// What rooms can be asked to do beside XEP-0045.
+/// Ad-hoc commands for room operations beyond XEP-0045.
 const COMMANDS: Spec = Spec {
     number: 50,
     title: "Ad-Hoc Commands",
@@ -97,11 +97,11 @@ const COMMANDS: Spec = Spec {
     note: "of rooms, for their hats; of the service, for its administrators",
 };
 
-/// What else somebody is in a room.
+/// Custom occupant labels in addition to role and affiliation.
 const HATS: Spec =
     Spec { number: 317, title: "Hats", version: "0.3.1", status: Status::Complete, since: "0.1.0", note: "" };
 
-/// Names that no room has.
+/// Generation of unique room names.
 const UNIQUE_NAMES: Spec = Spec {
     number: 307,
     title: "Unique Room Names for Multi-User Chat",
@@ -111,7 +111,7 @@ const UNIQUE_NAMES: Spec = Spec {
     note: "",
 };
 
-/// Messages that their authors take back.
+/// Retraction of messages by their authors.
 const RETRACTION: Spec = Spec {
     number: 424,
     title: "Message Retraction",
@@ -121,7 +121,7 @@ const RETRACTION: Spec = Spec {
     note: "in rooms: the archive keeps a tombstone",
 };
 
-/// Messages that moderators take back.
+/// Retraction of messages by moderators.
 const MODERATION: Spec = Spec {
     number: 425,
     title: "Moderated Message Retraction",
@@ -131,7 +131,7 @@ const MODERATION: Spec = Spec {
     note: "the archive keeps a tombstone",
 };
 
-/// What has changed in a list of affiliations.
+/// Incremental updates of affiliation lists.
 const AFFILIATION_VERSIONS: Spec = Spec {
     number: 463,
     title: "MUC Affiliations Versioning",
@@ -141,27 +141,27 @@ const AFFILIATION_VERSIONS: Spec = Spec {
     note: "for lists of up to 1,000 people",
 };
 
-/// Pictures of rooms.
+/// Room avatars.
 const AVATARS: Spec =
     Spec { number: 486, title: "MUC Avatars", version: "0.1.0", status: Status::Complete, since: "0.1.0", note: "" };
 
-/// Time between two messages of a speaker.
+/// A minimum interval between an occupant's messages.
 const SLOW_MODE: Spec =
     Spec { number: 500, title: "MUC Slow Mode", version: "0.1.1", status: Status::Complete, since: "0.1.0", note: "" };
 
-/// The module.
+/// The multi-user chat module.
 pub struct Rooms {
     config: Config,
-    /// Who owns every room.
+    /// The service administrators, who own every room.
     administrators: Arc<[BareJid]>,
-    /// Of the rooms' archives.
+    /// The paging limits of the rooms' archives.
     pages: Pages,
-    /// For how many days these keep what was said. There are archives of rooms also where users have none.
+    /// The retention of the rooms' archives, in days. Rooms have archives even if user archives are disabled.
     retention_days: u32,
 }
 
 impl Rooms {
-    /// With its configuration, and that of archives.
+    /// Creates the module from its own configuration and that of the archive module.
     pub fn new(config: &Config, archive: &xep0313_archive::Config) -> Self {
         let administrators = config.administrators.iter().map(|it| it.0.clone()).collect();
         let (config, pages) = (config.clone(), Pages::new(archive));

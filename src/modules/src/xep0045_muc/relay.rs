@@ -1,7 +1,7 @@
-//! Requests between occupants (XEP-0045 §17.4): each knows only the other's occupant JID, so the room stands between them.
+//! Relays IQs between occupants (XEP-0045 §17.4), who know only each other's occupant JIDs.
 //!
-//! A request goes on from the asker's occupant JID, under an id that says which of the asker's sessions wants the answer. A ping to one's
-//! own occupant JID is answered by the room (XEP-0410).
+//! The room forwards a request from the requester's occupant JID, with an id that encodes which of the requester's sessions gets the
+//! response. The room itself answers a ping to the sender's own occupant JID (XEP-0410).
 
 use std::sync::Arc;
 
@@ -39,15 +39,15 @@ pub(super) fn inspect(context: &Context<'_>, room: &Room, stanza: &Arc<Envelope>
     })
 }
 
-/// A request or an answer from one occupant to another.
+/// Relays a request or a response from one occupant to another.
 pub(super) fn pass(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Result<Effects, StanzaError> {
     let is_answer = !matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set));
-    // A vCard comes from the account.
+    // A vCard response comes from the account's bare JID.
     if is_answer && !from.is_full() {
         return Ok(account_answer(room, from, nick, stanza).unwrap_or_default());
     }
     let Some(asker) = room.occupant(from) else {
-        // §6.6 has another word for those who want to know what somebody is.
+        // §6.6 specifies a different error for disco requests from non-occupants.
         let discovers = |payload: &Name| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*payload.namespace);
         let is_discovery = stanza.payload.as_ref().is_some_and(discovers);
         return Err(if is_discovery {
@@ -66,7 +66,7 @@ pub(super) fn pass(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Re
         return Ok(to(from.clone(), stanza.result(None)));
     }
     let request = stanza.clone().with_from(asker.address.clone());
-    // A vCard is the account's, everything else the client's.
+    // A vCard request goes to the account, and any other request to the client.
     if stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::VCARD, "vCard")) {
         // The account may be here under several nicks: the id also says which one was asked.
         let id = marked(&other.address, &marked(from, id));

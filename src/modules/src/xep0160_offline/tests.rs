@@ -1,4 +1,4 @@
-//! What waits, for how long, and how it comes.
+//! Tests of offline messages: which are stored, for how long, and how they are delivered.
 
 use vesta_engine::testing::{Actor, World};
 use vesta_engine::writes::FLUSH_PAGE_MAX;
@@ -31,7 +31,7 @@ fn is_sent_back(actor: &Actor<'_>, from: &str, content: &str) {
     ));
 }
 
-/// The answers to initial presence that are no concern here.
+/// Connects, sends initial presence and consumes its echo, which these tests ignore.
 fn logs_in<'w>(world: &'w World, jid: &str, presence: &str) -> Actor<'w> {
     let actor = world.connect(jid);
     actor.sends(presence);
@@ -39,7 +39,7 @@ fn logs_in<'w>(world: &'w World, jid: &str, presence: &str) -> Actor<'w> {
     actor
 }
 
-/// §2: messages wait for the first presence and come in their order, each with the time at which it was kept.
+/// §2: offline messages are delivered in order after initial presence, each stamped with the time it was stored.
 #[test]
 fn messages_wait_for_the_recipient() {
     let world = world(500);
@@ -68,7 +68,7 @@ fn messages_wait_for_the_recipient() {
     world.nobody_receives_anything();
 }
 
-/// §2: a negative priority takes no messages; they come when it is raised, and once only.
+/// §2: a resource with negative priority gets no offline messages. They are delivered once, when it raises its priority.
 #[test]
 fn a_negative_priority_leaves_them_where_they_are() {
     let world = world(500);
@@ -85,7 +85,7 @@ fn a_negative_priority_leaves_them_where_they_are() {
     world.nobody_receives_anything();
 }
 
-/// §3: what is kept, what is dropped and what is sent back.
+/// §3: which messages are stored, dropped or bounced.
 #[test]
 fn chat_states_alone_are_dropped_and_no_store_is_sent_back() {
     let world = world(500);
@@ -114,7 +114,7 @@ fn chat_states_alone_are_dropped_and_no_store_is_sent_back() {
     world.nobody_receives_anything();
 }
 
-/// T14: nobody learns from the silence which accounts there are.
+/// T14: the absence of an error does not reveal whether an account exists.
 #[test]
 fn a_message_to_no_account_vanishes_like_one_that_is_kept() {
     let world = world(500);
@@ -125,7 +125,7 @@ fn a_message_to_no_account_vanishes_like_one_that_is_kept() {
     }
 }
 
-/// §2, T33: beyond the limit the sender gets the message back.
+/// §2, T33: messages over the limit are bounced.
 #[test]
 fn at_the_limit_messages_are_sent_back() {
     let world = world(2);
@@ -138,7 +138,7 @@ fn at_the_limit_messages_are_sent_back() {
     is_sent_back(&romeo, "juliet@example.com", "<body>3</body>");
 }
 
-/// P1: a session that ends with them still on the way loses none, and their stamps keep the first time.
+/// P1: messages that are unacked when a session ends are stored again with their original timestamps.
 #[test]
 fn messages_that_did_not_arrive_are_kept_again_with_their_first_stamp() {
     let world = world(500);
@@ -176,7 +176,7 @@ fn more_than_a_page_of_them_comes_in_order() {
     world.nobody_receives_anything();
 }
 
-/// P2: a leader that dies leaves no more in doubt than those remember who have got it.
+/// P2: after a leader failure, no more messages are in doubt than the receiving sessions can deduplicate.
 #[test]
 fn what_was_handed_on_is_written_as_such_before_more_is_read() {
     let world = world(500);
@@ -212,7 +212,7 @@ fn with_archive() -> World {
     world
 }
 
-/// What a session has got of messages, by their bodies.
+/// The bodies of the messages that a session has received.
 fn bodies(actor: &Actor<'_>) -> Vec<String> {
     let body = |stanza: Envelope| {
         let element = stanza.to_element().expect("XML");
@@ -221,7 +221,7 @@ fn bodies(actor: &Actor<'_>) -> Vec<String> {
     std::iter::from_fn(|| actor.takes()).filter_map(body).collect()
 }
 
-/// XEP-0313: only what the client has found there is left out.
+/// XEP-0313: the flush skips only the messages that the client has found in the archive.
 #[test]
 fn what_comes_after_the_archive_was_read_is_handed_on() {
     let world = with_archive();
@@ -234,7 +234,7 @@ fn what_comes_after_the_archive_was_read_is_handed_on() {
     assert_eq!(bodies(&juliet), ["later"]);
 }
 
-/// Who asks for the last hour has not read what is older.
+/// A client that queries only the last hour has not read the older messages.
 #[test]
 fn what_is_older_than_the_part_that_was_read_is_handed_on() {
     let world = with_archive();
@@ -261,7 +261,7 @@ fn what_is_older_than_the_part_that_was_read_is_handed_on() {
     assert_eq!(bodies(&juliet), [""; 0], "nothing older waits");
 }
 
-/// RFC 6121 §8.5.3.1: it is never handed what waits, and so nothing overtakes that.
+/// RFC 6121 §8.5.3.1: such a resource never gets offline messages, so direct delivery cannot reorder them.
 #[test]
 fn a_resource_with_a_negative_priority_gets_what_is_for_it_alone() {
     let world = world(500);
@@ -272,7 +272,7 @@ fn a_resource_with_a_negative_priority_gets_what_is_for_it_alone() {
     assert_eq!(bodies(&bot), ["for the bot"]);
 }
 
-/// A client's clock may be ahead: what comes then has not been read.
+/// A client's clock may be ahead. Messages that arrive after a query for a future time do not count as read.
 #[test]
 fn who_asks_for_the_future_gets_what_comes() {
     let world = with_archive();
@@ -289,7 +289,7 @@ fn who_asks_for_the_future_gets_what_comes() {
     assert_eq!(bodies(&juliet), ["now"]);
 }
 
-/// RFC 6120 §10.1: a request comes behind what its client has sent before, and is its client's still.
+/// RFC 6120 §10.1: a request is processed after the client's earlier stanzas, and still belongs to that client's session.
 #[test]
 fn an_archive_shows_what_its_reader_has_just_sent() {
     let world = with_archive();
@@ -305,7 +305,7 @@ fn an_archive_shows_what_its_reader_has_just_sent() {
     assert!(juliet.takes().is_some_and(|answer| !answer.kind.is_error()));
 }
 
-/// What can't wait is not sent back to whoever says it while others of theirs wait for the recipient to read.
+/// A message that cannot be stored offline is not bounced while its sender's other messages are still being flushed to a slow recipient.
 #[test]
 fn what_can_not_wait_comes_at_once_while_much_is_handed_on() {
     let world = world(500);
@@ -320,7 +320,7 @@ fn what_can_not_wait_comes_at_once_while_much_is_handed_on() {
     assert_eq!(bodies(&juliet), ["now or never", "1", "2"]);
 }
 
-/// One device has read the archive, the other is still being handed what has waited.
+/// One device has read the archive while offline messages are still being flushed to the other.
 #[test]
 fn what_one_session_has_read_is_not_withheld_from_another() {
     let world = with_archive();

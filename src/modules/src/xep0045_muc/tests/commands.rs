@@ -1,4 +1,4 @@
-//! Administrators of the service own every room, and make and end them by commands.
+//! Tests that service administrators own every room, and can create and destroy rooms with ad-hoc commands.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::xep0045_muc::{Config, Creation};
 const SERVICE: &str = "rooms.example.com";
 const NURSE: &str = "nurse@example.com/ward";
 
-/// A world in which the nurse administers, and nobody else makes rooms.
+/// A world in which the nurse is the administrator and `creation` decides who else may create rooms.
 fn world(creation: Creation) -> World {
     let administrators = vec!["nurse@example.com".to_owned().try_into().expect("an account")];
     World::new(vec![Arc::new(rooms(&Config { creation, administrators, ..Config::default() }))])
@@ -65,7 +65,7 @@ fn commands_are_for_administrators() {
     assert!(refused.contains("<forbidden"), "{refused}");
 }
 
-/// A hidden room, in which nobody has made the nurse anything.
+/// The room is hidden, and the nurse has no affiliation with it.
 #[test]
 fn an_administrator_owns_every_room() {
     let world = world(Creation::Local);
@@ -78,7 +78,7 @@ fn an_administrator_owns_every_room() {
          <item nick='thirdwitch' role='none'/></query></iq>"
     ));
     crone.receives(&gone("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='none'", &[307]));
-    // Nobody locks her out.
+    // Neither a ban nor a members-only room locks the administrator out.
     crone.sends(&format!(
         "<iq type='set' id='b' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
          <item jid='nurse@example.com' affiliation='outcast'/></query></iq>"

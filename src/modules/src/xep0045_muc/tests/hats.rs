@@ -1,4 +1,4 @@
-//! XEP-0317: owners make hats and hand them out; everybody sees who wears them.
+//! Tests of XEP-0317: owners create and assign hats, and all occupants see the assignments.
 
 use vesta_engine::testing::Actor;
 
@@ -6,7 +6,7 @@ use super::{HAG, ID, ROOM, coven, error, user, world};
 
 const TEACHER: &str = "http://tech.example.edu/hats#Teacher";
 
-/// A command with its form filled in.
+/// Sends a command with a completed form.
 fn command(who: &Actor<'_>, name: &str, fields: &[(&str, &str)]) {
     let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
     let fields: String = fields.iter().map(field).collect();
@@ -23,7 +23,7 @@ fn completed(name: &str) -> String {
     )
 }
 
-/// The hag, as the owner sees her.
+/// The hag's presence, as the owner receives it.
 fn hag_with(hats: &str) -> String {
     let item = "affiliation='none' jid='hag66@example.com/pda' role='participant'";
     format!("<presence from='{ROOM}/thirdwitch'>{}{ID}{hats}</presence>", user(item, &[]))
@@ -41,7 +41,7 @@ fn an_owner_makes_a_hat_and_gives_it_to_somebody() {
     crone.receives(&completed("assign"));
     world.forget_received();
     world.forget_caches();
-    // T36: a hat that she gives herself is none.
+    // T36: the room strips a hat that an occupant puts in her own presence.
     hag.sends(&format!(
         "<presence to='{ROOM}/thirdwitch'><hats xmlns='urn:xmpp:hats:0'><hat uri='urn:x' title='Queen'/></hats></presence>"
     ));
@@ -51,7 +51,7 @@ fn an_owner_makes_a_hat_and_gives_it_to_somebody() {
     crone.receives(&completed("destroy"));
 }
 
-/// §3.2: who has filled nothing in gets the form. Others than owners get nothing.
+/// §3.2: a command without input returns its form. Only owners may run it.
 #[test]
 fn a_command_asks_for_what_it_needs() {
     let world = world();

@@ -1,10 +1,10 @@
-//! Who is invited, and by whom (XEP-0045 §7.8, XEP-0249).
+//! Tests of room invitations (XEP-0045 §7.8, XEP-0249).
 
 use vesta_engine::testing::Actor;
 
 use super::{HAG, ROOM, configure, coven, enter, present, world};
 
-/// §7.8.2: an occupant invites, the invited one declines.
+/// §7.8.2: an occupant sends an invitation, and the invitee declines.
 #[test]
 fn somebody_is_invited_and_declines() {
     let world = world();
@@ -28,7 +28,7 @@ fn somebody_is_invited_and_declines() {
     world.nobody_receives_anything();
 }
 
-/// §7.8.2, §7.9, §9.3, XEP-0249: whoever is invited is told all that it takes to enter, and is a member of a room for members from then on.
+/// §7.8.2, §7.9, §9.3, XEP-0249: the invitee receives everything needed to join, and becomes a member of a members-only room.
 #[test]
 fn who_is_invited_may_enter_and_knows_how() {
     let world = world();
@@ -56,7 +56,7 @@ fn who_is_invited_may_enter_and_knows_how() {
     hecate.receives(&present("hecate", item, &[110, 170]));
 }
 
-/// §7.8.2, §9.3: members bring others into a room for members where its owner lets them. A banned domain brings nobody.
+/// §7.8.2, §9.3: members may invite to a members-only room if its owner allows it. A banned domain gains no members this way.
 #[test]
 fn members_invite_into_a_room_for_members_where_they_may() {
     let ask = |who: &Actor<'_>, affiliation: &str, jid: &str| {
@@ -85,7 +85,7 @@ fn members_invite_into_a_room_for_members_where_they_may() {
     }
 }
 
-/// T35: whoever is outside learns from no answer who is in a room.
+/// T35: no response reveals a room's occupants to an outsider.
 #[test]
 fn a_declined_invitation_does_not_tell_who_is_there() {
     let world = world();

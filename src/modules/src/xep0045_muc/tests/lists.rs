@@ -1,4 +1,4 @@
-//! T35: who may read which list (XEP-0045 §9.2, §9.5, §10.5, §10.8), and who hears of whom in large rooms.
+//! Tests of T35: who may read each affiliation list (XEP-0045 §9.2, §9.5, §10.5, §10.8), and whose presence is sent in large rooms.
 
 use std::sync::Arc;
 
@@ -50,7 +50,7 @@ fn lists_are_read_by_those_who_may() {
     }
 }
 
-/// §16.5.3: who is not told of any more is gone for the others, and there again when that changes.
+/// §16.5.3: an occupant whose presence is no longer broadcast appears to leave, and reappears when it is broadcast again.
 #[test]
 fn nobody_is_left_behind_as_a_ghost() {
     let world = world();
@@ -64,7 +64,7 @@ fn nobody_is_left_behind_as_a_ghost() {
     configure(&crone, &[("presencebroadcast", "visitor")]);
     wise.receives(&present("thirdwitch", "affiliation='none' role='visitor'", &[]));
     hag.receives(&gone("secondwitch", "affiliation='none' role='none'", &[]));
-    // §6.5: nor does discovery tell of them.
+    // §6.5: service discovery hides those occupants too.
     world.forget_received();
     hag.sends(&format!(
         "<iq type='get' id='i' to='{ROOM}'><query xmlns='http://jabber.org/protocol/disco#items'/></iq>"
@@ -75,7 +75,7 @@ fn nobody_is_left_behind_as_a_ghost() {
     ));
 }
 
-/// §6.3: who asks for very many rooms is told that these are not all.
+/// §6.3: a truncated room list is marked as partial.
 #[test]
 fn a_part_of_the_rooms_says_so() {
     let limits = Limits { rooms_per_account: 0, ..Limits::default() };
@@ -94,7 +94,7 @@ fn a_part_of_the_rooms_says_so() {
     assert!(listed.matches("<item ").count() == 200 && listed.contains("</last>"), "{listed}");
 }
 
-/// "Information Leaks": of a hidden room that they may not read, outsiders don't learn what goes on there.
+/// "Information Leaks": outsiders who may not read a hidden room see neither its subject nor its occupant count.
 #[test]
 fn a_hidden_room_keeps_its_subject_to_itself() {
     let world = world();
@@ -107,7 +107,7 @@ fn a_hidden_room_keeps_its_subject_to_itself() {
     }
 }
 
-/// What discovery answers somebody.
+/// Sends a disco query and returns the response as XML.
 pub(super) fn asked(who: &Actor<'_>, address: &str, what: &str) -> String {
     who.sends(&format!(
         "<iq type='get' id='d' to='{address}'><query xmlns='http://jabber.org/protocol/disco#{what}'/></iq>"
@@ -116,7 +116,7 @@ pub(super) fn asked(who: &Actor<'_>, address: &str, what: &str) -> String {
     String::from_utf8_lossy(&answer.to_bytes("")).into_owned()
 }
 
-/// §9.1: a domain is banned with all its users, but for those who are something to the room themselves.
+/// §9.1: a domain ban covers all the domain's users, except those with their own affiliation.
 #[test]
 fn a_whole_domain_is_banned() {
     let world = world();
@@ -145,7 +145,7 @@ fn a_whole_domain_is_banned() {
     assert!(std::iter::from_fn(|| crone.takes()).last().is_some_and(|it| !it.kind.is_error()), "its owner stays");
 }
 
-/// In a large room others hear of those who moderate or speak.
+/// A large room broadcasts presence only for moderators and for occupants who speak.
 #[test]
 fn who_is_silent_in_a_large_room_is_not_heard_of() {
     let limits = Limits { occupant_list_max: 2, ..Limits::default() };
@@ -165,7 +165,7 @@ fn who_is_silent_in_a_large_room_is_not_heard_of() {
         );
         witch.receives_nothing();
     }
-    // Who has come since was told of two others again, and hears of the third when that one speaks.
+    // A later joiner also gets the presence of two occupants, and that of the third when the third speaks.
     let macbeth = world.online("macbeth@example.com/heath");
     enter(&macbeth, "macbeth");
     world.forget_received();

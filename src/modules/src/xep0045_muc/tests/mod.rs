@@ -1,4 +1,4 @@
-//! Transcripts of the examples of XEP-0045 and of what is built around it, in one world.
+//! Transcript tests for the examples of XEP-0045 and related XEPs, with their shared helpers.
 
 mod administration;
 mod archive;
@@ -44,7 +44,7 @@ fn gone(nick: &str, item: &str, codes: &[u16]) -> String {
     format!("<presence from='{ROOM}/{nick}' type='unavailable'>{}{ID}</presence>", user(item, codes))
 }
 
-/// A stanza that tells of another affiliation says so to those who keep a list (XEP-0463).
+/// Adds the list version (XEP-0463) that a stanza carries when it announces an affiliation change.
 fn affiliated(stanza: &str) -> String {
     stanza.replace("<item", "<mav xmlns='urn:xmpp:muc:affiliations:1' since='*' until='*'/><item")
 }
@@ -56,12 +56,12 @@ fn enter(who: &Actor<'_>, nick: &str) {
     who.sends(&format!("<presence to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
 }
 
-/// To all who are in the room.
+/// Sends a groupchat message to the room.
 fn say(who: &Actor<'_>, body: &str) {
     who.sends(&format!("<message type='groupchat' to='{ROOM}'><body>{body}</body></message>"));
 }
 
-/// An owner's request about the room's configuration.
+/// Submits the room's configuration form.
 fn configure(who: &Actor<'_>, fields: &[(&str, &str)]) {
     let field =
         |(name, value): &(&str, &str)| format!("<field var='muc#roomconfig_{name}'><value>{value}</value></field>");
@@ -80,7 +80,7 @@ fn error(of: &str, nick: &str, content: &str, kind: &str, condition: &str) -> St
     )
 }
 
-/// A room that Crone has made, with those who have entered it, and nothing that anybody has yet to read.
+/// A room that Crone has created and `others` have joined. All received stanzas are discarded.
 fn coven<'w, const N: usize>(
     world: &'w World,
     config: &[(&str, &str)],
@@ -101,7 +101,7 @@ fn coven<'w, const N: usize>(
 const HAG: (&str, &str) = ("hag66@example.com/pda", "thirdwitch");
 const WISE: (&str, &str) = ("wiccarocks@example.net/laptop", "secondwitch");
 
-/// §10.1.2: who enters a room that is not there makes it, and opens it with an empty form.
+/// §10.1.2: joining a nonexistent room creates it, and an empty form unlocks it.
 #[test]
 fn an_instant_room_is_made_by_who_enters_it() {
     let world = world();
@@ -110,7 +110,7 @@ fn an_instant_room_is_made_by_who_enters_it() {
     let item = "affiliation='owner' jid='crone1@example.com/desktop' role='moderator'";
     crone.receives(&present("firstwitch", item, &[110, 170, 201]));
     crone.receives(NO_SUBJECT);
-    // §10.1.3: nobody else may enter before.
+    // §10.1.3: nobody else may join while the room is locked.
     enter(&hag, "thirdwitch");
     hag.receives(&error(
         "presence",
@@ -122,7 +122,7 @@ fn an_instant_room_is_made_by_who_enters_it() {
     configure(&crone, &[]);
     crone.receives(&format!("<iq type='result' id='c' from='{ROOM}'/>"));
     enter(&hag, "thirdwitch");
-    // §7.2.2: who is there, then oneself, then the subject. The real addresses are for moderators.
+    // §7.2.2: the other occupants, then self-presence, then the subject. Only moderators see real JIDs.
     hag.receives(&present("firstwitch", "affiliation='owner' role='moderator'", &[]));
     hag.receives(&present(
         "thirdwitch",
@@ -134,7 +134,7 @@ fn an_instant_room_is_made_by_who_enters_it() {
     world.nobody_receives_anything();
 }
 
-/// §7.4: a message to all reaches all, its sender too, in one order, and is kept for those who come later.
+/// §7.4: a groupchat message reaches all occupants, including its sender, in one order, and is stored for later joiners.
 #[test]
 fn what_is_said_reaches_everybody_and_who_comes_later() {
     let world = world();
@@ -156,7 +156,7 @@ fn what_is_said_reaches_everybody_and_who_comes_later() {
     wise.receives_nothing();
 }
 
-/// P5: the occupants, and what was said, are there for the next leader.
+/// P5: the occupants and the history survive a leader change.
 #[test]
 fn a_room_goes_on_when_its_leader_is_gone() {
     let world = world();
@@ -179,7 +179,7 @@ fn a_room_goes_on_when_its_leader_is_gone() {
     assert_eq!(received.len(), 3 + 1 + 2 + 1, "the others, oneself, what was said, the subject");
 }
 
-/// A room that is not to stay ends when nobody is there, and with it what was said there.
+/// A temporary room and its history are deleted when the last occupant leaves.
 #[test]
 fn a_temporary_room_ends_with_its_last_occupant_and_a_persistent_one_stays() {
     for (persistent, code) in [("0", &[110, 170, 201][..]), ("1", &[110, 170])] {
@@ -196,7 +196,7 @@ fn a_temporary_room_ends_with_its_last_occupant_and_a_persistent_one_stays() {
     }
 }
 
-/// §10.1.3, §17.2: but for its owner, nobody finds a room that is not configured yet.
+/// §10.1.3, §17.2: an unconfigured room is visible only to its owner.
 #[test]
 fn a_room_that_is_not_configured_yet_is_not_there_for_others() {
     let world = world();
@@ -215,7 +215,7 @@ fn a_room_that_is_not_configured_yet_is_not_there_for_others() {
     world.nobody_receives_anything();
 }
 
-/// §10.1.3: who leaves a room without having configured it takes it along.
+/// §10.1.3: an unconfigured room is destroyed when its creator leaves.
 #[test]
 fn a_room_that_was_never_configured_ends_with_who_has_made_it() {
     let world = world();
@@ -230,7 +230,7 @@ fn a_room_that_was_never_configured_ends_with_who_has_made_it() {
     world.nobody_receives_anything();
 }
 
-/// §8.2, §9.1: a moderator removes somebody; an administrator does for good.
+/// §8.2, §9.1: a moderator kicks an occupant, and an admin bans one permanently.
 #[test]
 fn somebody_is_kicked_and_banned() {
     let world = world();
@@ -262,7 +262,7 @@ fn somebody_is_kicked_and_banned() {
     hag.receives(&error("presence", "thirdwitch", "<x xmlns='http://jabber.org/protocol/muc'/>", "auth", "forbidden"));
 }
 
-/// §7.5: a message to one, who sees from whom in the room it is.
+/// §7.5: a private message reaches one occupant, from the sender's occupant JID.
 #[test]
 fn a_private_message_reaches_one() {
     let world = world();
@@ -286,7 +286,7 @@ fn a_private_message_reaches_one() {
     world.nobody_receives_anything();
 }
 
-/// T36: nobody speaks as the room, or as somebody else.
+/// T36: an occupant cannot impersonate the room or another occupant.
 #[test]
 fn what_only_the_room_may_say_is_taken_out() {
     let world = world();
@@ -299,7 +299,7 @@ fn what_only_the_room_may_say_is_taken_out() {
     crone.receives(&format!("<message from='{ROOM}/thirdwitch' type='groupchat'><body>!</body>{ID}</message>"));
 }
 
-/// §4.2: in a room that is not moderated everybody may speak. §5.1.3: a role that was given outlasts another affiliation.
+/// §4.2: everybody may speak in an unmoderated room. §5.1.3: an assigned role survives an affiliation change.
 #[test]
 fn roles_follow_the_room_and_outlast_affiliations() {
     let world = world();
@@ -321,7 +321,7 @@ fn roles_follow_the_room_and_outlast_affiliations() {
     assert!(std::iter::from_fn(|| wise.takes()).all(|answer| !answer.kind.is_error()), "still a moderator");
 }
 
-/// §7.13: a visitor asks for voice, a moderator gives it.
+/// §7.13: a visitor requests voice, and a moderator grants it.
 #[test]
 fn voice_is_asked_for_and_given() {
     let world = world();
@@ -342,7 +342,7 @@ fn voice_is_asked_for_and_given() {
     hag.receives(&present("thirdwitch", item, &[110]));
 }
 
-/// §8.1: the subject is for moderators, and for who comes later.
+/// §8.1: only moderators may set the subject, and later joiners receive it.
 #[test]
 fn the_subject_is_set_and_told_to_newcomers() {
     let world = world();
@@ -360,7 +360,7 @@ fn the_subject_is_set_and_told_to_newcomers() {
     assert_eq!(last.child("jabber:client", "subject").map(|it| it.text()), Some("Fire Burn".into()));
 }
 
-/// §8.1: what has a thread is a message with a subject of its own.
+/// §8.1: a message with a thread is an ordinary message, even if it has a subject.
 #[test]
 fn a_message_with_a_thread_does_not_change_the_subject() {
     let world = world();
@@ -372,7 +372,7 @@ fn a_message_with_a_thread_does_not_change_the_subject() {
     assert!(std::iter::from_fn(|| wise.takes()).last().is_some_and(|it| it.content == "<subject/>".as_bytes()));
 }
 
-/// §10.9: the room ends, and everybody learns where to meet.
+/// §10.9: the room is destroyed, and all occupants receive the alternate venue.
 #[test]
 fn an_owner_ends_the_room() {
     let world = world();
@@ -407,7 +407,7 @@ fn requests_go_between_occupants() {
     let id = request.id.as_deref().unwrap_or_default();
     wise.sends(&format!("<iq type='result' id='{id}' to='{ROOM}/thirdwitch'/>"));
     hag.receives(&format!("<iq type='result' id='v' from='{ROOM}/secondwitch'/>"));
-    // §6.6: not for those outside.
+    // §6.6: non-occupants may not query occupants.
     let discovery = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
     let outside = world.online("hecate@example.com/broom");
     outside.sends(&format!("<iq type='get' id='d' to='{ROOM}/secondwitch'>{discovery}</iq>"));
@@ -416,7 +416,8 @@ fn requests_go_between_occupants() {
     world.nobody_receives_anything();
 }
 
-/// A store that can't keep what is said: its sender is told, nobody hears it, and the room goes on. What is said again is heard.
+/// If the store fails to write a message, the sender gets an error, no occupant receives it, and the room keeps working. A retry is
+/// delivered.
 #[test]
 fn what_can_not_be_kept_is_not_said() {
     let world = world();
@@ -439,7 +440,7 @@ fn what_can_not_be_kept_is_not_said() {
     assert!(crone.takes().is_some(), "it was refused, and is not taken for its own repetition");
 }
 
-/// §6: the service is found, and in it the public rooms.
+/// §6: discovery lists the service and its public rooms.
 #[test]
 fn rooms_are_found_by_discovery() {
     let world = World::new(vec![Arc::new(crate::xep0030_disco::ServiceDiscovery), Arc::new(rooms(&Config::default()))]);

@@ -1,4 +1,4 @@
-//! What an owner may configure, and what comes of it (XEP-0045 §10.2, §16.5.3): the options that have no test of their own elsewhere.
+//! Tests of the room configuration options that no other file covers (XEP-0045 §10.2, §16.5.3).
 
 use vesta_engine::testing::Actor;
 use vesta_xmpp::ns;
@@ -6,7 +6,7 @@ use vesta_xmpp::ns;
 use super::lists::asked;
 use super::{HAG, ROOM, WISE, configure, coven, enter, gone, say, world};
 
-/// §10.2.1: each change that concerns people's privacy has a code, all others share one.
+/// §10.2.1: each privacy-related change has its own status code, and all other changes share one.
 #[test]
 fn everybody_is_told_what_has_changed() {
     let changes: [(&[(&str, &str)], u16); 5] = [
@@ -27,7 +27,7 @@ fn everybody_is_told_what_has_changed() {
     hag.receives_nothing();
 }
 
-/// §10.2: whoever is no member leaves when the room is for members from now on.
+/// §10.2: non-members are removed when the room becomes members-only.
 #[test]
 fn a_room_for_members_keeps_nobody_else() {
     let world = world();
@@ -39,7 +39,7 @@ fn a_room_for_members_keeps_nobody_else() {
     hag.receives_nothing();
 }
 
-/// §7.5: the role that somebody needs for private messages, to whomever they are.
+/// §7.5: the sender's role decides whether a private message is allowed, regardless of the recipient.
 #[test]
 fn private_messages_are_for_those_who_may_send_them() {
     let cases = [
@@ -65,7 +65,7 @@ fn private_messages_are_for_those_who_may_send_them() {
     }
 }
 
-/// §6.4: what the room tells of itself to whoever asks.
+/// §6.4: the room's disco#info response to any requester.
 #[test]
 fn a_room_describes_itself() {
     let described = [
@@ -80,11 +80,11 @@ fn a_room_describes_itself() {
     for (_, value) in described {
         assert!(info.contains(value), "{value} is not in {info}");
     }
-    // Whom to write to: only where its owners are known to all.
+    // Contact addresses are listed only if the owners' JIDs are visible to everybody.
     assert!(info.contains("muc#roominfo_contactjid") && info.contains("crone1@example.com"), "{info}");
 }
 
-/// Those who are there are told of a log; nothing is kept all the same where there is to be no archive.
+/// With archiving disabled nothing is stored, even though occupants are told that the room is logged.
 #[test]
 fn a_room_without_an_archive_keeps_nothing() {
     let world = world();
@@ -96,7 +96,7 @@ fn a_room_without_an_archive_keeps_nothing() {
     assert!(!asked(&hag, ROOM, "info").contains("urn:xmpp:mam:2"));
 }
 
-/// §7.2.13: who enters is told no more of what was said than the room allows.
+/// §7.2.13: a joiner gets no more history than the room's limit.
 #[test]
 fn a_room_limits_what_newcomers_hear() {
     let world = world();
@@ -114,7 +114,7 @@ fn a_room_limits_what_newcomers_hear() {
     assert!(told.contains("Harpier") && !told.contains("brinded"), "{told}");
 }
 
-/// XEP-0307: a name that no room has.
+/// XEP-0307: the service generates a unique room name.
 #[test]
 fn the_service_makes_up_names() {
     let world = world();

@@ -1,10 +1,10 @@
-//! Who gets into a room, and how its occupants see each other (XEP-0045 §7.2, §7.6, §7.14; XEP-0410).
+//! Tests of joining a room and of occupant presence (XEP-0045 §7.2, §7.6, §7.14; XEP-0410).
 
 use vesta_engine::testing::Actor;
 
 use super::{HAG, ID, NO_SUBJECT, ROOM, WISE, coven, enter, error, gone, present, say, world};
 
-/// §7.2.5 to §7.2.9: why somebody does not get in.
+/// §7.2.5 to §7.2.9: the errors for a refused join.
 #[test]
 fn who_may_not_enter_is_told_why() {
     /// Fields of the room's configuration.
@@ -27,7 +27,7 @@ fn who_may_not_enter_is_told_why() {
     }
 }
 
-/// §7.2.1: without a nick nobody makes a room either.
+/// §7.2.1: a join without a nick does not create a room.
 #[test]
 fn a_room_is_not_made_without_a_nick() {
     let world = world();
@@ -37,7 +37,7 @@ fn a_room_is_not_made_without_a_nick() {
     world.nobody_receives_anything();
 }
 
-/// §7.2.5: with the password it is open.
+/// §7.2.5: the correct password admits the user.
 #[test]
 fn the_password_opens_the_room() {
     let world = world();
@@ -49,7 +49,7 @@ fn the_password_opens_the_room() {
     wise.receives(&present("firstwitch", "affiliation='owner' role='moderator'", &[]));
 }
 
-/// §7.6: the old nick goes, and the new one comes.
+/// §7.6: unavailable presence for the old nick, then available presence for the new one.
 #[test]
 fn a_nick_changes_for_all_to_see() {
     let world = world();
@@ -66,7 +66,7 @@ fn a_nick_changes_for_all_to_see() {
     world.nobody_receives_anything();
 }
 
-/// §7.2.2, §7.6: who enters again under another nick gets it, and all that somebody who enters is told.
+/// §7.2.2, §7.6: a rejoin under another nick changes the nick and resends the full join sequence.
 #[test]
 fn who_enters_again_under_another_nick_is_told_everything() {
     let world = world();
@@ -84,7 +84,7 @@ fn who_enters_again_under_another_nick_is_told_everything() {
     world.nobody_receives_anything();
 }
 
-/// RFC 6121 §4.3: who may have missed something asks how an occupant is.
+/// RFC 6121 §4.3: an occupant that may have missed presence probes another occupant.
 #[test]
 fn occupants_are_told_how_another_one_is() {
     let world = world();
@@ -99,7 +99,7 @@ fn occupants_are_told_how_another_one_is() {
     hag.receives(&present("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='participant'", &[110]));
     ask(&hag, &format!("{ROOM}/secondwitch"));
     hag.receives(&gone("secondwitch", "affiliation='none' role='none'", &[]).replace(ID, ""));
-    // Who is in the room no longer learns that, and so does who was in one that has ended.
+    // A non-occupant is told that it is not in the room, also if the room no longer exists.
     let outside = world.online("hecate@example.com/broom");
     for of in [ROOM, "heath@rooms.example.com"].map(|room| format!("{room}/firstwitch")) {
         ask(&outside, &of);
@@ -112,7 +112,7 @@ fn occupants_are_told_how_another_one_is() {
     world.nobody_receives_anything();
 }
 
-/// §7.14, and RFC 6121 §4.5: who leaves is seen to leave; whose session ends too.
+/// §7.14, RFC 6121 §4.5: the room broadcasts unavailable presence when an occupant leaves or its session ends.
 #[test]
 fn who_leaves_or_is_lost_is_gone_for_all() {
     let world = world();
@@ -124,7 +124,7 @@ fn who_leaves_or_is_lost_is_gone_for_all() {
     let status = "<status>gone where the goblins go</status></presence>";
     crone.receives(&gone("thirdwitch", item, &[]).replace("</presence>", status));
     wise.receives(&gone("thirdwitch", "affiliation='none' role='none'", &[]).replace("</presence>", status));
-    // Some clients know by the id that they are out.
+    // Some clients recognize the confirmation of their exit by its id.
     let own = gone("thirdwitch", item, &[110]).replace("</presence>", status);
     hag.receives(&own.replace("<presence", "<presence id='1'"));
     wise.disconnects();
@@ -132,7 +132,7 @@ fn who_leaves_or_is_lost_is_gone_for_all() {
     world.nobody_receives_anything();
 }
 
-/// XEP-0410: a client asks whether it is still there.
+/// XEP-0410: a client checks whether it is still an occupant.
 #[test]
 fn an_occupant_pings_itself() {
     let world = world();
@@ -148,7 +148,7 @@ fn an_occupant_pings_itself() {
     );
 }
 
-/// Two clients of one account share a nick; each may come and go.
+/// Two clients of one account share a nick, and join and leave independently.
 #[test]
 fn an_account_is_in_the_room_with_two_clients_under_one_nick() {
     let world = world();
@@ -168,7 +168,7 @@ fn an_account_is_in_the_room_with_two_clients_under_one_nick() {
     crone.receives(&gone("thirdwitch", "affiliation='none' jid='hag66@example.com/phone' role='none'", &[]));
 }
 
-/// The shard can't agree: nobody hears of somebody who may not be there, and the room is as it was.
+/// If the shard cannot commit a change, no presence is broadcast and the room stays unchanged.
 #[test]
 fn who_enters_is_told_when_the_shard_has_agreed() {
     let world = world();
@@ -183,7 +183,7 @@ fn who_enters_is_told_when_the_shard_has_agreed() {
     wise.receives_nothing();
 }
 
-/// P5: the leader that had the shard forget them may have been lost before anybody heard of it.
+/// P5: the leader that committed an occupant's exit may have failed before broadcasting it.
 #[test]
 fn who_leaves_once_more_is_told_of_once_more_if_they_can_have_been_there() {
     let absent = |codes: &[u16]| gone("thirdwitch", "affiliation='none' role='none'", codes).replace(ID, "");

@@ -1,4 +1,4 @@
-//! XEP-0045 §7.10, §9.9: who registers, and who says so.
+//! Tests of registration with a room and its approval (XEP-0045 §7.10, §9.9).
 
 use vesta_engine::testing::Actor;
 
@@ -17,14 +17,14 @@ fn result() -> String {
     format!("<iq type='result' id='r' from='{ROOM}'/>")
 }
 
-/// The condition that a request is refused with.
+/// The error condition of the next response.
 fn refusal(who: &Actor<'_>) -> String {
     let answer = who.takes().expect("an answer").to_element().expect("XML");
     let error = answer.child("jabber:client", "error").expect("an error");
     error.children().next().map(|condition| condition.name().to_owned()).unwrap_or_default()
 }
 
-/// §7.10, §7.12: in an open room at once. The nick is nobody else's from then on.
+/// §7.10, §7.12: an open room accepts a registration immediately and reserves the nick.
 #[test]
 fn who_registers_is_a_member_and_has_a_nick() {
     let world = world();
@@ -58,7 +58,7 @@ fn who_registers_is_a_member_and_has_a_nick() {
     world.nobody_receives_anything();
 }
 
-/// §7.10, §9.3: administrators give nobody a nick that is somebody else's; who is banned leaves theirs to others.
+/// §7.10, §9.3: admins cannot assign a nick that another user has reserved. A ban releases the user's nick.
 #[test]
 fn a_nick_is_given_and_taken_away_by_administrators() {
     let world = world();
@@ -80,7 +80,7 @@ fn a_nick_is_given_and_taken_away_by_administrators() {
     assert!(std::iter::from_fn(|| hag.takes()).all(|it| !it.kind.is_error()), "it is free");
 }
 
-/// §7.10: whoever is registered is told so; XEP-0077 §3.2: and may leave.
+/// §7.10: a registered user can query the registration, and cancel it (XEP-0077 §3.2).
 #[test]
 fn a_member_may_be_one_no_longer() {
     let world = world();
@@ -103,7 +103,7 @@ fn a_member_may_be_one_no_longer() {
     told("");
 }
 
-/// §9.9: where only members may enter, an administrator decides, in the room or not.
+/// §9.9: in a members-only room an admin approves registrations, even while not in the room.
 #[test]
 fn an_administrator_lets_somebody_in() {
     let world = world();

@@ -1,4 +1,4 @@
-//! XEP-0463: who enters is told what has changed in the list of affiliations.
+//! Tests of XEP-0463: a joiner receives the changes to the affiliation list.
 
 use vesta_engine::testing::Actor;
 
@@ -34,7 +34,7 @@ fn who_knows_a_version_is_told_what_has_changed() {
     make("hecate@example.com", "admin");
     let hecate = world.online("hecate@example.com/broom");
     let told = enter(&hecate, "");
-    // §5.2.1: before any presence.
+    // §5.2.1: the list arrives before any presence.
     assert!(told[0].starts_with("<message") && told[0].contains("crone1@example.com"), "{told:?}");
     let version = until(&told[0]);
     assert!(told.iter().any(|it| it.contains("code='110'") && until(it) == version), "{told:?}");
@@ -46,7 +46,7 @@ fn who_knows_a_version_is_told_what_has_changed() {
     assert!(changed[0].contains(&format!("since='{version}'")), "{changed:?}");
     assert!(changed[0].contains("affiliation='member' jid='hag66@example.com'"), "{changed:?}");
     assert!(!changed[0].contains("crone1@example.com"), "{changed:?}");
-    // The next leader knows the version, but not what led to it.
+    // A new leader knows the current version, but not the earlier changes.
     let version = until(&changed[0]);
     world.forget_caches();
     assert!(enter(&hecate, &format!(" since='{version}'"))[0].starts_with("<presence"));
