@@ -1,7 +1,7 @@
-//! An asynchronous XMPP client: connections with STARTTLS or direct TLS, SCRAM with channel binding, sessions that outlive their
-//! connections, stanzas, requests, roster, presence, archives, carbons, receipts.
+//! An asynchronous XMPP client: STARTTLS or direct TLS, SCRAM with channel binding, session resumption, stanzas, requests, roster,
+//! presence, archives, carbons and receipts.
 //!
-//! A bot that says back what it hears, also what it was told while it was away:
+//! A bot that echoes every message, including those sent while it was offline:
 //!
 //! ```no_run
 //! use vesta_client::{Client, Config, Event, stanza};
@@ -42,36 +42,48 @@
 //!
 //! | module | subject |
 //! |---|---|
-//! | [`Client`], [`Events`] | the handle to a session, and what it tells |
+//! | [`Client`], [`Events`] | the handle to a session, and its events |
 //! | [`Room`], [`RoomEvent`] | rooms (XEP-0045) |
-//! | [`Archive`], [`History`] | what was said before (XEP-0313) |
+//! | [`Archive`], [`History`] | message archives (XEP-0313) |
 //! | [`message`] | chat states, markers, corrections, replies, reactions and retractions |
 //! | [`disco`], [`pubsub`], [`profile`], [`bookmarks`], [`blocking`], [`push`], [`commands`], [`search`], [`account`] | one typed API each |
 //! | `files` | HTTP upload, Jingle file transfer and stream initiation (feature `files`) |
 //! | [`calls`] | Jingle calls, as SDP for any WebRTC stack |
 //! | [`extension`] | payloads and handlers of your own; filtered streams |
 //! | [`component`] | server-side programs with a domain of their own (XEP-0114) |
-//! | [`Stream`] | the low layer: a stream to speak by hand |
-//! | [`Config`] | who, where, whom to trust, how patient, what is asked of the server |
-//! | [`stanza`] | stanzas that clients send and read all the time |
+//! | [`Stream`] | the low-level API: a stream that the caller drives directly |
+//! | [`Config`] | account, server address, certificate trust, timeouts and stream management |
+//! | [`stanza`] | helpers that build and read common stanzas |
 //!
 //! The features `websocket` and `bosh` add `Config::with_url` and `Config::with_web_discovery`, and `proxy` adds `Config::with_proxy`.
 //! `full` enables all features.
 //!
-//! # What becomes of a stanza
+//! # Delivery guarantees
 //!
-//! Where the server manages streams (XEP-0198), a stanza that [`Client::send`] has taken has one of three ends: the server counts it
-//! ([`Event::Acknowledged`]); or its session is lost, and it is given back, since it may have arrived or not
-//! ([`Event::NewSession`], [`Event::Ended`]); or the process ends. A lost connection is none: another one is made, at the same or
-//! another endpoint, and goes on with the session, in both directions without loss, duplicate or change of order
-//! ([`Event::Resumed`]). Every message carries an origin-id (XEP-0359), which stays the same when it is sent again.
+//! With stream management (XEP-0198), a stanza that [`Client::send`] has accepted has one of three outcomes:
+//!
+//! - The server acknowledges it ([`Event::Acknowledged`]).
+//! - Its session is lost, and it is returned to the application because it may or may not have arrived ([`Event::NewSession`],
+//!   [`Event::Ended`]).
+//! - The process ends.
+//!
+//! A lost connection does not end the session. The client reconnects to the same or another endpoint and resumes, without loss, duplicates
+//! or reordering in either direction ([`Event::Resumed`]). Every message carries an origin-id (XEP-0359), which stays the same when the
+//! message is resent.
 //!
 //! # Queues
 //!
-//! Each client has one task that owns its connection. Every queue is bounded: 64 stanzas to be sent and 256, or 1 MiB, that are not
-//! acknowledged ([`Management`]): who comes later waits; 512 events to be read (then the connection is read no further; while a
-//! request or a place for a stanza is awaited, 16,384), 1,024 requests ([`Error::TooManyRequests`]), 256 unanswered requests of others (refused with
-//! `resource-constraint`). Stanzas that come count as received when they are in the queue of events.
+//! Each client has one task that owns its connection. Every queue is bounded:
+//!
+//! | queue | limit | when full |
+//! |---|---|---|
+//! | stanzas to send | 64 | the sender waits |
+//! | unacknowledged stanzas ([`Management`]) | 256, or 1 MiB | the sender waits |
+//! | unread events | 512; 16,384 while a caller waits for a response or to send | the client stops reading from the connection |
+//! | outgoing requests | 1,024 | [`Error::TooManyRequests`] |
+//! | unanswered incoming requests | 256 | refused with `resource-constraint` |
+//!
+//! An incoming stanza counts as received once it is in the event queue.
 
 pub mod account;
 mod archive;

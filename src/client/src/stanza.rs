@@ -1,11 +1,11 @@
-//! Stanzas that clients send and read all the time.
+//! Helpers that build and read common stanzas.
 
 use vesta_xmpp::payload::stanza_id::{OriginId, StanzaId};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
 use crate::random;
 
-/// RFC 6121 §4.7.2.1: how available.
+/// The availability in a presence's `<show/>` element (RFC 6121 §4.7.2.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Show {
     /// Away for a short time.
@@ -52,23 +52,23 @@ pub(crate) fn decode_base64(text: &str) -> Option<Vec<u8>> {
     vesta_xmpp::sasl::decode_base64(&text.replace(char::is_whitespace, "")).ok()
 }
 
-/// A message that asks its recipient's client to say that it has come (XEP-0184): [`Event::Delivered`](crate::Event::Delivered).
-/// It has an id after that. Not for messages to rooms.
+/// Adds a receipt request (XEP-0184), and an id if the message has none. The receipt arrives as
+/// [`Event::Delivered`](crate::Event::Delivered). Do not use it for messages to rooms.
 pub fn with_receipt_request(mut message: Envelope) -> Envelope {
     message.id.get_or_insert_with(|| random::id().into());
     message.append(&Element::new(ns::RECEIPTS, "request"));
     message
 }
 
-/// The receipt of a message (XEP-0184 §5.4). `None` where nobody is to get it, or nothing tells which message is meant.
+/// Builds the receipt for a message (XEP-0184 §5.4). Returns `None` if the message has no sender or no id.
 pub fn receipt(message: &Envelope) -> Option<Envelope> {
     let mut receipt = Envelope::new(message.kind).with_to(message.from.clone()?);
     receipt.append(&Element::new(ns::RECEIPTS, "received").with("id", message.id.as_deref()?));
     Some(receipt)
 }
 
-/// A message that can be recognised when it comes twice: with an id, and the same as its origin-id (XEP-0359 §3.2). Errors answer
-/// another message by its id, and are left as they are.
+/// Gives a message an id and an equal origin-id (XEP-0359 §3.2), so that it can be deduplicated. An error is left unchanged, because its
+/// id refers to another message.
 pub(crate) fn identified(mut stanza: Envelope) -> Envelope {
     let is_message = matches!(stanza.kind, StanzaType::Message(kind) if kind != MessageType::Error);
     if !is_message || origin_id(&stanza).is_some() {
@@ -79,18 +79,19 @@ pub(crate) fn identified(mut stanza: Envelope) -> Envelope {
     stanza
 }
 
-/// The id that its sender has given to a message for ever (XEP-0359).
+/// The permanent id that the sender gave to a message (XEP-0359).
 pub fn origin_id(message: &Envelope) -> Option<String> {
     let element = message.to_element().ok()?;
     OriginId::parse(element.child(ns::STANZA_ID, "origin-id")?).ok().map(|origin| origin.id)
 }
 
-/// The id of a message in the archive of `account` (XEP-0359): what [`Archive::catch_up`](crate::Archive::catch_up) goes on from.
+/// The id of a message in the archive of `account` (XEP-0359). Pass it to [`Archive::catch_up`](crate::Archive::catch_up) to continue
+/// after that message.
 pub fn archive_id(message: &Envelope, account: &BareJid) -> Option<String> {
     StanzaId::of(&message.to_element().ok()?, account.as_str()).map(|id| id.id)
 }
 
-/// A presence of some type to somebody; `None`: to the server, for all who are subscribed.
+/// A presence of the given type. Without `to`, the server broadcasts it to all subscribers.
 pub fn presence(kind: PresenceType, to: Option<Jid>) -> Envelope {
     let mut presence = Envelope::new(StanzaType::Presence(kind));
     presence.to = to;
@@ -126,7 +127,7 @@ fn plain_body(content: &[u8]) -> Option<&str> {
     std::str::from_utf8(text).ok().filter(|_| end.starts_with(b"</body>"))
 }
 
-/// The error that a stanza of type `error` tells of.
+/// The error in a stanza of type `error`.
 pub fn error(stanza: &Envelope) -> Option<StanzaError> {
     Some(StanzaError::from_element(stanza.to_element().ok()?.child(ns::CLIENT, "error")?))
 }

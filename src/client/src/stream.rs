@@ -1,5 +1,5 @@
-//! The low layer: one XML stream over one connection, without a task behind it. For tests, load generators and whoever wants
-//! to speak by hand.
+//! The low-level API: one XML stream over one connection, without a background task. It is for tests, load generators and other callers
+//! that drive the protocol directly.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), vesta_client::Error> {
@@ -30,27 +30,27 @@ use crate::discovery::{self, ascii_domain};
 use crate::tls::{self, TlsInfo};
 use crate::{Error, random};
 
-/// What reads start with; the buffer grows while an item is incomplete.
+/// The initial size of the read buffer, which grows while an item is incomplete.
 const READ_BYTES: usize = 4096;
 
-/// What a stream can run over.
+/// A byte stream that can carry an XML stream.
 pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
-/// One XML stream. See the module's documentation.
+/// One XML stream over one connection, which the caller drives directly.
 pub struct Stream {
     transport: Box<dyn Transport>,
     input: Input,
     limits: Limits,
-    /// Where it goes, if it was dialled.
+    /// The endpoint, if the stream was dialled.
     endpoint: Option<Endpoint>,
     tls: Option<TlsInfo>,
     bindings: ChannelBindings,
     mechanism: &'static str,
 }
 
-/// A stream that is up.
+/// The result of a successful stream negotiation.
 #[derive(Clone, Debug)]
 pub struct Established {
     /// The address that the server has bound.
@@ -66,13 +66,13 @@ impl Established {
     }
 }
 
-/// How a stream came up.
+/// Whether a stream has bound a new session or resumed one.
 pub(crate) enum Beginning {
-    /// A resource is bound; and why an earlier stream does not go on, if one was to.
+    /// A resource is bound. Includes the server's refusal if resumption was attempted.
     Bound(Established, Option<Failed>),
-    /// The earlier stream goes on.
+    /// The previous session is resumed.
     Resumed {
-        /// How many stanzas of ours the server has handled.
+        /// The number of the client's stanzas that the server has handled.
         handled: u32,
         /// The features of the authenticated stream.
         features: Element,
@@ -80,7 +80,7 @@ pub(crate) enum Beginning {
 }
 
 impl Beginning {
-    /// For whoever had no stream to go on with.
+    /// Returns the bound session, for a caller that did not request resumption.
     fn established(self) -> Result<Established, Error> {
         match self {
             Beginning::Bound(established, _) => Ok(established),
@@ -89,26 +89,26 @@ impl Beginning {
     }
 }
 
-/// Bytes that came in and are not read yet, and what reads them.
+/// The unparsed input and its scanner.
 struct Input {
     scanner: Scanner,
     buffer: BytesMut,
 }
 
 impl Stream {
-    /// Connects, secures, authenticates and binds, at the first of the server's endpoints that lets us in.
+    /// Connects, negotiates TLS, authenticates and binds, at the first endpoint that accepts the client.
     ///
     /// # Errors
-    /// The server can't be found or reached, or does not let us in. The error is that of the last endpoint tried; where it is
-    /// one that no other endpoint would lift ([`Error::may_pass`]), no other is tried.
+    /// The server cannot be found or reached, or refuses the login. The error is that of the last endpoint tried. After a permanent error
+    /// (see [`Error::may_pass`]), no further endpoint is tried.
     pub async fn connect(config: &Config) -> Result<(Self, Established), Error> {
         let endpoints = discovery::endpoints(config).await?;
         let (stream, beginning) = Self::begin(config, endpoints, None).await?;
         Ok((stream, beginning.established()?))
     }
 
-    /// As [`Stream::connect`], and goes on with an earlier stream if the server lets us. `location` is tried first, `silent` last:
-    /// an endpoint that did not answer.
+    /// Like [`Stream::connect`], but resumes the previous session if the server allows it. `location` is tried first. `silent`, an
+    /// endpoint that stopped responding, is tried last.
     pub(crate) async fn resume(
         config: &Config,
         resumption: Option<Resumption>,
@@ -177,7 +177,7 @@ impl Stream {
         Ok(stream)
     }
 
-    /// A stream over any transport: one end of a pipe, say.
+    /// Creates a stream over any transport, such as one end of a pipe.
     pub fn over(transport: impl Transport + 'static, config: &Config) -> Self {
         let limits = Limits { stanza_bytes: config.stanza_bytes_max, ..Limits::PASSED_ON };
         Self {
@@ -191,10 +191,10 @@ impl Stream {
         }
     }
 
-    /// Opens the stream, secures it if it is not, authenticates and binds.
+    /// Opens the stream, negotiates TLS if necessary, authenticates and binds.
     ///
     /// # Errors
-    /// The server does not let us in, or takes longer than [`Timeouts::negotiate`](crate::Timeouts::negotiate).
+    /// The server refuses the login, or takes longer than [`Timeouts::negotiate`](crate::Timeouts::negotiate).
     pub async fn negotiate(&mut self, config: &Config) -> Result<Established, Error> {
         self.negotiate_within(config, None).await?.established()
     }
@@ -246,7 +246,7 @@ impl Stream {
                     Action::Resumed { handled, features } => return Ok(Beginning::Resumed { handled, features }),
                     Action::NotResumed(failed) => refusal = Some(failed),
                     Action::Fail(failure) => {
-                        // The failure is what counts; the farewell may not get through.
+                        // Report the negotiation failure even if the closing tag cannot be sent.
                         let _ = self.end().await;
                         return Err(failure.into());
                     }
@@ -259,10 +259,11 @@ impl Stream {
         }
     }
 
-    /// Does the TLS handshake now: at the beginning (`direct`), or after the server's `<proceed/>`. A new stream begins.
+    /// Performs the TLS handshake, either at the start of the connection (`direct`) or after the server's `<proceed/>`. A new stream
+    /// begins.
     ///
     /// # Errors
-    /// The certificate is not the domain's, the server speaks no TLS that we do, or it had sent more in clear (T6).
+    /// The certificate is not valid for the domain, the server supports no compatible TLS settings, or it has sent further plaintext (T6).
     pub async fn secure(&mut self, config: &Config, direct: bool) -> Result<(), Error> {
         if !self.input.buffer.is_empty() {
             return Err(Error::DataBeforeTls);
@@ -304,12 +305,12 @@ impl Stream {
         self.input.scanner = Scanner::new(self.limits);
     }
 
-    /// Where it goes; `None` if it was not dialled.
+    /// The endpoint; `None` if the stream was not dialled.
     pub(crate) fn endpoint(&self) -> Option<&Endpoint> {
         self.endpoint.as_ref()
     }
 
-    /// What TLS has negotiated; `None` in clear.
+    /// The negotiated TLS parameters; `None` on a plaintext connection.
     pub fn tls(&self) -> Option<&TlsInfo> {
         self.tls.as_ref()
     }
@@ -319,7 +320,7 @@ impl Stream {
         self.mechanism
     }
 
-    /// What the channel can be bound by.
+    /// The connection's channel binding data.
     pub fn channel_bindings(&self) -> &ChannelBindings {
         &self.bindings
     }
@@ -343,7 +344,7 @@ impl Stream {
         self.send_raw(&bytes).await
     }
 
-    /// Writes a first-level element that is no stanza.
+    /// Writes a first-level element that is not a stanza.
     ///
     /// # Errors
     /// The connection broke.
@@ -351,10 +352,10 @@ impl Stream {
         self.send_raw(&element.to_bytes(ns::CLIENT)).await
     }
 
-    /// The next item. May be dropped and asked again without loss.
+    /// Reads the next item. Cancel safe.
     ///
     /// # Errors
-    /// The connection broke or was closed ([`Error::Closed`]), or what came is no XMPP.
+    /// The connection broke or was closed ([`Error::Closed`]), or the input is not valid XMPP.
     pub async fn next(&mut self) -> Result<Item, Error> {
         match self.input.next(&mut self.transport).await? {
             // STARTTLS is not for WebSocket and BOSH (RFC 7395 §3.9, XEP-0206), although Prosody may offer it there.
@@ -370,7 +371,7 @@ impl Stream {
         }
     }
 
-    /// Bytes as they come, past the scanner: empty at the connection's end.
+    /// Reads raw bytes, bypassing the scanner. The result is empty at the end of the connection.
     ///
     /// # Errors
     /// The connection broke.
@@ -396,11 +397,11 @@ impl Stream {
             while !matches!(self.next().await?, Item::Close) {}
             Ok::<_, Error>(self.transport.shutdown().await?)
         };
-        // Nothing is left to do about a server that does not say goodbye.
+        // Errors and timeouts are ignored, because the connection is closing anyway.
         let _ = timeout(config.timeouts.close, farewell).await;
     }
 
-    /// Two halves that can be used at the same time.
+    /// Splits the stream into halves that can read and write concurrently.
     pub(crate) fn split(self) -> (Reader, Writer) {
         let (read, write) = tokio::io::split(self.transport);
         (Reader { half: read, input: self.input }, Writer { half: write, waiting: BytesMut::new(), flushed: true })
@@ -458,31 +459,31 @@ impl Reader {
     }
 }
 
-/// The writing half of a stream, with what waits to be written.
+/// The writing half of a stream, with its output buffer.
 pub(crate) struct Writer {
     half: WriteHalf<Box<dyn Transport>>,
     waiting: BytesMut,
     flushed: bool,
 }
 
-/// Bytes that may wait before no more stanzas are taken.
+/// The size of the output buffer at which no more stanzas are accepted.
 const WAITING_BYTES_MAX: usize = 256 * 1024;
 
 impl Writer {
-    /// Puts bytes behind those that wait.
+    /// Appends bytes to the output buffer.
     pub(crate) fn push(&mut self, bytes: &[u8]) {
         self.waiting.extend_from_slice(bytes);
         self.flushed = false;
     }
 
-    /// Puts a stanza behind what waits.
+    /// Appends a stanza to the output buffer.
     pub(crate) fn push_stanza(&mut self, stanza: &Envelope) {
         let mut bytes = Vec::with_capacity(256 + stanza.content.len());
         stanza.write(&mut bytes, None);
         self.push(&bytes);
     }
 
-    /// Puts the end of the stream behind what waits.
+    /// Appends the stream's closing tag to the output buffer.
     pub(crate) fn push_end(&mut self) {
         self.push(END);
     }
@@ -492,12 +493,12 @@ impl Writer {
         self.waiting.len() < WAITING_BYTES_MAX
     }
 
-    /// Whether all is written.
+    /// Whether all output is written and flushed.
     pub(crate) fn is_done(&self) -> bool {
         self.flushed
     }
 
-    /// Writes some of what waits. May be dropped and called again without loss.
+    /// Writes part of the output buffer, or flushes if it is empty. Cancel safe.
     pub(crate) async fn write(&mut self) -> Result<(), Error> {
         if self.waiting.is_empty() {
             self.half.flush().await?;
@@ -508,9 +509,9 @@ impl Writer {
         Ok(())
     }
 
-    /// Says goodbye to the connection.
+    /// Shuts down the writing side of the connection.
     pub(crate) async fn shutdown(&mut self) {
-        // The stream has ended already: nothing depends on it.
+        // The stream has already ended, so an error does not matter.
         let _ = self.half.shutdown().await;
     }
 }

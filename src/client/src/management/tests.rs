@@ -1,4 +1,4 @@
-//! Transcripts of the machine: what happened on the left, what is to be done on the right.
+//! Transcript tests of the stream management state machine, with each input on the left and its expected outputs on the right.
 
 use vesta_xmpp::{Jid, MessageType, PresenceType};
 
@@ -23,7 +23,7 @@ fn policy() -> config::Management {
     config::Management::default()
 }
 
-/// What is to be done, in words.
+/// Formats the outputs as text.
 fn words(outputs: Vec<Output>) -> String {
     let name = |stanza: &Envelope| stanza.id.as_deref().unwrap_or(stanza.kind.element()).to_owned();
     let names = |stanzas: &[Envelope]| stanzas.iter().map(name).collect::<Vec<_>>().join(",");
@@ -42,7 +42,7 @@ fn words(outputs: Vec<Output>) -> String {
     outputs.into_iter().map(word).collect::<Vec<_>>().join(", ")
 }
 
-/// A machine and what it says.
+/// Checks a state machine's outputs against the expected text.
 struct Transcript(Management);
 
 impl Transcript {
@@ -90,7 +90,7 @@ fn failed(handled: Option<u32>) -> Failed {
     Failed { condition: None, handled }
 }
 
-/// XEP-0198 §4: the client asks before it waits, once for all that it has sent, and is told what is handled.
+/// XEP-0198 §4: before it waits, the client requests one ack for all sent stanzas, and reports the acknowledged ones.
 #[test]
 fn what_is_sent_is_acknowledged_in_order() {
     let mut it = Transcript::managed(policy());
@@ -107,7 +107,7 @@ fn what_is_sent_is_acknowledged_in_order() {
     assert!(it.0.is_settled());
 }
 
-/// §4: a busy client asks on the way.
+/// §4: a client that sends continuously also requests acks.
 #[test]
 fn a_client_that_never_pauses_asks_after_a_while() {
     let mut it = Transcript::managed(policy());
@@ -123,7 +123,7 @@ fn a_client_that_never_pauses_asks_after_a_while() {
     it.on(Input::Send(message("x")), "send x, <r>");
 }
 
-/// §3, §4: stanzas count from `<enabled/>` on, and a question is answered at once.
+/// §3, §4: incoming stanzas count from `<enabled/>` on, and an ack request is answered at once.
 #[test]
 fn a_question_is_answered_with_what_came() {
     let mut it = Transcript::new(policy());
@@ -137,7 +137,7 @@ fn a_question_is_answered_with_what_came() {
     assert_eq!(it.resumption(), Some(("one".into(), 1)));
 }
 
-/// §5: what was not handled is sent again, in order, and keeps its number.
+/// §5: unhandled stanzas are retransmitted in order and keep their numbers.
 #[test]
 fn a_stream_that_is_resumed_loses_and_doubles_nothing() {
     let mut it = Transcript::managed(policy());
@@ -158,7 +158,7 @@ fn a_stream_that_is_resumed_loses_and_doubles_nothing() {
     it.answered(4, "acknowledged b, acknowledged c, acknowledged d");
 }
 
-/// §5: what the server remembers of the earlier session counts; the rest is given back.
+/// §5: the server's count for the previous session acknowledges stanzas. The rest are returned to the application.
 #[test]
 fn a_session_that_is_not_resumed_gives_back_what_may_be_lost() {
     let mut it = Transcript::managed(policy());
@@ -187,7 +187,7 @@ fn by_policy_messages_are_sent_again_before_anything_else() {
     it.answered(2, "acknowledged a, acknowledged b");
 }
 
-/// What a server says of an earlier session can't be checked: a count that can't be right is left aside.
+/// The server's count for a previous session cannot be verified, so an impossible count is ignored.
 #[test]
 fn a_refusal_with_an_impossible_count_acknowledges_nothing() {
     let mut it = Transcript::managed(policy());
@@ -224,7 +224,7 @@ fn where_streams_are_not_managed_nothing_is_counted_or_kept() {
     }
 }
 
-/// §3: a refused `<enable/>` leaves the stream as it would be without.
+/// §3: after a refused `<enable/>`, the stream is unmanaged.
 #[test]
 fn a_server_that_refuses_to_count_is_not_waited_for() {
     let mut it = Transcript::new(policy());
@@ -236,7 +236,7 @@ fn a_server_that_refuses_to_count_is_not_waited_for() {
     it.on(Input::Paused, "");
 }
 
-/// §4: whoever acknowledges more than was sent has lost count. The session is not gone on with, what was sent is given back.
+/// §4: if the server acknowledges more than was sent, the session ends and the unacknowledged stanzas are returned.
 #[test]
 fn a_count_too_high_ends_the_stream_and_the_session() {
     let mut it = Transcript::managed(policy());
@@ -268,7 +268,7 @@ fn an_acknowledgement_that_comes_twice_or_late_or_unasked_does_no_harm() {
     assert!(!it.0.is_settled());
 }
 
-/// §4: counts go round at 2³².
+/// §4: counts wrap around at 2³².
 #[test]
 fn counts_go_round() {
     let mut it = Transcript::managed(policy());
@@ -308,7 +308,7 @@ fn what_is_not_acknowledged_is_bounded_in_number_and_in_bytes() {
     assert!(it.0.has_room());
 }
 
-/// A silent server is asked even if nothing is open.
+/// A silent server gets an ack request even if no stanza is unacknowledged.
 #[test]
 fn silence_asks() {
     let mut it = Transcript::managed(policy());

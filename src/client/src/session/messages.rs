@@ -1,4 +1,4 @@
-//! Messages: those for the user, and what comes in the guise of one: copies, receipts, pages of an archive.
+//! Handles incoming messages, including those that carry carbons, receipts or archive results.
 
 use vesta_xmpp::payload::archive::ArchiveResult;
 use vesta_xmpp::payload::carbon::Carbon;
@@ -9,14 +9,14 @@ use crate::event::Event;
 use crate::{Error, stanza};
 
 impl Session<'_> {
-    /// Tells of a message, or of what it is a guise of.
+    /// Reports a message, or the carbon, receipt or archive result that it carries.
     pub(super) fn message(&mut self, message: Envelope) -> Result<(), Error> {
         if let Some(told) = self.connection.rooms.message(&message) {
             self.tell_of_rooms(told);
             return Ok(());
         }
         let is_error = message.kind == StanzaType::Message(MessageType::Error);
-        // Without a child in a foreign namespace it is a message and nothing else; an error echoes what we have sent.
+        // A message without a relevant extension element is reported unchanged. So is an error, whose children only echo the sent message.
         let element = (!is_error && may_concern_the_session(&message)).then(|| message.to_element().ok()).flatten();
         let Some(element) = element else {
             self.tell(Event::Message(message));
@@ -33,7 +33,7 @@ impl Session<'_> {
         self.plain(message, &element)
     }
 
-    /// A result of a page that we have asked for, from whom we have asked.
+    /// Collects an archive result if it matches an outstanding query and comes from that query's recipient.
     fn archived(&mut self, message: &Envelope, result: &Element) {
         let from = message.from.as_ref();
         let taken = ArchiveResult::parse(result).is_ok_and(|result| {
@@ -44,7 +44,7 @@ impl Session<'_> {
         }
     }
 
-    /// XEP-0280 §11: from anybody but the own account it must be ignored (T24), or whole conversations could be forged.
+    /// Handles a carbon. XEP-0280 §11: one from anyone but the client's own account is ignored, so conversations cannot be forged (T24).
     fn carbon(&mut self, message: &Envelope, copy: &Element) {
         let is_own = message.from.as_ref().is_none_or(|from| from.as_str() == self.own.bare_str());
         match Carbon::parse(copy) {
@@ -61,7 +61,7 @@ impl Session<'_> {
         self.connection.forged.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     }
 
-    /// XEP-0184: a message with its receipt, or one that is a receipt.
+    /// Handles an ordinary message, which may request or carry a receipt (XEP-0184).
     fn plain(&mut self, message: Envelope, element: &Element) -> Result<(), Error> {
         let receipt = element.child(ns::RECEIPTS, "received").and_then(|it| it.attribute("id"));
         let receipt = receipt.zip(message.from.clone());
@@ -80,8 +80,8 @@ impl Session<'_> {
     }
 }
 
-/// Only these are copies: `<private/>` (§9) stands in messages that aren't.
-/// Whether an element has the name of an archive's result, a copy or a receipt. Most messages have none, and need no tree.
+/// Whether any element is named like an archive result, a carbon or a receipt. Most messages have none, so they need no parsing.
+/// `<private/>` (§9) does not count, because it appears in messages that are not carbons.
 fn may_concern_the_session(message: &Envelope) -> bool {
     message.content.split(|&byte| byte == b'<').any(|tag| {
         let name = tag.split(|byte| byte.is_ascii_whitespace() || b"/>".contains(byte)).next().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! One connection of a session: what comes in is told or answered, what is to go out is written, until the connection ends.
+//! Runs one connection of a session: dispatches incoming stanzas and writes outgoing ones until the connection ends.
 
 mod dispatch;
 mod messages;
@@ -23,19 +23,19 @@ use crate::stream::{Beginning, Reader, Stream, Writer};
 use crate::tls::TlsInfo;
 use crate::{Error, random};
 
-/// Events that may wait inside while an answer or an acknowledgement is awaited: it may lie behind them, and whoever awaits it may be
-/// the one who should read them.
+/// The limit on buffered events while a response or an ack is awaited. It is higher than usual to avoid deadlock: the response may arrive
+/// after these events, and the waiting task may be the one that reads them.
 const AWAITING_EVENTS_MAX: usize = 16 * 1024;
 
 /// How a connection ended.
 pub(crate) enum End {
-    /// By the client's wish.
+    /// The application closed the client.
     Asked,
-    /// By the server or the network.
+    /// The server or the network ended the connection.
     Lost(Error),
 }
 
-/// A session whose stream is up.
+/// A session with an established stream.
 pub(crate) struct Session<'a> {
     connection: &'a mut Connection,
     own: FullJid,
@@ -47,10 +47,10 @@ pub(crate) struct Session<'a> {
     has_server_ended: bool,
 }
 
-/// Notices when the server has fallen silent.
+/// Detects that the server has stopped responding.
 #[derive(Default)]
 struct Watch {
-    /// Whether anything came since the last tick.
+    /// Whether anything arrived since the last tick.
     heard: bool,
     /// Whether a ping is unanswered.
     asked: bool,
@@ -82,7 +82,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Says what the session is now, and sends what is to be sent first.
+    /// Publishes the session's state and sends the stream's initial stanzas.
     fn begin(&mut self, beginning: Beginning) -> Result<(), Error> {
         match beginning {
             Beginning::Resumed { handled, features } => {
@@ -99,7 +99,7 @@ impl<'a> Session<'a> {
                 self.step_management(Input::Resumed(handled))
             }
             Beginning::Bound(established, refusal) => {
-                // What belonged to an earlier session will not be answered any more, nor wants to be.
+                // Discard the previous session's outstanding requests and unsent responses.
                 self.connection.pending = Pending::default();
                 while self.connection.answered.try_recv().is_ok() {}
                 if let Some(failed) = refusal {
@@ -118,7 +118,7 @@ impl<'a> Session<'a> {
         self.connection.session.send_replace(Some(info.into()));
     }
 
-    /// Waits for whatever comes first and handles it. `Ok(false)`: the client is to be closed.
+    /// Waits for the next event and handles it. Returns `Ok(false)` if the client must close.
     async fn step(&mut self, ticks: &mut Option<Interval>) -> Result<bool, Error> {
         let may_read = self.may_read();
         let has_room = self.writer.has_room() && self.connection.management.has_room();
@@ -141,7 +141,8 @@ impl<'a> Session<'a> {
             () = Connection::room(&self.connection.events), if undelivered => self.connection.deliver(),
             () = self.connection.registry.drained.notified(), if !may_read => {}
             () = tick(ticks) => {
-                // After a pause of our own both may be there, a tick and what the server has said: it was not silent.
+                // If this process was paused, both a tick and data from the server may be ready. Read first, or the server would seem
+                // silent.
                 if may_read && let Some(item) = self.reader.next().now_or_never() {
                     self.take(item?)?;
                 }
@@ -153,7 +154,7 @@ impl<'a> Session<'a> {
         Ok(true)
     }
 
-    /// Whether there is room for what may come (P7).
+    /// Whether the queues have capacity for more incoming stanzas (P7).
     fn may_read(&mut self) -> bool {
         let (events, items) = (self.connection.undelivered.len(), self.connection.registry.unread());
         (events < EVENTS_MAX && items < QUEUED_MAX)
@@ -178,7 +179,7 @@ impl<'a> Session<'a> {
                 let presence = self.connection.rooms.enter(entering);
                 self.send(presence)
             }
-            // Whoever asked has given up meanwhile.
+            // The caller has stopped waiting.
             Command::Request(request) if request.reply.is_closed() => Ok(()),
             Command::Request(Request { iq, results_max, reply }) => {
                 match self.connection.pending.add(&iq, results_max, reply) {
@@ -189,7 +190,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Sends a stanza: all of them go this way, or the counts would be wrong.
+    /// Sends a stanza. Every stanza must pass through here, or the stream management counts would be wrong.
     fn send(&mut self, mut stanza: Envelope) -> Result<(), Error> {
         if stanza.kind == StanzaType::Presence(PresenceType::Available) {
             crate::extension::lock(&self.connection.registry.discovery).add_caps(&mut stanza);
@@ -223,7 +224,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// The rooms went with the session that was lost.
+    /// Rejoins the rooms of the lost session.
     fn enter_rooms_again(&mut self) -> Result<(), Error> {
         let (told, presences) = self.connection.rooms.enter_again();
         self.tell_of_rooms(told);
@@ -261,7 +262,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// `listening`: whether silence would be the server's fault.
+    /// Handles a keepalive tick. `listening` is whether the client is reading, since only then does silence indicate a dead server.
     fn keep_alive(&mut self, listening: bool) -> Result<(), Error> {
         if matches!(self.connection.config.keepalive, Keepalive::Whitespace(_)) {
             self.writer.push(b" ");
@@ -280,11 +281,11 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Sends what was asked for before and waits until it is acknowledged, ends the stream, and waits for the server's end
-    /// (RFC 6120 §4.4).
+    /// Sends the queued stanzas and waits for their acknowledgement, then closes the stream and waits for the server to close its own (RFC
+    /// 6120 §4.4).
     async fn farewell(&mut self) {
         let limit = self.connection.config.timeouts.close;
-        // Nothing is left to do about a server that does not listen, or says no goodbye.
+        // Errors and timeouts are ignored, because the connection is closing anyway.
         let _ = timeout(limit, self.settle()).await;
         let _ = self.step_management(Input::Closing);
         self.writer.push_end();
@@ -304,14 +305,14 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Writes what waits and takes what still comes, until the stream has ended.
+    /// Keeps writing and reading until the stream has ended.
     async fn until_the_end(&mut self) -> Result<(), Error> {
         loop {
             self.exchange().await?;
         }
     }
 
-    /// Writes some of what waits, or takes what comes, with no regard to who reads events: there is room for them or not.
+    /// Writes some buffered output or handles one incoming item, ignoring the limit on buffered events.
     async fn exchange(&mut self) -> Result<(), Error> {
         tokio::select! {
             outcome = self.writer.write(), if !self.writer.is_done() => outcome?,
@@ -321,8 +322,8 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Ends our side of a stream that the server has ended, or that can't be gone on with. A stream that was lost is left as it is: a
-    /// farewell that still got through would end the session, which is to go on (XEP-0198 §5).
+    /// Closes the client's side of a stream that the server has ended or that has failed. A lost stream gets no closing tag: if the tag
+    /// got through, it would end the session that the client wants to resume (XEP-0198 §5).
     async fn part(&mut self, error: &Error) {
         let is_lost = match error {
             Error::Io(_) | Error::TimedOut(_) => true,

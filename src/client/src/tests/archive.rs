@@ -1,4 +1,4 @@
-//! XEP-0313: archives are walked through page by page.
+//! Tests of reading archives page by page (XEP-0313).
 
 use futures_util::TryStreamExt;
 use vesta_xmpp::Jid;
@@ -8,7 +8,7 @@ use vesta_xmpp::stanza_error::Condition;
 use super::server::{Script, config};
 use crate::{Archived, Error, History, stanza};
 
-/// Hears a query for a page, and gives its id.
+/// Reads a page query from the client and returns its id.
 async fn hear_query(server: &mut Script, expected: &str) -> String {
     let heard = server.hear("</iq>").await;
     assert!(heard.contains(expected), "{heard}");
@@ -42,7 +42,7 @@ async fn say_page(server: &mut Script, query: &str, ids: &[&str], is_complete: b
         .await;
 }
 
-/// The ids of all that is left.
+/// Reads all remaining messages and returns their ids.
 async fn read_all(history: &mut History) -> Result<Vec<String>, Error> {
     let mut ids = Vec::new();
     while let Some(Archived { id, stamp, message }) = history.next().await? {
@@ -53,7 +53,7 @@ async fn read_all(history: &mut History) -> Result<Vec<String>, Error> {
     Ok(ids)
 }
 
-/// What was missed is one call: page after page, from the last message known to the end.
+/// One call fetches all missed messages, page by page, from the last known message to the end.
 #[tokio::test]
 async fn what_was_missed_comes_in_order_over_all_pages() {
     let (client, _events, mut server) = Script::with_client(config()).await;
@@ -83,7 +83,7 @@ async fn backwards_the_newest_come_first() {
     assert_eq!(ids.expect("an archive"), ["d", "c", "b", "a"]);
 }
 
-/// XEP-0313 §4.1: by address and time, and in the archive of a room, from which alone the results then come (T23).
+/// XEP-0313 §4.1: a query can filter by address and time. Results of a room's archive are accepted only from that room (T23).
 #[tokio::test]
 async fn an_archive_can_be_asked_by_address_and_time() {
     let (client, _events, mut server) = Script::with_client(config()).await;
@@ -144,8 +144,7 @@ async fn a_server_that_goes_in_circles_or_says_no_is_an_error() {
     assert!(matches!(next, Err(Error::Refused(error)) if error.condition == Condition::ItemNotFound));
 }
 
-/// T23: nobody can put messages into the archive that we read, nor into the conversation by way of it; and a page is as long as we
-/// asked for, at most.
+/// T23: forged archive results reach neither the history nor the events, and a page is limited to the requested size.
 #[tokio::test]
 async fn results_that_nobody_asked_for_are_dropped() {
     let (client, mut events, mut server) = Script::with_client(config()).await;

@@ -1,4 +1,4 @@
-//! Logins: TLS both ways, channel binding, refusals, reconnection.
+//! Tests of logins: STARTTLS and direct TLS, channel binding, refusals and reconnection.
 
 use std::time::Duration;
 
@@ -72,7 +72,7 @@ async fn a_wrong_password_is_not_authorized_and_not_worth_another_attempt() {
     assert!(!error.may_pass());
 }
 
-/// RFC 5802 §5.1. What one login has left does not open the door to another password.
+/// RFC 5802 §5.1. The cached salted password does not let a different password log in.
 #[tokio::test]
 async fn the_next_login_knows_what_was_derived_from_the_password() {
     let server = || LoginServer { identity: None, behind_proceed: "", features: "" };
@@ -113,7 +113,7 @@ async fn a_server_without_tls_is_left() {
     assert!(matches!(error, Error::Negotiation(Failure::TlsNotOffered)), "{error}");
 }
 
-/// T6: what an attacker puts behind `<proceed/>` would otherwise be read as if it had come inside TLS.
+/// T6: plaintext injected after `<proceed/>` must not be read as if it had arrived over TLS.
 #[tokio::test]
 async fn data_behind_proceed_ends_the_login() {
     let identity = Identity::new("capulet.example");
@@ -121,7 +121,7 @@ async fn data_behind_proceed_ends_the_login() {
     let server = LoginServer { identity: Some(identity), behind_proceed: "<stream:features/>", features: "" };
     let (near, far) = duplex(64 * 1024);
     let mut tasks = JoinSet::new();
-    // Both in one read: the proxy holds back until all of it is there.
+    // The proxy buffers `<proceed/>` and the injected data, so that the client gets both in one read.
     let (relayed, back) = duplex(64 * 1024);
     tasks.spawn(async move { drop(server.serve(back, false).await) });
     tasks.spawn(hold_back_proceed(far, relayed));
@@ -165,7 +165,7 @@ async fn a_lost_connection_is_made_again() {
         for _ in 0..2 {
             let (connection, _) = listener.accept().await.expect("a connection");
             let mut connection = server.serve(connection, false).await;
-            // The first word of the client is the last of its connection.
+            // The server drops the connection as soon as the client sends anything.
             let _ = connection.read_u8().await;
         }
     });

@@ -1,4 +1,4 @@
-//! What comes in the guise of a message: copies (XEP-0280) and receipts (XEP-0184).
+//! Tests of carbons (XEP-0280) and receipts (XEP-0184).
 
 use vesta_xmpp::payload::carbon::Direction;
 use vesta_xmpp::{BareJid, Jid};
@@ -14,7 +14,7 @@ fn copy(from: &str, name: &str, body: &str) -> String {
     )
 }
 
-/// XEP-0280 §4, §11, T24: copies come from the own account alone; whoever forges one is counted.
+/// XEP-0280 §4, §11, T24: carbons are accepted only from the client's own account, and forged ones are counted.
 #[tokio::test]
 async fn copies_are_believed_of_the_own_account_alone() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
@@ -50,7 +50,7 @@ async fn a_message_that_asks_not_to_be_copied_is_no_copy() {
 const ASKING: &str = "<message from='romeo@montague.example/garden' type='chat' id='1'><body>Hist!</body>\
                       <request xmlns='urn:xmpp:receipts'/></message>";
 
-/// XEP-0184 §5: receipts are asked for, given where the policy says so, and told.
+/// XEP-0184 §5: the client requests receipts, sends them if configured to, and reports incoming ones.
 #[tokio::test]
 async fn receipts_are_asked_for_and_told() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
@@ -70,7 +70,7 @@ async fn receipts_are_given_where_the_policy_says_so() {
     for answer_receipts in [false, true] {
         let (client, mut events, mut server) = Script::with_client(Config { answer_receipts, ..config() }).await;
         server.say(ASKING).await;
-        // Neither an error nor a message that names nobody is answered.
+        // Neither an error nor a message without an id gets a receipt.
         server.say(&ASKING.replace("type='chat'", "type='error'")).await;
         server.say(&ASKING.replace(" id='1'", "")).await;
         for _ in 0..3 {
@@ -85,7 +85,7 @@ async fn receipts_are_given_where_the_policy_says_so() {
     }
 }
 
-/// XEP-0359 §5: the archive's id of a message, as our own server has given it.
+/// XEP-0359 §5: a message's archive id is the one that the client's own server assigned.
 #[test]
 fn the_archive_id_is_that_of_the_own_account() {
     let message = stanza::chat(Jid::parse("juliet@capulet.example").expect("a JID"), "Hist!");

@@ -1,4 +1,4 @@
-//! Transcripts: a scripted server at the other end of a pipe, and a login against the receiving side of `vesta-xmpp`.
+//! Transcript tests of the client, against a scripted server on a pipe and against the server-side login of `vesta-xmpp`.
 
 mod archive;
 mod login;

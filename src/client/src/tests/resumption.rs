@@ -1,4 +1,4 @@
-//! XEP-0198: sessions that outlive their connections, and those that don't, against scripted servers at two endpoints.
+//! Tests of successful and failed session resumption (XEP-0198), against scripted servers at two endpoints.
 
 use std::time::Duration;
 
@@ -27,20 +27,20 @@ impl Endpoints {
         (endpoints, config)
     }
 
-    /// Lets a client log in at the first endpoint, where the stream `one` is managed.
+    /// Logs a client in at the first endpoint and enables stream management with the id `one`.
     async fn log_in(&self, config: Config) -> (Client, Events, Script) {
         let (client, server) = tokio::join!(Client::connect(config), accept(&self.one));
         let (client, events) = client.expect("logs in");
         (client, events, managed(server, "").await)
     }
 
-    /// The first endpoint is no more.
+    /// Closes the first endpoint and returns the second.
     fn only_second(self) -> TcpListener {
         self.two
     }
 }
 
-/// Takes a connection up to its session, or its wish to resume one.
+/// Accepts a connection and serves it until the client binds or requests resumption.
 async fn accept(listener: &TcpListener) -> Script {
     let (connection, _) = listener.accept().await.expect("a connection");
     Script::over(LoginServer::MANAGING.serve(connection, false).await)
@@ -53,7 +53,7 @@ async fn managed(mut server: Script, location: &str) -> Script {
     server
 }
 
-/// Shows that all that was said before has been handled.
+/// Waits until the client has handled everything that the server has sent.
 async fn settle(server: &mut Script) {
     server.say("<r xmlns='urn:xmpp:sm:3'/>").await;
     server.hear("<a ").await;
@@ -68,13 +68,13 @@ async fn chat(client: &Client, body: &str) {
     client.chat(romeo(), body).await.expect("there is a session");
 }
 
-/// Hears a message with this body.
+/// Expects a message with this body from the client.
 async fn hear_chat(server: &mut Script, body: &str) {
     let heard = server.hear("</message>").await;
     assert!(heard.contains(&format!("<body>{body}</body>")), "{heard}");
 }
 
-/// The event in a word.
+/// Returns a short description of the next event.
 async fn next(events: &mut Events) -> String {
     let bodies =
         |stanzas: &[vesta_xmpp::Envelope]| stanzas.iter().filter_map(stanza::body).collect::<Vec<_>>().join(",");
@@ -91,7 +91,7 @@ async fn next(events: &mut Events) -> String {
     }
 }
 
-/// §5: at another endpoint as well, what was not handled comes again in order, and nothing that was.
+/// §5: after resumption at another endpoint, exactly the unhandled stanzas are retransmitted, in order.
 #[tokio::test]
 async fn a_session_goes_on_at_another_endpoint() {
     let (endpoints, config) = Endpoints::open().await;
@@ -106,7 +106,7 @@ async fn a_session_goes_on_at_another_endpoint() {
     drop(server);
     assert_eq!(next(&mut events).await, "disconnected");
     assert!(client.jid().is_some(), "the session lives");
-    // What is sent meanwhile waits.
+    // A stanza sent while disconnected is queued.
     chat(&client, "c").await;
 
     let mut server = accept(&second).await;
@@ -119,12 +119,12 @@ async fn a_session_goes_on_at_another_endpoint() {
     server.say("<a xmlns='urn:xmpp:sm:3' h='3'/>").await;
     assert_eq!(next(&mut events).await, "acknowledged b");
     assert_eq!(next(&mut events).await, "acknowledged c");
-    // What came before counts on.
+    // The count of received stanzas continues from the previous stream.
     server.say("<message><body>again</body></message><r xmlns='urn:xmpp:sm:3'/>").await;
     server.hear("<a xmlns='urn:xmpp:sm:3' h='2'/>").await;
 }
 
-/// §5: the server may name the endpoint to come to.
+/// §5: the server may name its preferred endpoint for resumption.
 #[tokio::test]
 async fn the_location_that_the_server_names_is_tried_first() {
     let (endpoints, config) = Endpoints::open().await;
@@ -139,7 +139,7 @@ async fn the_location_that_the_server_names_is_tried_first() {
     assert_eq!(next(&mut events).await, "resumed");
 }
 
-/// An endpoint that does not answer is not waited for twice.
+/// After an endpoint stops responding, the client tries the other one first.
 #[tokio::test]
 async fn an_endpoint_that_fell_silent_is_tried_last() {
     let (endpoints, config) = Endpoints::open().await;
@@ -149,12 +149,12 @@ async fn an_endpoint_that_fell_silent_is_tried_last() {
     let mut second = accept(&endpoints.two).await;
     second.say("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='0'/>").await;
     assert_eq!(next(&mut events).await, "resumed");
-    // No farewell: it would have ended the session.
+    // The client sent no closing tag, which would have ended the session.
     let heard = server.hear_all().await;
     assert!(!heard.contains("</stream:stream>"), "{heard}");
 }
 
-/// A request outlives the connection with the session that it belongs to.
+/// An outstanding request survives the resumption of its session.
 #[tokio::test]
 async fn a_request_is_answered_after_its_session_was_resumed() {
     let (endpoints, config) = Endpoints::open().await;
@@ -172,7 +172,7 @@ async fn a_request_is_answered_after_its_session_was_resumed() {
     answer.expect("an answer");
 }
 
-/// §5: the session is a new one, and the application is told what may be lost.
+/// §5: a new session starts, and the application gets the stanzas that may have been lost.
 #[tokio::test]
 async fn a_session_that_can_not_be_resumed_is_followed_by_a_new_one() {
     let (endpoints, config) = Endpoints::open().await;
@@ -210,7 +210,7 @@ async fn answer_bind(server: &mut Script) {
     server.say(&format!("<iq type='result' id='{id}'>{bound}</iq>")).await;
 }
 
-/// XEP-0359: what is sent again is known by its origin-id.
+/// XEP-0359: a resent message keeps its origin-id.
 #[tokio::test]
 async fn by_policy_messages_are_sent_again_in_the_new_session_with_the_same_origin_id() {
     let (endpoints, config) = Endpoints::open().await;
@@ -233,7 +233,7 @@ async fn by_policy_messages_are_sent_again_in_the_new_session_with_the_same_orig
     assert_eq!(next(&mut events).await, "new session juliet@capulet.example/other open [] resent [b]");
 }
 
-/// §4: whoever miscounts is told so, and not gone on with.
+/// §4: a server whose count is too high gets a stream error, and the session ends.
 #[tokio::test]
 async fn a_server_that_counts_too_much_is_left() {
     let (endpoints, config) = Endpoints::open().await;
@@ -258,7 +258,7 @@ async fn whoever_sends_faster_than_the_server_acknowledges_waits() {
     }
     hear_chat(&mut server, "a").await;
     hear_chat(&mut server, "b").await;
-    // The third is not there: the next thing said is the answer to a question.
+    // The third message is not sent: the client's next output is the response to the ack request.
     server.say("<message/><r xmlns='urn:xmpp:sm:3'/>").await;
     let heard = server.hear("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
     assert!(!heard.contains("<message"), "{heard}");
@@ -268,7 +268,7 @@ async fn whoever_sends_faster_than_the_server_acknowledges_waits() {
     assert_eq!(next(&mut events).await, "acknowledged a");
 }
 
-/// Whoever waits to send may be the one who should read the events that the acknowledgement lies behind.
+/// A blocked sender may be the task that reads events, so the client must read past a full event queue to find the ack.
 #[tokio::test]
 async fn an_acknowledgement_is_found_behind_more_events_than_there_is_room_for() {
     let (endpoints, config) = Endpoints::open().await;
@@ -294,7 +294,7 @@ async fn an_acknowledgement_is_found_behind_more_events_than_there_is_room_for()
     }
 }
 
-/// What was sent before the end is waited for.
+/// Closing waits for the acknowledgement of the stanzas already sent.
 #[tokio::test]
 async fn a_client_that_is_closed_waits_until_all_is_acknowledged() {
     let (endpoints, config) = Endpoints::open().await;
@@ -312,7 +312,7 @@ async fn a_client_that_is_closed_waits_until_all_is_acknowledged() {
     assert!(events.next().await.is_none());
 }
 
-/// When no connection can be had any more, nothing that was sent goes without a word.
+/// A client that gives up reconnecting reports all unacknowledged stanzas.
 #[tokio::test]
 async fn a_client_that_gives_up_says_what_is_open() {
     let (endpoints, config) = Endpoints::open().await;
