@@ -1,23 +1,23 @@
-//! The open loop's plan: when each message is meant to be sent, whatever became of those before it. Latencies count from there,
-//! so that a server that stops for a second is charged with all messages of that second (no coordinated omission).
+//! The open-loop schedule: each message's intended send time, independent of earlier messages. Latency is measured from that time, so a
+//! server that stalls for a second is charged for all messages of that second (no coordinated omission).
 
-/// Messages at a fixed rate, in turn from so many pairs, in bursts at the ticks of a clock. All times are microseconds.
+/// Messages at a fixed rate, sent round-robin by `pairs` pairs, in one burst per clock tick. All times are microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule {
-    /// When the first ones are meant to be sent.
+    /// The intended send time of the first messages.
     pub start_us: u64,
-    /// From tick to tick. What is meant for the time between is sent at the tick before.
+    /// The tick interval. A message that falls between two ticks is sent at the earlier one.
     pub tick_us: u64,
-    /// Messages in a second, of all pairs together.
+    /// Messages per second, over all pairs.
     pub rate: u64,
-    /// How many pairs take turns.
+    /// The number of sender and recipient pairs.
     pub pairs: u64,
 }
 
 const SECOND_US: u64 = 1_000_000;
 
 impl Schedule {
-    /// How many messages of all pairs are meant to have been sent by `now_us`.
+    /// How many messages, over all pairs, are due by `now_us`.
     pub fn due(&self, now_us: u64) -> u64 {
         match now_us.checked_sub(self.start_us) {
             None => 0,
@@ -25,19 +25,19 @@ impl Schedule {
         }
     }
 
-    /// When the message with this number, counted over all pairs from 0, is meant to be sent.
+    /// The intended send time of message `number`, counted from 0 over all pairs.
     pub fn meant_us(&self, number: u64) -> u64 {
         let ticks = number * SECOND_US / (self.rate * self.tick_us);
         self.start_us + ticks * self.tick_us
     }
 
-    /// The same schedule, seen by one pair.
+    /// One pair's share of the schedule.
     pub fn of_pair(self, pair: u64) -> Turn {
         Turn { schedule: self, pair }
     }
 }
 
-/// The part of a schedule that is one pair's: of every round of messages, one.
+/// One pair's share of a schedule: one message in each round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Turn {
     schedule: Schedule,
@@ -45,12 +45,12 @@ pub struct Turn {
 }
 
 impl Turn {
-    /// How many of the pair's messages are meant to have been sent by `now_us`.
+    /// How many of the pair's messages are due by `now_us`.
     pub fn due(&self, now_us: u64) -> u64 {
         self.schedule.due(now_us).saturating_sub(self.pair).div_ceil(self.schedule.pairs)
     }
 
-    /// When the pair's message with this number, from 0, is meant to be sent.
+    /// The intended send time of the pair's message `number`, counted from 0.
     pub fn meant_us(&self, number: u64) -> u64 {
         self.schedule.meant_us(number * self.schedule.pairs + self.pair)
     }

@@ -1,22 +1,22 @@
-//! What one process has counted and timed, in a form in which it can be sent to another and added to what that has.
+//! A process's counters and latencies, in a form that can be sent to another process and merged there.
 
 use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 
-/// What one process, or several together, have counted and timed.
+/// The counters and latencies of one process, or of several merged.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Tally {
-    /// By the names under which reports tell them.
+    /// Counters, by their names in reports.
     pub counts: BTreeMap<String, u64>,
-    /// How long things took.
+    /// The main latency histogram.
     pub latencies: Latencies,
-    /// How long other things took, by the names under which reports tell them.
+    /// Further latency histograms, by their names in reports.
     pub named: BTreeMap<String, Latencies>,
-    /// Measured events in each second, from the first measured one on.
+    /// The number of measured events in each second, starting at the first measured second.
     pub timeline: Vec<u64>,
-    /// Lines of the file of accounts, where some were made.
+    /// Lines for the accounts file, if the run created accounts.
     pub accounts: Vec<String>,
 }
 
@@ -26,17 +26,17 @@ impl Tally {
         *self.counts.entry(name.to_owned()).or_default() += count;
     }
 
-    /// What a count has come to; 0 where nothing was added.
+    /// A counter's value, or 0 if nothing was added to it.
     pub fn count(&self, name: &str) -> u64 {
         self.counts.get(name).copied().unwrap_or_default()
     }
 
-    /// Measured events.
+    /// The total number of measured events.
     pub fn events(&self) -> u64 {
         self.timeline.iter().sum()
     }
 
-    /// Adds what another process has.
+    /// Adds another process's tally to this one.
     pub fn merge(&mut self, other: Tally) {
         for (name, count) in other.counts {
             *self.counts.entry(name).or_default() += count;
@@ -53,36 +53,36 @@ impl Tally {
     }
 }
 
-/// A histogram of microseconds up to a minute and a half, three digits exact. Written as pairs of a value and its count.
+/// A histogram of microseconds up to 90 seconds, with three significant digits. It is serialized as pairs of a value and its count.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Vec<(u64, u64)>", into = "Vec<(u64, u64)>")]
 pub struct Latencies(Histogram<u64>);
 
 impl Latencies {
-    /// Takes a time. One that is longer than the greatest counts as that.
+    /// Records a latency. A value above the maximum counts as the maximum.
     pub fn record(&mut self, time_us: u64) {
         self.0.saturating_record(time_us);
     }
 
-    /// Adds those of others.
+    /// Adds the samples of another histogram.
     fn merge(&mut self, other: &Latencies) {
         self.0.add(&other.0).expect("histograms of the same bounds");
     }
 
-    /// How many there are.
+    /// The number of samples.
     pub fn count(&self) -> u64 {
         self.0.len()
     }
 
-    /// The time in milliseconds that so many per cent did not exceed; 0 where there are none.
+    /// The latency at `percentile` in milliseconds, or 0 if there are no samples.
     pub fn percentile_ms(&self, percentile: f64) -> f64 {
         self.0.value_at_percentile(percentile) as f64 / 1000.0
     }
 
-    /// For a plot: upper bounds in milliseconds, each about a tenth above the last, and how many lie below it and above the one
-    /// before. Those without any are left out.
+    /// Buckets for a plot: each upper bound in milliseconds, about 10% above the previous one, and the number of samples between the two.
+    /// Empty buckets are omitted.
     pub fn buckets_ms(&self) -> Vec<(f64, u64)> {
-        /// Eight powers of ten with these make less than 200.
+        /// Eight powers of ten yield fewer than 200 buckets.
         const BUCKETS_PER_POWER_OF_TEN: f64 = 24.0;
         let mut buckets = BTreeMap::<i32, u64>::new();
         for value in self.0.iter_recorded() {

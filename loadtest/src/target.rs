@@ -1,5 +1,5 @@
-//! Where the server is, and connections to it from many local addresses: so neither the ports of one address run out nor do
-//! a server's limits per address count.
+//! Connects to the server under test. Connections use many local addresses, to avoid both port exhaustion and the server's per-address
+//! limits.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -34,12 +34,12 @@ pub struct TargetArguments {
 }
 
 impl TargetArguments {
-    /// As it was given, for reports.
+    /// The security mode as spelled on the command line, for reports.
     pub fn security_name(&self) -> String {
         self.security.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
 
-    /// Each of the servers alone.
+    /// One copy of the arguments per server, each with only that server.
     pub fn each(&self) -> impl Iterator<Item = Self> {
         self.servers.iter().map(|server| Self { servers: vec![*server], ..self.clone() })
     }
@@ -49,7 +49,7 @@ impl TargetArguments {
         Self { servers: vec![server], domain: domain.into(), ..self.clone() }
     }
 
-    /// The same with another server, which knows nothing of TLS.
+    /// A copy of the arguments that connects to `relay` without TLS.
     pub fn at_relay(&self, relay: SocketAddr) -> Self {
         Self { servers: vec![relay], security: Security::Clear, ..self.clone() }
     }
@@ -72,16 +72,16 @@ pub enum Security {
 #[derive(Debug)]
 pub struct Target {
     arguments: TargetArguments,
-    /// For the handshake: domain and trust.
+    /// The domain and trust settings for the TLS handshake.
     config: Config,
     connections: AtomicUsize,
 }
 
 impl Target {
-    /// Prepares for connections.
+    /// Prepares the client configuration for connections.
     ///
     /// # Errors
-    /// The domain is none.
+    /// The domain is invalid.
     pub fn new(arguments: TargetArguments) -> Result<Self, Error> {
         let domain = &arguments.domain;
         let mut config = Config::new(domain, "").map_err(|error| Error::Usage(format!("{domain:?}: {error}")))?;
@@ -95,7 +95,7 @@ impl Target {
         self.config.account.domain()
     }
 
-    /// What connections run over.
+    /// The transport security of the connections.
     pub fn security(&self) -> Security {
         self.arguments.security
     }
@@ -127,16 +127,16 @@ impl Target {
         Ok(stream)
     }
 
-    /// Does the handshake of STARTTLS.
+    /// Performs the TLS handshake after STARTTLS.
     ///
     /// # Errors
-    /// It fails.
+    /// The handshake fails.
     pub async fn start_tls(&self, stream: &mut Stream) -> Result<(), Error> {
         Ok(stream.secure(&self.config, false).await?)
     }
 
     fn local_address(&self, number: usize, server: SocketAddr) -> Option<SocketAddr> {
-        /// 127.1.0.1: out of the way of what listens on 127.0.0.x.
+        /// 127.1.0.1, which avoids listeners on 127.0.0.x.
         const FIRST: u32 = 0x7f01_0001;
         let count = self.arguments.local_addresses.min(0xffff);
         if count == 0 || !server.is_ipv4() || !server.ip().is_loopback() {
@@ -147,7 +147,7 @@ impl Target {
     }
 }
 
-/// TLS that believes every certificate and resumes nothing: each handshake is a whole one.
+/// A TLS configuration that accepts any certificate and disables resumption, so that every handshake is a full one.
 fn tls() -> Result<Arc<ClientConfig>, Error> {
     let provider = Arc::new(aws_lc_rs::default_provider());
     let schemes = provider.signature_verification_algorithms.supported_schemes();
@@ -159,7 +159,7 @@ fn tls() -> Result<Arc<ClientConfig>, Error> {
     Ok(Arc::new(config))
 }
 
-/// Looks at no certificate and no signature: what the client's cryptography costs is not the server's.
+/// Verifies neither certificates nor signatures, so that the client's cryptography does not count as the server's cost.
 #[derive(Debug)]
 struct Unverified {
     schemes: Vec<SignatureScheme>,

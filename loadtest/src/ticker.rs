@@ -1,4 +1,4 @@
-//! Ticks finer than the runtime's timers, which know milliseconds only and round up: a thread that sleeps until each one.
+//! A ticker with finer resolution than the runtime's timers, which round up to milliseconds. A dedicated thread sleeps until each tick.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,10 +24,10 @@ struct Shared {
 }
 
 impl Ticker {
-    /// Ticks at `first`, then each `period`.
+    /// Starts ticking at `first`, and then every `period`.
     ///
     /// # Errors
-    /// The system gives no thread.
+    /// The thread cannot be spawned.
     pub fn start(first: Instant, period: Duration) -> Result<Self, Error> {
         let shared = Arc::<Shared>::default();
         let of_thread = shared.clone();
@@ -35,7 +35,7 @@ impl Ticker {
         Ok(Self { shared, thread: Some(thread.map_err(Error::system("a thread"))?) })
     }
 
-    /// Waits for the next tick. Several that nobody has waited for are one.
+    /// Waits for the next tick. Missed ticks are coalesced into one.
     pub async fn tick(&self) {
         self.shared.ticked.notified().await;
     }
@@ -56,7 +56,7 @@ impl Drop for Ticker {
     fn drop(&mut self) {
         self.shared.is_stopped.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
-            // It ends at the next tick; that it could not is nobody's concern any more.
+            // The thread exits at the next tick. Whether it panicked no longer matters.
             let _ = thread.join();
         }
     }

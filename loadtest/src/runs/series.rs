@@ -1,24 +1,24 @@
-//! Runs gathered by what can be compared: the same scenario with the same parameters, and in it those of one label.
+//! Groups comparable runs: first by scenario and parameters, then by label.
 
 use super::{Run, Spread};
 
-/// A scenario with its parameters, and who ran it.
+/// A scenario with its parameters, and all of its runs.
 #[derive(Debug)]
 pub struct Group<'a> {
-    /// Which scenario.
+    /// The scenario's name.
     pub scenario: &'a str,
-    /// What it was given, for people.
+    /// The parameters in human-readable form.
     pub parameters: String,
-    /// By label, in the order in which they came.
+    /// One series per label, in order of first appearance.
     pub series: Vec<Series<'a>>,
 }
 
-/// Runs that should all have shown the same.
+/// Repetitions of one measurement, which should all have the same result.
 #[derive(Debug)]
 pub struct Series<'a> {
-    /// What ran.
+    /// The label of the system under test.
     pub label: &'a str,
-    /// Its runs, in the order in which they came; at least one.
+    /// The runs in input order. Never empty.
     pub runs: Vec<&'a Run>,
 }
 
@@ -66,12 +66,12 @@ impl<'a> Group<'a> {
 }
 
 impl Series<'_> {
-    /// What its runs have shown of a figure. `None`: none of them has it.
+    /// The spread of a figure over the runs, or `None` if no run has it.
     pub fn spread(&self, figure: &str) -> Option<Spread> {
         Spread::of(self.runs.iter().filter_map(|run| run.number(figure)))
     }
 
-    /// What its runs say of themselves under this name: each text once, in the order in which they came.
+    /// The distinct values of the runs' text field `name`, in order of first appearance.
     pub fn texts(&self, name: &str) -> Vec<String> {
         let mut texts = Vec::new();
         for text in self.runs.iter().filter_map(|run| run.text(name)) {

@@ -1,20 +1,20 @@
-//! Median, least and greatest of what several runs have shown: three runs have no standard deviation worth the name.
+//! The median, minimum and maximum of a figure over several runs. Three runs are too few for a meaningful standard deviation.
 
-/// What several runs have shown of one figure.
+/// A summary of one figure over several runs.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Spread {
-    /// The middle one, or the mean of both in the middle.
+    /// The middle value, or the mean of the two middle values.
     pub median: f64,
-    /// The least.
+    /// The smallest value.
     pub min: f64,
-    /// The greatest.
+    /// The largest value.
     pub max: f64,
-    /// How many there were.
+    /// The number of values.
     pub count: usize,
 }
 
 impl Spread {
-    /// Of these values, in any order. `None` where there are none.
+    /// Summarizes `values`, which may be in any order. Returns `None` if there is no finite value.
     pub fn of(values: impl IntoIterator<Item = f64>) -> Option<Self> {
         let mut values: Vec<f64> = values.into_iter().filter(|value| value.is_finite()).collect();
         values.sort_by(f64::total_cmp);
@@ -27,12 +27,12 @@ impl Spread {
         Some(Self { median, min, max, count: values.len() })
     }
 
-    /// From the least to the greatest.
+    /// The range: maximum minus minimum.
     pub fn width(&self) -> f64 {
         self.max - self.min
     }
 
-    /// Whether `other`'s median is farther away than either's values are apart. `None`: a single run tells no spread.
+    /// Whether the medians differ by more than the range of either side. `None` if a side has only one run, which gives no range.
     pub fn differs_from(&self, other: &Spread) -> Option<bool> {
         let known = self.count.min(other.count) > 1;
         known.then(|| (self.median - other.median).abs() > self.width().max(other.width()))

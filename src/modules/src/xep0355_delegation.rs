@@ -30,7 +30,7 @@ pub const SPEC: Spec = Spec {
 const NAMESPACE: &str = "urn:xmpp:delegation:2";
 const ID_PREFIX: &str = "delegated:";
 
-/// The module.
+/// The namespace delegation module.
 pub struct Delegation {
     components: Vec<Component>,
     key: OnceLock<Secret>,

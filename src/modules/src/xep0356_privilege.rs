@@ -88,7 +88,7 @@ impl Privileges {
     }
 }
 
-/// The module.
+/// The privileged entity module.
 pub struct Privilege(pub Vec<Component>);
 
 impl Module for Privilege {

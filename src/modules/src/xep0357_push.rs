@@ -87,7 +87,7 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The push notifications module.
 pub struct Push(pub Config);
 
 impl Module for Push {

@@ -47,7 +47,7 @@ const UPDATE: &str = "vcard-temp:x:update";
 /// A vCard is public, and so is the avatar made from it.
 const PUBLIC: Preset = &[("access_model", "open")];
 
-/// The module.
+/// The module that converts between PEP avatars and vCard avatars.
 pub struct Avatars(pub(crate) Arc<Pep>);
 
 pub(crate) fn extend(conversions: &mut Conversions) {

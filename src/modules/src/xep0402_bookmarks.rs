@@ -39,7 +39,7 @@ pub(crate) const NATIVE: &str = "urn:xmpp:bookmarks:1";
 pub(crate) const LEGACY: &str = "storage:bookmarks";
 const CURRENT: &str = "current";
 
-/// The module.
+/// The PEP bookmarks module.
 pub struct Bookmarks(pub(crate) Arc<Pep>);
 
 pub(crate) fn extend(conversions: &mut Conversions) {

@@ -34,7 +34,7 @@ const BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
 const MUC: &str = "xep-0045";
 const TERMS_MAX: usize = 16;
 
-/// The module.
+/// The channel search module.
 pub struct ChannelSearch {
     /// Those of the room services.
     pub subdomains: Vec<String>,

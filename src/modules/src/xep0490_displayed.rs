@@ -25,7 +25,7 @@ pub const SPEC: Spec = Spec {
 
 pub(crate) const NODE: &str = "urn:xmpp:mds:displayed:0";
 
-/// The module.
+/// The module that synchronizes displayed markers between an account's clients.
 pub struct Displayed(pub(crate) Arc<Pep>);
 
 pub(crate) fn extend(conversions: &mut Conversions) {

@@ -23,7 +23,7 @@ pub const SPEC: Spec = Spec {
     note: "only clients that identify themselves with SASL2",
 };
 
-/// The module.
+/// The client access management module.
 pub struct ClientAccess;
 
 impl Module for ClientAccess {

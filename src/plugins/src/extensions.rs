@@ -18,7 +18,7 @@ use crate::grpc::{Client, PROVIDER};
 use crate::rewrite::{reject, too_large};
 use crate::rules::CompiledRule;
 
-/// See the module's documentation.
+/// The configured extensions, as the engine calls them through its ports.
 #[derive(Debug)]
 pub struct Extensions {
     rules: Vec<CompiledRule>,

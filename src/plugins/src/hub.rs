@@ -19,7 +19,7 @@ const QUEUED_MAX: usize = 8_192;
 pub struct Event {
     /// Its kind.
     pub kind: EventKind,
-    /// Milliseconds since 1970.
+    /// The time of the event, in milliseconds since 1970.
     pub time: u64,
     /// Its fields.
     pub data: EventData,

@@ -3,11 +3,11 @@
 //! | module | subject |
 //! |---|---|
 //! | [`config`] | the table `[plugins]` |
-//! | `selector`, `visible` | which stanzas are meant; their text |
+//! | `selector`, `visible` | selecting stanzas; extracting their text |
 //! | `edits`, `rewrite` | changes to a text, and to a stanza |
 //! | `rules` | the built-in rules |
 //! | [`grpc`] | the calls to one plug-in |
-//! | `extensions` | all of them, as the engine's ports |
+//! | `extensions` | all extensions, as the engine's ports |
 //! | [`hub`] | the state that outlives a change of the configuration |
 //! | [`webhook`] | one signed request |
 

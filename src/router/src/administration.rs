@@ -1,4 +1,4 @@
-//! What operators and other routers may ask of a router.
+//! Handles the administration requests that operators and other routers send to a router.
 
 use std::sync::Arc;
 
@@ -23,13 +23,13 @@ use crate::shard::state::term_of;
 use crate::start::Acceptor;
 use crate::{cluster, meta};
 
-/// The most rows that one question may bring.
+/// The maximum number of rows that one query returns.
 const ROWS_MAX: u32 = 10_000;
-/// A router's administration, for the gRPC service.
+/// The router's implementation of the gRPC administration service.
 pub struct RouterAdministration {
-    /// The router.
+    /// The router that is administered.
     pub router: Arc<Router>,
-    /// What the store is and what it promises, in words.
+    /// Returns a human-readable description of the store and its guarantees.
     pub database_note: Arc<dyn Fn() -> String + Send + Sync>,
 }
 
@@ -52,7 +52,7 @@ impl Router {
         rows
     }
 
-    /// Carries a command to the cluster out, if this node leads `meta`.
+    /// Executes a cluster command if this node leads `meta`.
     async fn order_here(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
         let meta = self.meta().ok_or(AdministrationError::NoLeader)?;
         let command = match command {
@@ -159,7 +159,7 @@ impl Administration for RouterAdministration {
         let mut rows = self.router.sessions_here(host, limit);
         for other in self.router.others() {
             let left = limit - rows.len() as u32;
-            // A router that is down leads nothing.
+            // An unreachable router is skipped: a router that is down leads no shard.
             if left > 0
                 && let Ok(more) = self.router.dialers.cluster.sessions(&other.address, host, left).await
             {
@@ -221,7 +221,7 @@ impl Administration for RouterAdministration {
                 None => Ok(router.order_here(command.clone()).await),
             };
             match outcome {
-                // A leader that can't be reached may have ended a moment ago. An order that is repeated changes nothing.
+                // An unreachable leader may have just died. Commands are idempotent, so a retry is safe.
                 Err(_) | Ok(Err(AdministrationError::NoLeader)) if clock::instant() < deadline => {
                     tokio::time::sleep(LOOK_EVERY).await;
                 }

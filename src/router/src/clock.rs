@@ -1,15 +1,15 @@
-//! Time and chance: the only place of this crate that asks for them. Its own tests get both from what a simulation can repeat.
+//! This crate's only source of time and randomness. The crate's own tests get both from sources that a simulation can reproduce.
 
 use std::time::{Duration, Instant};
 
 use vesta_engine::Timestamp;
 
-/// The wall clock. Nothing's correctness depends on it: it stamps what people read.
+/// The wall clock. It only provides human-readable timestamps, and correctness never depends on it.
 pub fn now() -> Timestamp {
     Timestamp(rim::since_1970().as_millis() as u64)
 }
 
-/// The monotonic clock, for deadlines: the one that the timers go by, which tests may move.
+/// The monotonic clock, for deadlines. It is the timers' clock, which tests can advance.
 pub fn instant() -> Instant {
     tokio::time::Instant::now().into_std()
 }
@@ -21,7 +21,7 @@ pub fn random<const N: usize>() -> [u8; N] {
     bytes
 }
 
-/// A random time between these two.
+/// A random duration between `shortest` and `longest`.
 pub fn between(shortest: Duration, longest: Duration) -> Duration {
     let share = f64::from(u32::from_le_bytes(random())) / f64::from(u32::MAX);
     shortest + longest.saturating_sub(shortest).mul_f64(share)
@@ -61,18 +61,18 @@ mod rim {
     use std::sync::atomic::{AtomicU64, Ordering};
     use std::time::{Duration, Instant};
 
-    /// What the wall clock shows at the beginning, in seconds since 1970: a day in the year 2027.
+    /// The simulated wall clock's initial time, in seconds since 1970: a day in the year 2027.
     static SHOWS: AtomicU64 = AtomicU64::new(1_800_000_000);
 
-    /// From then on with the timers.
+    /// The simulated wall clock, which advances with the timers.
     pub(super) fn since_1970() -> Duration {
         static BEGUN: LazyLock<Instant> = LazyLock::new(crate::clock::instant);
         Duration::from_secs(SHOWS.load(Ordering::Relaxed)) + crate::clock::instant().saturating_duration_since(*BEGUN)
     }
 
-    /// The wall clock jumps forth, or back.
+    /// Moves the wall clock forward, or backward if `seconds` is negative.
     pub(crate) fn jump(seconds: i64) {
-        // One thread at a time moves it.
+        // Only one thread at a time moves the clock, so the update need not be atomic.
         SHOWS.store(SHOWS.load(Ordering::Relaxed).saturating_add_signed(seconds), Ordering::Relaxed);
     }
 

@@ -1,6 +1,7 @@
-//! XEP-0441: what an owner wants archived.
+//! XEP-0441: a user's archiving preferences.
 //!
-//! The preferences are one value of the store, cached with the account once they have been read: a message asks the store nothing.
+//! The preferences are one value in the store. They are cached with the account after the first read, so a message needs no store query
+//! for them.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use vesta_xmpp::{BareJid, Element, Jid, StanzaError, ns};
 /// The key of an account's preferences in the store.
 pub(crate) const KEY: &str = "archive";
 
-/// What an owner has said, if anything.
+/// The account's cached preferences, or `None` if it has set none.
 #[derive(Debug)]
 struct Cached(Option<Preferences>);
 
@@ -34,16 +35,16 @@ pub(super) fn register(default: Policy, addresses_max: usize, hooks: &mut Hooks)
     hooks.iq_set(ns::ARCHIVE, "prefs", Scope::OwnAccount, answer);
 }
 
-/// Whether the account's owner wants what is exchanged with `peer`.
+/// Whether the account's preferences allow archiving messages to and from `peer`.
 ///
 /// # Errors
-/// The store's, where something is not cached yet.
+/// A store error, if the required data is not cached yet.
 pub(super) async fn want(context: &mut Context<'_>, default: Policy, peer: &Jid) -> Result<bool, StoreError> {
     load(context).await?;
     let preferences = cached(context);
     let is_in = |list: &[Jid]| list.iter().any(|jid| covers(jid, peer));
     if let Some(preferences) = preferences {
-        // XEP-0441 §2: who stands in both is not archived.
+        // XEP-0441 §2: a JID that is in both lists is not archived.
         if is_in(&preferences.never) {
             return Ok(false);
         }
@@ -131,7 +132,7 @@ impl Answer {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         let value = preferences.to_element().to_bytes("");
-        // Until it is known to be written, nobody knows what holds.
+        // The stored value is uncertain until the write succeeds, so drop the cached one first.
         context.account.forget_cached::<Cached>();
         context.write(vec![Change::DataPut { key: KEY.into(), value }]).await?;
         context.account.cache(Cached(Some(preferences)));

@@ -1,28 +1,28 @@
-//! Which messages an archive keeps.
+//! The rules that decide which messages are archived.
 
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
-/// A row: a message that has this, whether it is kept, and who says so. The first row that holds decides; a message that none holds for is
-/// not kept. Only messages of the types `chat` and `normal` come so far (XEP-0313 §5.1.1).
+/// A rule: a message flag, whether a message with that flag is archived, and the source of the rule. The first matching rule decides, and
+/// a message that matches none is not archived. The rules apply only to the types `chat` and `normal` (XEP-0313 §5.1.1).
 type Rule = (Flags, bool, &'static str);
 
 #[rustfmt::skip]
 const RULES: &[Rule] = &[
-    // what it has              kept    because of
+    // flag                     kept    source
     (Flags::NO_STORE,           false, "XEP-0334 §4.2"),
     (Flags::NO_PERMANENT_STORE, false, "XEP-0334 §4.1"),
     (Flags::STORE,              true,  "XEP-0334 §4.4"),
     (Flags::BODY,               true,  "XEP-0313 §5.1.1"),
-    // Encrypted (XEP-0373, 0380, 0384), corrected (0308), retracted (0424), reacted to (0444), invited (0249).
+    // Encryption (XEP-0373, 0380, 0384), corrections (0308), retractions (0424), reactions (0444), invitations (0249).
     (Flags::CONTENT,            true,  "XEP-0313 §5.1.1: elements that supplement conversations"),
     (Flags::SUBJECT,            true,  "RFC 6121 §5.2.4: a message may be nothing but its subject"),
-    // Nothing that lasts, alone: without these rows too, they are here to be read.
+    // Transient payloads on their own. These rows only document the default, which is not to archive.
     (Flags::RECEIPT,            false, "XEP-0184 §5.5: a receipt is about another message"),
     (Flags::MARKER,             false, "XEP-0333 §4: so is a marker"),
     (Flags::CHAT_STATE,         false, "XEP-0085 §5.5: chat states are of the moment"),
 ];
 
-/// Whether a message may go into an archive, by what the scan has seen of it.
+/// Whether a message may be archived, judging by its type and the flags that the scanner has set.
 pub(super) fn is_kept(stanza: &Envelope) -> bool {
     matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal))
         && RULES.iter().find(|(flags, ..)| stanza.flags.has(*flags)).is_some_and(|(_, kept, _)| *kept)

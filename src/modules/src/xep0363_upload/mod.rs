@@ -77,14 +77,14 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The HTTP file upload module.
 pub struct Upload {
     config: Config,
     signer: OnceLock<token::Signer>,
 }
 
 impl Upload {
-    /// With `config`.
+    /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         Self { config: config.clone(), signer: OnceLock::new() }
     }

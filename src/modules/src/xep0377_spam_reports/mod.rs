@@ -52,7 +52,7 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The spam reporting module.
 pub struct SpamReports(pub Config);
 
 impl Module for SpamReports {

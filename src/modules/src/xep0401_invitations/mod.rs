@@ -92,7 +92,7 @@ impl Default for Config {
     }
 }
 
-/// The module.
+/// The invitations module.
 pub struct Invitations {
     config: Config,
     registration: NewAccount,

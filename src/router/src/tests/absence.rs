@@ -1,4 +1,5 @@
-//! What a device has that is away, and may never get: another one is handed it, and nobody gets it twice.
+//! Tests of messages held by a detached session, whose client may never receive them. Another device gets them, and no device gets them
+//! twice.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use super::manager::{Manager, chat};
 use super::resumption::DIGEST;
 use super::world::{NAMES, World, shard};
 
-/// Juliet without an archive, with offline messages: her phone has lost its connection with messages that it has not got.
+/// Sets up Juliet with offline messages but no archive. Her phone has lost its connection before receiving the messages `ids`.
 async fn with_a_phone_that_is_away(ids: &[&str]) -> (Manager, BareJid, SessionId, SessionId) {
     let offline = xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default());
     let world = World::with_modules(vec![Arc::new(offline)]).await;
@@ -34,7 +35,7 @@ fn is_message(stanza: &Envelope) -> bool {
     matches!(stanza.kind, StanzaType::Message(_))
 }
 
-/// P1: what nobody but a client has that is away may never be read there. The next device is handed it, in its order.
+/// P1: messages that only a detached session holds may never be read there. The next device gets them, in order.
 #[tokio::test(start_paused = true)]
 async fn what_only_an_absent_session_has_is_handed_to_the_next_one_too() {
     let (mut manager, juliet, sending, phone) = with_a_phone_that_is_away(&["1"]).await;
@@ -47,24 +48,24 @@ async fn what_only_an_absent_session_has_is_handed_to_the_next_one_too() {
     for id in ["1", "2", "3"] {
         assert_eq!(manager.until(laptop, is_message).await.id.as_deref(), Some(id));
     }
-    // The phone's time is over: the laptop has everything.
+    // The phone's resumption timeout expires. The laptop already has every message.
     manager.take_frames_for(Duration::from_secs(400)).await;
     manager.nothing_more_but_presence(laptop).await;
 }
 
-/// P1: the phone was gone already when the laptop came, and nobody knew.
+/// P1: the phone was already gone when the laptop logged in, but the server had not noticed.
 #[tokio::test(start_paused = true)]
 async fn what_a_lost_session_alone_was_handed_goes_to_those_who_came_later() {
     let (mut manager, juliet, _, phone) = with_a_phone_that_is_away(&["1"]).await;
     let laptop = manager.online(&juliet, "laptop").await;
     manager.loses_connection(phone);
-    // Longer than a session waits for its client.
+    // Longer than the resumption timeout.
     tokio::time::sleep(Duration::from_secs(400)).await;
     assert_eq!(manager.until(laptop, is_message).await.id.as_deref(), Some("1"));
     manager.nothing_more_but_presence(laptop).await;
 }
 
-/// Juliet's phone and tablet, which both count, are handed a message and get it no further than their managers.
+/// Juliet's phone and tablet both use stream management. A message for them reaches their managers, but not the clients.
 async fn with_two_devices() -> (Manager, BareJid, [SessionId; 2]) {
     let (mut manager, juliet, sending, phone) = with_a_phone_that_is_away(&[]).await;
     let tablet = manager.online(&juliet, "tablet").await;
@@ -76,7 +77,7 @@ async fn with_two_devices() -> (Manager, BareJid, [SessionId; 2]) {
     (manager, juliet, [phone, tablet])
 }
 
-/// P1, P2: the same where two are away, neither of which may ever come back.
+/// P1, P2: the next device also gets a message that two detached sessions hold, since neither may ever resume.
 #[tokio::test(start_paused = true)]
 async fn what_only_two_absent_sessions_have_is_handed_to_the_next_one_once() {
     let (mut manager, juliet, devices) = with_two_devices().await;
@@ -85,24 +86,24 @@ async fn what_only_two_absent_sessions_have_is_handed_to_the_next_one_once() {
     let laptop = manager.bind_as(&juliet, Some("laptop")).await;
     manager.says(laptop, "<presence/>");
     manager.until(laptop, is_message).await;
-    // Their time is over.
+    // The resumption timeout of both sessions expires.
     manager.take_frames_for(Duration::from_secs(400)).await;
     manager.nothing_more_but_presence(laptop).await;
 }
 
-/// P1, P2: the same where they are lost when the next one is there already.
+/// P1, P2: the next device also gets the message if it is already online when the two connections are lost.
 #[tokio::test(start_paused = true)]
 async fn what_two_lost_sessions_were_handed_goes_to_those_who_came_later_once() {
     let (mut manager, juliet, devices) = with_two_devices().await;
     let laptop = manager.online(&juliet, "laptop").await;
     devices.into_iter().for_each(|device| manager.loses_connection(device));
-    // Longer than they may be away.
+    // Longer than the resumption timeout.
     manager.take_frames_for(Duration::from_secs(400)).await;
     manager.until(laptop, is_message).await;
     manager.nothing_more_but_presence(laptop).await;
 }
 
-/// P1, P2: the same of what was for a device that had gone, and went to all others (RFC 6121 §8.5.3.2.1).
+/// P1, P2: the same holds for a message to a vanished resource, which went to all other sessions (RFC 6121 §8.5.3.2.1).
 #[tokio::test(start_paused = true)]
 async fn what_was_for_a_device_that_had_gone_comes_to_each_of_the_others_once() {
     let (mut manager, juliet, sending, phone) = with_a_phone_that_is_away(&[]).await;
@@ -114,10 +115,10 @@ async fn what_was_for_a_device_that_had_gone_comes_to_each_of_the_others_once() 
         manager.until(device, is_message).await;
     }
     manager.loses_connection(phone);
-    // Longer than a session waits for its client.
+    // Longer than the resumption timeout.
     manager.take_frames_for(Duration::from_secs(400)).await;
     manager.nothing_more_but_presence(tablet).await;
-    // It has not got it either, and nobody else is there.
+    // The tablet has not acked the message either, and no other session exists.
     manager.leaves(tablet);
     manager.all_accepted(tablet).await;
     let laptop = manager.bind_as(&juliet, Some("laptop")).await;
@@ -125,7 +126,7 @@ async fn what_was_for_a_device_that_had_gone_comes_to_each_of_the_others_once() 
     assert_eq!(manager.until(laptop, is_message).await.id.as_deref(), Some("1"));
 }
 
-/// P2: the next device is gone before it has read it. The first one has it still.
+/// P2: the second device leaves before reading the message. The first session still holds it.
 #[tokio::test(start_paused = true)]
 async fn what_was_handed_to_another_meanwhile_comes_once_to_who_comes_back() {
     let (mut manager, juliet, _, phone) = with_a_phone_that_is_away(&["1"]).await;
@@ -142,8 +143,8 @@ async fn what_was_handed_to_another_meanwhile_comes_once_to_who_comes_back() {
     manager.nothing_more_but_presence(phone).await;
 }
 
-/// What waits for a client is handed on as fast as it takes it. One that has lost its connection is not looked for; it gets the rest when it
-/// is back.
+/// Offline messages are flushed as fast as the client takes them. The router does not poll for a detached session, which gets the rest
+/// when it resumes.
 #[tokio::test(start_paused = true)]
 async fn what_waits_goes_on_when_a_client_is_back_that_was_away() {
     let offline = xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default());
@@ -152,13 +153,13 @@ async fn what_waits_goes_on_when_a_client_is_back_that_was_away() {
     let mut second = Manager::attach(&world, "cm-2").await;
     let (juliet, romeo) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);
     let sending = second.bind_as(&romeo, None).await;
-    // More than are handed on together.
+    // More than one flush batch.
     let ids: Vec<_> = (0..40).map(|number| number.to_string()).collect();
     ids.iter().for_each(|id| second.says(sending, &chat(&juliet, id)));
     second.all_accepted(sending).await;
     let phone = first.bind_as(&juliet, Some("phone")).await;
     first.counts(phone, DIGEST).await;
-    // As long as nobody knows that it has the first ones, it gets no more.
+    // Until the first batch is confirmed, the session gets no more.
     first.withhold_receipts();
     first.says(phone, "<presence/>");
     first.until(phone, is_message).await;
@@ -180,14 +181,14 @@ fn archive() -> Arc<dyn Module> {
     Arc::new(vesta_modules::xep0313_archive::Archive::new(&Default::default()))
 }
 
-/// The leader of an account's shard dies, and the next one hears of all sessions.
+/// Kills the leader of an account's shard, and waits until the new leader has learned of all sessions.
 async fn gets_another_leader(world: &World, manager: &mut Manager, account: &BareJid) {
     world.kill(NAMES[1]);
     manager.leader_but(shard(account), NAMES[1]).await;
     manager.take_frames_for(Duration::from_secs(1)).await;
 }
 
-/// Juliet's phone is away with so many messages that both it and her desktop were sent. Another leader does not know that the desktop has
+/// Juliet's phone is detached with `messages` messages that her desktop was also sent. The new leader does not know that the desktop has
 /// them.
 async fn with_a_desktop_that_has_the_same(messages: usize) -> (Manager, SessionId) {
     let offline = xep0160_offline::OfflineMessages::new(&Default::default());
@@ -207,7 +208,7 @@ async fn with_a_desktop_that_has_the_same(messages: usize) -> (Manager, SessionI
     (manager, desktop)
 }
 
-/// P2: presence is no reason to send it.
+/// P2: a presence update does not trigger redelivery.
 #[tokio::test(start_paused = true)]
 async fn what_an_absent_session_has_does_not_come_again_with_the_presence_of_another() {
     let (mut manager, desktop) = with_a_desktop_that_has_the_same(1).await;
@@ -215,7 +216,7 @@ async fn what_an_absent_session_has_does_not_come_again_with_the_presence_of_ano
     manager.nothing_more_but_presence(desktop).await;
 }
 
-/// P2: the same when the other device takes messages again, having declined them for a while; however many there are.
+/// P2: nothing is redelivered when the other device takes messages again after declining them for a while, however many messages there are.
 #[tokio::test(start_paused = true)]
 async fn what_an_absent_session_has_does_not_come_again_to_another_that_takes_messages_again() {
     let (mut manager, desktop) = with_a_desktop_that_has_the_same(101).await;
@@ -224,7 +225,7 @@ async fn what_an_absent_session_has_does_not_come_again_to_another_that_takes_me
     manager.nothing_more_but_presence(desktop).await;
 }
 
-/// Juliet's phone has lost its connection with a message that had waited and that no archive has. Her desktop has declined messages so far.
+/// Juliet's phone has lost its connection while holding an offline message that is not archived. Her desktop has declined messages so far.
 struct Waited {
     world: World,
     manager: Manager,
@@ -263,13 +264,13 @@ fn has_waited(stanza: &Envelope) -> bool {
     stanza.id.as_deref() == Some("waited")
 }
 
-/// P1: the desktop's manager has a copy, which its client never gets. Another leader must not take that for the message.
+/// P1: the desktop's manager has a carbon that its client never receives. A new leader must not count that as delivery of the message.
 #[tokio::test(start_paused = true)]
 async fn a_message_of_which_nobody_has_got_more_than_a_copy_on_its_way_waits_again() {
     let mut it = Waited::with(Arc::new(xep0280_carbons::Carbons)).await;
     gets_another_leader(&it.world, &mut it.manager, &it.juliet).await;
     it.manager.says(it.desktop, "<presence/>");
-    // Longer than the phone may be away.
+    // Longer than the phone's resumption timeout.
     it.manager.take_frames_for(Duration::from_secs(400)).await;
     it.manager.leaves(it.desktop);
     it.manager.all_accepted(it.desktop).await;
@@ -278,7 +279,7 @@ async fn a_message_of_which_nobody_has_got_more_than_a_copy_on_its_way_waits_aga
     it.manager.until(laptop, has_waited).await;
 }
 
-/// P1, F11: another leader can't ask the store whether more waits. What the phone alone has comes all the same.
+/// P1, F11: a new leader cannot query the store for more offline messages. It still delivers the messages that only the phone holds.
 #[tokio::test(start_paused = true)]
 async fn what_only_an_absent_session_has_is_handed_on_while_the_store_is_away() {
     let mut it = Waited::with(archive()).await;
@@ -288,12 +289,12 @@ async fn what_only_an_absent_session_has_is_handed_on_while_the_store_is_away() 
     it.manager.all_accepted(it.desktop).await;
     it.world.store.set_away(true);
     it.manager.says(it.desktop, "<presence/>");
-    // Not only when the phone's time is over.
+    // The message must arrive before the phone's resumption timeout expires.
     it.manager.take_frames_for(Duration::from_secs(60)).await;
     assert!(it.manager.take_inbox(it.desktop).iter().any(has_waited));
 }
 
-/// P1: nor must it take it for come because much younger ones have, which were for the desktop alone.
+/// P1: a new leader must not count the message as delivered just because the desktop has received much newer ones addressed only to it.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_nobody_else_has_comes_to_who_has_got_many_since() {
     let mut it = Waited::with(archive()).await;

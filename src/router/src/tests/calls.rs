@@ -1,4 +1,4 @@
-//! Registration, administration and admission.
+//! Tests of registration, administration and admission.
 
 use std::sync::Arc;
 
@@ -70,7 +70,7 @@ async fn a_command_does_not_wait_for_ever() {
     assert_eq!(refused, Err(AdministrationError::NoLeader));
 }
 
-/// XEP-0077: before authentication.
+/// XEP-0077: registration happens before authentication.
 #[tokio::test(start_paused = true)]
 async fn a_registration_reaches_the_leader_of_the_account() {
     let world = World::of_three().await;
@@ -97,7 +97,7 @@ async fn a_router_says_nothing_of_itself_before_it_has_read_its_disk() {
     assert_eq!(soon("an answer", acceptor.identify()).await.member, None);
 }
 
-/// D3: terms start anew in each cluster, and the database must tell them apart.
+/// D3: terms restart in each new cluster, so the database needs the generation to tell them apart.
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_is_founded_anew_on_the_same_database_writes_with_a_greater_generation() {
     let world = World::of_one().await;
@@ -115,7 +115,7 @@ async fn a_cluster_that_is_founded_anew_on_the_same_database_writes_with_a_great
     assert!(first > 0 && generation(&router) > first);
 }
 
-/// What they say may mean something else by now.
+/// The frames of a version that is too old may have a different meaning by now.
 #[tokio::test(start_paused = true)]
 async fn a_peer_that_speaks_too_old_a_version_is_refused() {
     let world = World::of_three().await;

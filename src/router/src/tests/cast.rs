@@ -1,4 +1,4 @@
-//! The usual cast: somebody who writes, and somebody who reads.
+//! A common test fixture: a sender and a recipient.
 
 use vesta_wire::SessionId;
 use vesta_xmpp::BareJid;
@@ -6,10 +6,10 @@ use vesta_xmpp::BareJid;
 use super::manager::Manager;
 use super::world::World;
 
-/// A sender and a recipient, who is available, of a cluster of three routers.
+/// A sender and an available recipient in a cluster of three routers.
 pub(super) struct Cast {
     pub(super) world: World,
-    /// The sender's connection manager, and the recipient's where there is no second one.
+    /// The sender's connection manager. It is also the recipient's unless there is a second one.
     pub(super) manager: Manager,
     pub(super) sender: BareJid,
     pub(super) sending: SessionId,
@@ -18,7 +18,7 @@ pub(super) struct Cast {
 }
 
 impl Cast {
-    /// Both at one connection manager. The routers are those that lead their shards.
+    /// Connects both users to one connection manager. The arguments name the routers that lead their shards.
     pub(super) async fn together(sender: &str, recipient: &str) -> Self {
         let world = World::of_three().await;
         let mut manager = Manager::attach(&world, "cm-1").await;
@@ -39,7 +39,7 @@ impl Cast {
         Self { world, manager, sender, sending, recipient, receiving }
     }
 
-    /// Each at a connection manager of their own: the recipient's is `cm-2`, and returned too.
+    /// Connects each user to a separate connection manager, and also returns the recipient's, `cm-2`.
     pub(super) async fn apart(sender: &str, recipient: &str) -> (Self, Manager) {
         let world = World::of_three().await;
         let mut manager = Manager::attach(&world, "cm-1").await;

@@ -1,8 +1,8 @@
-//! What the plan promises, from whatever situation, in whatever order its steps are done, and whoever dies meanwhile.
+//! Tests that the planner's guarantees hold from any starting state, for any order of steps, and when routers fail in between.
 
 use super::*;
 
-/// A cluster that carries plans out, with events in an order that follows from a seed.
+/// A model cluster that executes plans. A seed determines the order of events.
 struct Stage {
     situation: Situation,
     seed: u64,
@@ -11,7 +11,7 @@ struct Stage {
 }
 
 impl Stage {
-    /// One router that holds and leads everything: how every cluster begins.
+    /// A newly bootstrapped cluster: one router that holds and leads every shard.
     fn founded(shards: usize, seed: u64) -> Self {
         let placed = Placed { voters: vec![NodeId(1)], next: Vec::new(), leader: Some(NodeId(1)) };
         let situation = Situation { members: Vec::new(), shards: vec![placed; shards] };
@@ -62,7 +62,7 @@ impl Stage {
         self.situation.shards.iter().all(|it| self.has_majority(&it.voters) && self.has_majority(&it.next))
     }
 
-    /// Plans, checks every step, and begins it.
+    /// Makes a plan, checks and starts each step, and returns the number of steps.
     fn plan(&mut self) -> usize {
         let steps = plan(&self.situation);
         let mut touched = std::collections::BTreeSet::new();
@@ -100,7 +100,7 @@ impl Stage {
         }
     }
 
-    /// Ends the change of a shard's voters, if Raft could.
+    /// Completes a shard's change of voters if both the old and the new voters have a quorum.
     fn finish(&mut self, shard: usize) {
         let placed = self.situation.shards[shard].clone();
         if placed.next.is_empty() || !self.has_majority(&placed.voters) || !self.has_majority(&placed.next) {
@@ -122,14 +122,14 @@ impl Stage {
         }
     }
 
-    /// Lets something happen to the routers: one dies, comes back, joins or is to leave.
+    /// Applies a random event: a router dies, comes back, joins or is decommissioned.
     fn disturb(&mut self) {
         let at = self.chance(self.situation.members.len());
         let Member { node, lost, leaving, .. } = self.situation.members[at];
         match self.chance(4) {
             0 if !lost => {
                 self.member(node).lost = true;
-                // A majority that is lost is another matter.
+                // Quorum loss is outside the scope of these tests.
                 if !self.has_majorities() {
                     self.member(node).lost = false;
                 }
@@ -144,7 +144,7 @@ impl Stage {
         }
     }
 
-    /// Carries plans out until there is nothing left to do; routers that have been relieved go.
+    /// Executes plans until none has any steps, and removes leaving routers that no longer hold a replica.
     fn settle(&mut self) {
         for _ in 0..10_000 {
             let planned = self.plan();
@@ -164,7 +164,7 @@ impl Stage {
         panic!("the plan does not come to an end: {:?}", self.situation);
     }
 
-    /// Everything is as it should be, zones aside.
+    /// Asserts that the cluster is fully replicated and balanced. Zones are not checked.
     fn assert_settled(&self) {
         let size = REPLICAS.min(self.staying());
         for placed in &self.situation.shards {
@@ -249,7 +249,7 @@ fn a_router_that_only_does_not_answer_keeps_what_it_has() {
     stage.elect();
     stage.settle();
     assert_eq!(stage.moves, 0);
-    // As soon as it is to leave, it is done without.
+    // Once the lost router is decommissioned, its replicas move to other routers.
     stage.member(NodeId(2)).leaving = true;
     stage.settle();
     stage.assert_settled();

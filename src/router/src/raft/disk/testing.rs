@@ -1,4 +1,4 @@
-//! A disk for simulations: what was synced outlives a crash, what was only written does not. It takes its time, by the timers.
+//! A simulated disk: synced data survives a crash, and unsynced writes do not. Its latency runs on the runtime's timers.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -23,41 +23,41 @@ use crate::raft::host::Storage;
 /// How long a sync takes.
 const SYNC: Duration = Duration::from_millis(2);
 
-/// What lies on a disk, whoever uses it. Clones are the same disk.
+/// A disk's persistent content, independent of the node that uses it. Clones share the same disk.
 #[derive(Clone, Default)]
 pub(crate) struct Platter(Arc<Mutex<Content>>);
 
 #[derive(Default)]
 struct Content {
     records: BTreeMap<(GroupId, Record), Vec<u8>>,
-    /// How long a sync takes in place of [`SYNC`].
+    /// Overrides [`SYNC`].
     slow: Option<Duration>,
     forgets_votes: bool,
     forgets_logs: bool,
 }
 
 impl Platter {
-    /// From now on a sync takes so long; `None`: as long as ever.
+    /// Sets the duration of later syncs. `None` restores the default.
     pub(crate) fn set_slow(&self, sync: Option<Duration>) {
         self.0.lock().slow = sync;
     }
 
-    /// A planted bug: from now on votes are said to be durable, and are lost in a crash.
+    /// A planted bug: from now on, votes are reported as durable but are lost in a crash.
     pub(crate) fn forget_votes(&self) {
         self.0.lock().forgets_votes = true;
     }
 
-    /// A planted bug: from now on whoever starts with this disk finds nothing there but who it is.
+    /// A planted bug: from now on, a node that starts with this disk finds only its identity.
     pub(crate) fn forget_logs(&self) {
         self.0.lock().forgets_logs = true;
     }
 
-    /// Another disk, an empty one, takes this one's place.
+    /// Replaces the disk with an empty one.
     pub(crate) fn replace(&self) {
         self.0.lock().records.clear();
     }
 
-    /// A node starts with this disk, and uses it until it `crashes`.
+    /// Opens the disk for a node, until `crashes` is cancelled.
     pub(crate) fn open(&self, crashes: CancellationToken) -> SimulatedDisk {
         let mut content = self.0.lock();
         if content.forgets_logs {
@@ -93,9 +93,9 @@ impl Platter {
     }
 }
 
-/// Writes what it is told, and syncs where somebody waits for it.
+/// The disk's task: buffers writes, and syncs when a caller waits for durability.
 async fn spin(platter: Platter, mut queue: mpsc::Receiver<Order>, crashes: CancellationToken) {
-    // Lost in a crash.
+    // Unsynced writes, which a crash loses.
     let mut written = Vec::new();
     while let Some(Some(first)) = crashes.run_until_cancelled(queue.recv()).await {
         let mut stops = false;
@@ -110,7 +110,7 @@ async fn spin(platter: Platter, mut queue: mpsc::Receiver<Order>, crashes: Cance
         }
         let sync = platter.0.lock().slow.unwrap_or(SYNC);
         crashes.run_until_cancelled(tokio::time::sleep(sync)).await;
-        // Also where both come in the same moment: another disk may be in this one's place by now.
+        // A crash wins even if the sync completes at the same instant, because the disk may have been replaced by now.
         if crashes.is_cancelled() {
             break;
         }
@@ -123,7 +123,7 @@ async fn spin(platter: Platter, mut queue: mpsc::Receiver<Order>, crashes: Cance
     written.into_iter().for_each(|write| write.done.fail(&"the node has crashed"));
 }
 
-/// A disk in use.
+/// A simulated disk that a node has opened.
 pub(crate) struct SimulatedDisk {
     platter: Platter,
     orders: mpsc::Sender<Order>,
@@ -166,7 +166,7 @@ impl Storage for SimulatedDisk {
     }
 
     async fn stop(&self) {
-        // Fails where it has crashed.
+        // Sending fails if the disk has crashed.
         let _ = self.orders.send(Order::Stop).await;
         self.orders.closed().await;
     }

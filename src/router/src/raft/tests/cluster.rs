@@ -1,4 +1,4 @@
-//! The stage: a machine that remembers its commands, nodes, and the wires between them.
+//! Fixtures for the Raft tests: a state machine that records its commands, nodes, and the network between them.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::raft::{FailureHandler, Group, Leadership, Machine, RaftHost, RaftSett
 
 pub(super) const GROUP: GroupId = GroupId(1);
 
-/// Remembers all commands; replies how many there are now.
+/// A state machine that records all commands and replies with their count.
 #[derive(Default)]
 pub(super) struct Ledger {
     pub(super) commands: Vec<Bytes>,
@@ -47,7 +47,7 @@ impl Machine for Ledger {
     }
 }
 
-/// Times short enough for a test and long enough for a busy machine.
+/// Timeouts that are short enough for a test and long enough for a busy machine.
 pub(super) fn settings() -> RaftSettings {
     RaftSettings {
         heartbeat: Duration::from_millis(100),
@@ -57,7 +57,7 @@ pub(super) fn settings() -> RaftSettings {
     }
 }
 
-/// No failure is expected.
+/// A failure handler that panics.
 pub(super) fn no_failure() -> FailureHandler {
     Arc::new(|reason| panic!("the host failed: {reason}"))
 }
@@ -66,7 +66,7 @@ pub(super) fn router(node: u64) -> RouterInfo {
     RouterInfo { node: NodeId(node), name: format!("router-{node}").into(), address: "".into() }
 }
 
-/// The wires between the hosts of a test.
+/// The in-process network between the hosts of a test.
 #[derive(Default)]
 pub(super) struct Wires {
     hosts: RwLock<HashMap<NodeId, RaftHost>>,
@@ -78,12 +78,12 @@ pub(super) struct Wires {
 }
 
 impl Wires {
-    /// Cuts a node off from all others.
+    /// Partitions a node from all others.
     pub(super) fn cut(&self, node: u64) {
         self.cut.write().insert(NodeId(node));
     }
 
-    /// Joins it again.
+    /// Ends a node's partition.
     pub(super) fn heal(&self, node: u64) {
         self.cut.write().remove(&NodeId(node));
     }
@@ -156,7 +156,7 @@ impl Cluster {
         Cluster::new(None, settings).populated(size, members).await
     }
 
-    /// The same, each with a directory.
+    /// Nodes 1 to `size`, all in the group, each with a data directory.
     pub(super) async fn on_disk(size: u64, settings: RaftSettings) -> Self {
         let directories = tempfile::tempdir().unwrap();
         Cluster::new(Some(directories), settings).populated(size, size).await
@@ -177,7 +177,7 @@ impl Cluster {
         self
     }
 
-    /// Starts a node, with what its directory holds.
+    /// Starts a node from the content of its directory, if it has one.
     pub(super) async fn start(&mut self, node: u64) {
         let host = match &self.directories {
             None => RaftHost::in_memory(self.settings.clone(), no_failure()),
@@ -215,7 +215,7 @@ impl Cluster {
         self.leader_but(0).await
     }
 
-    /// Waits until one of the nodes but `other` leads.
+    /// Waits until a node other than `other` leads.
     pub(super) async fn leader_but(&self, other: u64) -> u64 {
         let candidates = self.nodes.iter().filter(|(node, _)| **node != other);
         let leading = candidates.map(|(node, found)| {
@@ -227,7 +227,7 @@ impl Cluster {
         select_all(leading).await.0
     }
 
-    /// Proposes on whoever leads, until it is applied once.
+    /// Proposes `command` at the current leader, and retries until a proposal succeeds.
     pub(super) async fn propose(&self, command: &'static str) -> Bytes {
         loop {
             let leader = self.leader().await;
@@ -238,12 +238,12 @@ impl Cluster {
     }
 }
 
-/// Waits for a leadership that fulfils the condition.
+/// Waits until the replica's leadership state satisfies `condition`.
 pub(super) async fn wait_for(group: &Group<Ledger>, condition: impl Fn(&Leadership) -> bool) -> Leadership {
     *group.leadership().wait_for(|leadership| condition(leadership)).await.unwrap()
 }
 
-/// Waits until a replica has applied so many commands.
+/// Waits until a replica has applied `count` commands.
 pub(super) async fn wait_for_commands(group: &Group<Ledger>, count: usize) {
     group.applied().wait_for(|_| group.read(|ledger| ledger.commands.len() >= count)).await.unwrap();
 }

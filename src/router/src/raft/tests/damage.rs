@@ -1,7 +1,7 @@
-//! A disk that lies: what was cut off while it was written is given up; what was durable and is damaged is never overlooked.
+//! Tests of disk corruption: a torn write is discarded, and damage to durable data is always detected.
 //!
-//! What no checksum can show: a directory that was put back to an earlier state as a whole, and one of which nothing is left. The
-//! node's identity lies with its log for that reason: where it is gone too, the node is a new one, and is nobody's voter.
+//! No checksum can detect a directory that was rolled back as a whole, or one that was wiped. The node's identity is therefore stored with
+//! its log: a node that has lost both is a new node, and is not a voter in any group.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ fn entry(index: u64) -> Entry {
     Entry { log_id: log_id(1, index), payload: openraft::EntryPayload::Normal(batch) }
 }
 
-/// A directory whose log holds [`ENTRIES`] durable entries, each in a batch of its own; closed in order.
+/// A cleanly closed directory whose log holds [`ENTRIES`] durable entries, each in its own batch.
 async fn filled() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::open(directory.path(), no_failure()).unwrap();
@@ -36,7 +36,7 @@ async fn filled() -> TempDir {
     directory
 }
 
-/// As [`filled`], with an identity, and most of it moved from the journal to tables, as after a long time.
+/// Like [`filled`], but with an identity, and with data flushed from the journal to tables, as after a long uptime.
 async fn settled() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::open(directory.path(), no_failure()).unwrap();
@@ -51,7 +51,7 @@ async fn settled() -> TempDir {
     directory
 }
 
-/// Opens the directory; the number of entries in it, or the refusal.
+/// Opens the directory, and returns the number of entries or the error.
 async fn entries_in(directory: &Path) -> Result<usize, OpenError> {
     let disk = Disk::open(directory, no_failure())?;
     let found = disk.load(GROUP).map(|found| found.entries.len());
@@ -86,7 +86,7 @@ fn copy_all(from: &Path, to: &Path) {
     }
 }
 
-/// Every file below a directory, as a path from there.
+/// The relative paths of all files below a directory.
 fn files(directory: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for file in fs::read_dir(directory).unwrap().map(Result::unwrap) {
@@ -98,7 +98,7 @@ fn files(directory: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The places of the marks in a journal; batches begin a few bytes before.
+/// The offsets of the marks in a journal. Each batch starts a few bytes before its mark.
 fn places_of_marks(bytes: &[u8]) -> Vec<usize> {
     bytes.windows(16).enumerate().filter(|(_, window)| window == b"vesta-raft-mark\0").map(|(place, _)| place).collect()
 }
@@ -119,7 +119,7 @@ async fn no_flipped_bit_among_durable_batches_is_overlooked() {
     for place in (0..last - 64).step_by(61) {
         let copy = damaged(directory.path(), |bytes| bytes[place] ^= 1 << (place % 8));
         match entries_in(copy.path()).await {
-            // A bit of the database's own that changes nothing: all is there.
+            // The flipped bit is one of the database's own and has no effect, so all entries must be present.
             Ok(found) => assert_eq!(found, ENTRIES as usize, "byte {place}"),
             Err(OpenError::Damaged { .. }) => {
                 refused += 1;
@@ -177,7 +177,7 @@ async fn no_damage_to_tables_is_overlooked() {
     assert!(refused > 0);
 }
 
-/// Where the database keeps what has left its journal.
+/// Whether a path component is the directory of the tables that the database flushes its journal to.
 fn is_tables(part: std::path::Component<'_>) -> bool {
     part.as_os_str() == "tables"
 }
@@ -229,7 +229,7 @@ async fn a_torn_tail_that_was_never_durable_is_given_up() {
     let disk = Disk::open(directory.path(), no_failure()).unwrap();
     disk.group(GROUP).write_durably(vec![Change::append(&entry(0))]).await.unwrap();
     disk.group(GROUP).write_durably(vec![Change::append(&entry(1))]).await.unwrap();
-    // A crash: the files as they are now, without an orderly end.
+    // Simulate a crash by copying the files without a clean shutdown.
     let crashed = damaged(directory.path(), |_| {});
     disk.stop().await;
     assert_eq!(entries_in(crashed.path()).await.unwrap(), 2);

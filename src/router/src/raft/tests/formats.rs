@@ -1,4 +1,4 @@
-//! The logs and snapshots of each version, replayed: a router may start with those of the version before, or get them from a leader
+//! Replays the logs and snapshots of each version. A router may start with those of the previous version, or receive them from a leader
 //! that is not upgraded yet.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +22,7 @@ use crate::shard::state::{Checkpoint, Command, Departed, Resumption, ShardState,
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/formats");
 
-/// The life of a session: bound, present, resumed elsewhere, replaced, ended.
+/// The commands of a session's lifecycle: bind, presence, resumption elsewhere, replacement, end.
 fn shard_commands() -> Vec<Command> {
     let key = SessionKey { number: 1, epoch: 1 };
     let resumed = SessionKey { epoch: 2, ..key };
@@ -106,7 +106,7 @@ fn shard_commands() -> Vec<Command> {
     ]
 }
 
-/// The life of a cluster: founded, joined, moved, a shard opened anew, a disk lost, a router let go.
+/// The commands of a cluster's lifecycle: bootstrap, join, shard move, quorum recovery, disk loss, router removal.
 fn meta_commands() -> Vec<MetaCommand> {
     let router = |name: &str, disk| RouterEntry {
         info: RouterInfo { node: NodeId(0), name: name.into(), address: format!("{name}.example:5270").into() },
@@ -136,7 +136,7 @@ fn membership() -> Membership {
     Membership::new(sets, BTreeMap::from([1, 2, 3, 4].map(member))).expect("a membership")
 }
 
-/// All commands in one entry, behind a leader's first one and a membership.
+/// A log with a leader's blank entry, a membership entry, and one entry with all commands.
 fn log(commands: &[Bytes]) -> Vec<Vec<u8>> {
     let batch = codec::encode_batch(commands);
     let payloads = [EntryPayload::Blank, EntryPayload::Membership(membership()), EntryPayload::Normal(batch)];
@@ -146,7 +146,7 @@ fn log(commands: &[Bytes]) -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// What each entry means, and what its commands come to.
+/// Describes each log entry, with the outcomes of applying its commands.
 fn replay(log: &[Vec<u8>], mut apply: impl FnMut(u64, &[u8]) -> String) -> Vec<String> {
     let entries = log.iter().map(|record| codec::decode_entry(record).expect("an entry"));
     entries
@@ -208,7 +208,7 @@ fn the_snapshot_of_a_shard_is_read_as_it_was_meant() {
 #[test]
 fn the_log_and_the_snapshot_of_meta_come_to_what_they_came_to() {
     let commands: Vec<_> = meta_commands().iter().map(MetaCommand::encode).collect();
-    // An entry each: ids are given by the place in the log.
+    // One entry per command, because ids are derived from the log index.
     let entries = (1..).zip(&commands).map(|(index, command)| {
         let payload = EntryPayload::Normal(codec::encode_batch(std::slice::from_ref(command)));
         codec::encode_entry(&Entry { log_id: log_id(3, index), payload })

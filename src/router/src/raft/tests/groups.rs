@@ -1,4 +1,4 @@
-//! What a group promises its user: commands are applied everywhere, once a majority has them; a leader knows when it is none.
+//! Tests of a Raft group's guarantees: all replicas apply a command once a quorum has it, and a deposed leader knows that it is deposed.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -17,7 +17,7 @@ use vesta_wire::raft::{
 use super::cluster::{Cluster, GROUP, Ledger, no_failure, router, settings, wait_for, wait_for_commands};
 use crate::raft::{Machine, OpenError, ProposeError, RaftHost, RaftSettings, RestoreError};
 
-/// A node without others.
+/// The network of a node that has no peers.
 struct Nobody;
 
 #[async_trait]
@@ -52,7 +52,7 @@ impl Machine for Indexed {
     }
 }
 
-/// Elections that never come by themselves.
+/// Settings whose election timeout never expires during a test.
 fn patient() -> RaftSettings {
     let (hour, day) = (Duration::from_secs(3600), Duration::from_secs(86_400));
     RaftSettings { election_timeout: (hour, day), ..RaftSettings::default() }
@@ -75,7 +75,7 @@ async fn the_only_voter_leads_at_once_after_a_restart_too() {
     assert_eq!(cluster.propose("unbind").await, "2");
 }
 
-/// Nobody waits for the lease of a process that is not there any more.
+/// Followers do not wait out the lease of a leader whose process has exited.
 #[tokio::test]
 async fn when_a_leader_s_process_has_ended_the_others_elect_another_at_once() {
     let mut cluster = Cluster::in_memory(3, 3, patient()).await;
@@ -86,7 +86,7 @@ async fn when_a_leader_s_process_has_ended_the_others_elect_another_at_once() {
     assert_eq!(cluster.propose("unbind").await, "2");
 }
 
-/// It may lead on, as far as anybody knows.
+/// The followers cannot rule out that a partitioned leader is still leading.
 #[tokio::test]
 async fn a_leader_that_is_only_out_of_reach_keeps_its_lease() {
     let cluster = Cluster::in_memory(3, 3, patient()).await;
@@ -100,7 +100,7 @@ async fn a_leader_that_is_only_out_of_reach_keeps_its_lease() {
     assert_eq!((cluster.leader().await, cluster.group(leader).status().term), (leader, term));
 }
 
-/// One process has nobody to agree with, and keeps no history for nobody.
+/// A standalone node has no replicas, so it needs no log.
 #[tokio::test]
 async fn a_node_that_is_alone_applies_commands_in_order_and_logs_none() {
     let cluster = Cluster::in_memory(1, 1, RaftSettings::alone()).await;
@@ -114,7 +114,7 @@ async fn a_node_that_is_alone_applies_commands_in_order_and_logs_none() {
     assert_eq!(*applied.borrow_and_update(), before.map(|index| index + 100));
 }
 
-/// Nothing but the leader's heartbeats moves a group in which nothing happens.
+/// The only traffic in an idle group is the leader's heartbeats.
 #[tokio::test(start_paused = true)]
 async fn an_idle_group_keeps_its_leader_and_hears_of_it_at_each_heartbeat() {
     let cluster = Cluster::in_memory(3, 3, RaftSettings::default()).await;
@@ -155,7 +155,7 @@ async fn a_machine_that_names_things_by_index_gets_an_entry_for_each_command() {
     host.stop().await;
 }
 
-/// D1: its address may have been given to a new node, which knows nothing of what the old one has promised.
+/// D1: a node's address may have been reassigned to a new node, which knows nothing of the old node's promises.
 #[tokio::test]
 async fn a_request_for_another_node_is_refused() {
     let cluster = Cluster::in_memory(1, 1, patient()).await;
@@ -172,7 +172,7 @@ async fn a_request_for_another_node_is_refused() {
     assert!(ask(1).await.is_ok());
 }
 
-/// Its leader may still count on it, and read alone.
+/// The leader may still rely on this follower for its lease, and serve reads locally.
 #[tokio::test]
 async fn a_follower_that_comes_back_gives_nobody_else_its_vote_before_the_lease_is_over() {
     let lease = Duration::from_secs(10);
@@ -182,7 +182,7 @@ async fn a_follower_that_comes_back_gives_nobody_else_its_vote_before_the_lease_
     let leader = cluster.leader().await;
     let (follower, candidate) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     wait_for_commands(cluster.group(follower), 1).await;
-    // What it hears of the leader from now on would be a reason of its own.
+    // Contact with the leader after the restart would be a separate reason to refuse the vote.
     cluster.wires.cut(leader);
     cluster.stop(follower).await;
     cluster.start(follower).await;

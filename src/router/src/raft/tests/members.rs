@@ -1,4 +1,4 @@
-//! Changes of a group's members and of its leader.
+//! Tests of membership changes and leadership transfer.
 
 use std::future::ready;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -34,13 +34,13 @@ async fn a_group_of_one_moves_to_another_node() {
     cluster.propose("alone").await;
     while cluster.group(2).status().voters != [NodeId(2)] {
         let leader = cluster.leader().await;
-        // It takes several calls: a vote for the new one, a handover, the end of the old one's vote.
+        // This takes several calls: promote the new node, transfer leadership, remove the old voter.
         let _ = cluster.group(leader).reshape(&[router(2)], &[], ready(())).await;
     }
     assert_eq!(cluster.group(2).read(|ledger| ledger.commands.len()), 1);
 }
 
-/// A member that never catches up keeps nobody from going on, and is forgotten with the next change.
+/// A new member that never catches up does not block the group, and the next change removes it.
 #[tokio::test]
 async fn a_change_that_can_t_be_finished_is_given_up_for_another() {
     let cluster = Cluster::in_memory(3, 1, settings()).await;
@@ -66,7 +66,7 @@ async fn a_leader_hands_over_and_leads_no_more() {
     assert_eq!(cluster.propose("after").await, "2");
 }
 
-/// It may have died a moment ago: the leader goes on, and nobody waits for an election.
+/// The transfer's target may have just died. The leader keeps leading, so no election is needed.
 #[tokio::test]
 async fn a_leadership_is_kept_from_who_does_not_answer() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
@@ -95,7 +95,7 @@ async fn only_a_leader_can_hand_over_and_only_to_a_voter() {
     assert_eq!(refused, Err(ChangeError::NotLeader(Some(NodeId(leader)))));
 }
 
-/// It keeps no history that another could be given.
+/// A standalone node keeps no log that it could replicate to a new member.
 #[tokio::test]
 async fn a_node_that_is_alone_takes_no_other_member() {
     let cluster = Cluster::in_memory(1, 1, RaftSettings::alone()).await;

@@ -1,4 +1,4 @@
-//! Groups of several nodes in one process, on stores in memory and on the disk, with wires that can be cut.
+//! Tests of Raft groups with several nodes in one process, on in-memory and on-disk stores, over a network that can be partitioned.
 
 mod cluster;
 mod damage;

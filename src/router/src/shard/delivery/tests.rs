@@ -22,7 +22,7 @@ fn message(id: &str) -> Arc<Envelope> {
     Arc::new(envelope)
 }
 
-/// What the link's writer sends next for the session.
+/// The next frame that the link's writer sends for the session.
 fn next(delivery: &Delivery, link: &Arc<ManagerHandle>) -> Option<ToManager> {
     let (sender, mut receiver) = mpsc::channel(1);
     let permit = sender.try_reserve().expect("a new link has room");
@@ -102,7 +102,8 @@ fn an_old_epoch_is_not_heard_and_what_was_meant_for_it_is_for_the_new_one() {
     assert_eq!(received(&mut receiver), [(1, 1, "a".into())]);
 }
 
-/// P6: of two who wait to resume a session the earlier one goes on waiting for a moment when the later one has it.
+/// P6: of two concurrent resumptions, the earlier one may still be pending briefly after the later one has won. It must not fence the new
+/// epoch.
 #[test]
 fn who_waits_for_an_epoch_that_is_over_keeps_nobody_from_being_heard() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -126,7 +127,7 @@ fn what_was_not_taken_is_given_back_when_the_session_ends() {
     assert_eq!(left(delivery.ended(KEY, &[]).undelivered), [message("b")]);
 }
 
-/// P1: its manager may take it no longer. Whoever waits for it waits for what becomes of it here.
+/// P1: the manager may no longer accept an in-flight stanza, so its ack guard stays with the undelivered stanza.
 #[test]
 fn what_is_on_its_way_to_a_session_that_ends_is_still_waited_for() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -141,7 +142,7 @@ fn what_is_on_its_way_to_a_session_that_ends_is_still_waited_for() {
     assert_eq!(undelivered.iter().map(|it| it.guard.is_awaited()).collect::<Vec<_>>(), [false, true, true]);
 }
 
-/// P1: its manager says that its stream is over, and takes nothing more for it.
+/// P1: after the old link is lost, only a message that is not stored keeps its ack guard held.
 #[test]
 fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again() {
     for (logged, is_held) in [(7, false), (0, true)] {
@@ -177,7 +178,7 @@ fn what_comes_for_a_session_that_has_left_its_manager_waits_here() {
     assert_eq!(delivery.awaited(KEY), [LogId(10), LogId(20)]);
 }
 
-/// P1: what has waited in the log waits there until somebody has it whom it is for.
+/// P1: an offline message stays in the message store until one of its recipient sessions has taken it.
 #[test]
 fn a_message_is_not_taken_while_all_lag_or_have_just_left_that_were_handed_it() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -186,7 +187,7 @@ fn a_message_is_not_taken_while_all_lag_or_have_just_left_that_were_handed_it() 
     delivery.bound(KEY, narrow.clone());
     delivery.bound(other, wide.clone());
     let (one_for_both, one_for_each) = ([vec![KEY, other]], [vec![KEY], vec![other]]);
-    // `None`: somebody is waited for.
+    // `None` means that the result is still pending.
     let are_taken = |handed: &[Vec<SessionKey>]| delivery.have_taken(&[KEY, other], handed).now_or_never();
     delivery.deliver(&[KEY, other], &message("a"), &AckGuard::none());
     assert_eq!(are_taken(&one_for_both), None);
@@ -207,7 +208,7 @@ fn a_message_is_not_taken_while_all_lag_or_have_just_left_that_were_handed_it() 
     assert_eq!(are_taken(&one_for_each), Some(true), "its client got the message before it left");
     delivery.detached(other);
     assert_eq!(are_taken(&one_for_each), Some(true), "its client may be away for long");
-    // Its client is about to go on over another stream, and closes this one.
+    // The client is about to resume on another stream, and closes this one.
     assert!(delivery.fence(KEY).is_some());
     delivery.left(KEY);
     assert_eq!(are_taken(&one_for_each), Some(false), "nobody is there who has it");
@@ -255,7 +256,7 @@ fn a_full_outbox_ends_its_session_once_and_loses_nothing() {
     assert_eq!(delivery.ended(KEY, &[]).undelivered.len(), more + 1);
 }
 
-/// P1: nor is the one that finds it so taken for what others have.
+/// P1: even the stanza that overflows the outbox must not count as held by other sessions.
 #[test]
 fn all_that_a_full_outbox_holds_was_handed_to_nobody_else() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -265,7 +266,8 @@ fn all_that_a_full_outbox_holds_was_handed_to_nobody_else() {
     assert!(delivery.ended(KEY, &[]).undelivered.iter().all(|it| it.others == 0));
 }
 
-/// P1: what was for a device that had gone went to all others (RFC 6121 §8.5.3.2.1). Whoever of them ends leaves it to the rest.
+/// P1: a message for a vanished resource went to all other sessions (RFC 6121 §8.5.3.2.1). Each session that ends leaves the
+/// responsibility to the remaining ones.
 #[test]
 fn who_is_the_last_to_hold_what_was_for_another_device_answers_for_it() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -298,7 +300,7 @@ fn presence(show: &str) -> Arc<Envelope> {
     Arc::new(envelope)
 }
 
-/// XEP-0352: the numbers have no gaps, and nothing is overtaken but what can wait.
+/// XEP-0352: sequence numbers have no gaps, and only stanzas in the CSI buffer can be reordered.
 #[test]
 fn what_can_wait_goes_before_the_next_stanza_that_can_not() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -345,7 +347,7 @@ fn announcing_a_session_again_and_again_takes_no_room() {
     assert_eq!(link.lagging(), 1);
 }
 
-/// P4: what earlier leaders have stored comes again from whoever sent it, in any order, and its session may be announced once more in between.
+/// P4: senders retransmit the messages that earlier leaders stored, in any order, and the session may be announced again in between.
 #[test]
 fn an_older_entry_that_comes_after_a_younger_one_is_sent_all_the_same() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
@@ -369,7 +371,7 @@ fn an_older_entry_that_comes_after_a_younger_one_is_sent_all_the_same() {
     assert_eq!(received(&mut receiver), [(1, 5, "younger".into()), (1, 6, "older".into())]);
 }
 
-/// P4: the same where yet another leader took over before the older one came.
+/// P4: an older entry is also delivered if yet another leader took over before it arrived.
 #[test]
 fn an_older_entry_comes_also_from_the_leader_after_the_next() {
     let delivery = Delivery::new(ShardId(0), Term(3), Arc::default());
@@ -384,7 +386,7 @@ fn an_older_entry_comes_also_from_the_leader_after_the_next() {
     assert_eq!(received(&mut receiver), [(1, 3, "older".into())]);
 }
 
-/// P2: an earlier leader had handed on what waited, and was over before the log knew.
+/// P2: an earlier leader flushed the offline messages, and failed before the message store recorded that.
 #[test]
 fn what_has_waited_is_not_handed_on_again_to_who_has_it() {
     let flush_offline = |delivery: &Delivery| {
@@ -402,7 +404,7 @@ fn what_has_waited_is_not_handed_on_again_to_who_has_it() {
     flush_offline(&delivery);
     flush_offline(&delivery);
     assert_eq!(received(&mut receiver), expected);
-    // The same before its manager has said what it has.
+    // The same holds if the flush happens before the manager has announced the session's progress.
     let (second, _receiver) = link(8);
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     flush_offline(&delivery);
@@ -414,7 +416,8 @@ fn what_has_waited_is_not_handed_on_again_to_who_has_it() {
     assert!(next(&delivery, &second).is_none());
 }
 
-/// XEP-0280 §7: while it declined messages it was sent copies. What waits then comes itself only where a copy might not.
+/// XEP-0280 §7: the session received carbons while it declined messages. An offline message is flushed to it only if the carbon might not
+/// arrive.
 #[test]
 fn what_has_waited_is_not_handed_on_to_who_has_a_copy() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -434,7 +437,8 @@ fn what_has_waited_is_not_handed_on_to_who_has_a_copy() {
     assert_eq!(came, ["first copy", "second copy", "second", "third"]);
 }
 
-/// P1: an earlier leader has sent it copies, of which its client has got one. Whoever had the messages has ended: they come again.
+/// P1: an earlier leader sent the session two carbons, and its client acked one. The session that had the originals has ended, so they are
+/// redelivered.
 #[test]
 fn what_comes_again_is_sent_to_who_has_but_a_copy_that_its_client_has_not_got() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
@@ -454,7 +458,7 @@ fn what_comes_again_is_sent_to_who_has_but_a_copy_that_its_client_has_not_got() 
     assert_eq!(received(&mut receiver), [(1, 3, "second".into())]);
 }
 
-/// P1: both devices were handed it, and one of them is all that is left.
+/// P1: both devices received the message, and only one of them remains.
 #[test]
 fn who_is_passed_over_with_a_message_answers_for_it() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -469,7 +473,7 @@ fn who_is_passed_over_with_a_message_answers_for_it() {
     assert_eq!(undelivered.iter().map(|it| it.others).collect::<Vec<_>>(), [0], "once, and for nobody else");
 }
 
-/// P3: the one that was bound first took messages later than the other.
+/// P3: the session that was bound first became available later than the other.
 #[test]
 fn what_absent_sessions_hold_is_shared_in_its_order() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -484,7 +488,7 @@ fn what_absent_sessions_hold_is_shared_in_its_order() {
     assert!(delivery.share(&[KEY, other]).is_empty(), "it is with somebody else as well now");
 }
 
-/// P2, P3: a chat state waits for an inactive client, and comes to that one behind what was younger.
+/// P2, P3: a chat state stays in an inactive client's CSI buffer, so that client gets it after newer stanzas.
 #[test]
 fn what_absent_sessions_hold_in_different_orders_is_shared_once() {
     let [first, second, alone] = ["1", "2", "3"].map(message);
@@ -493,14 +497,15 @@ fn what_absent_sessions_hold_in_different_orders_is_shared_once() {
     assert_eq!(shared, [first, second, alone]);
 }
 
-/// What a room says, as its entry `logged`.
+/// A room's groupchat message with the archive id `logged`.
 fn said(id: &str, logged: u64, flags: Flags) -> Arc<Envelope> {
     let room = Jid::parse("coven@rooms.example.com").expect("a JID");
     let said = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room);
     Arc::new(Envelope { id: Some(id.into()), logged, flags, ..said })
 }
 
-/// P2: a room's new leader has said the newest messages once more when those of the old one come, which don't say so.
+/// P2: a room's new leader has already retransmitted the newest messages when the old leader's originals arrive, which are not flagged as
+/// retransmissions.
 #[test]
 fn what_a_room_s_old_leader_says_behind_the_new_one_is_not_heard() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -509,7 +514,7 @@ fn what_a_room_s_old_leader_says_behind_the_new_one_is_not_heard() {
     let none = Flags::default();
     let comes =
         [("enters", 10, Flags::COPY), ("a", 11, Flags::AGAIN), ("b", 12, none), ("a", 11, none), ("b", 12, none)];
-    // Who enters again is told the subject again, also where the room was made anew and its ids are lower.
+    // A user who rejoins gets the subject again, even if the room was recreated and its ids are lower.
     let anew = [("again", 12, Flags::COPY), ("anew", 1, Flags::COPY), ("c", 2, none)];
     for (id, logged, flags) in comes.into_iter().chain(anew) {
         delivery.deliver(&[KEY], &said(id, logged, flags), &AckGuard::none());
@@ -518,7 +523,8 @@ fn what_a_room_s_old_leader_says_behind_the_new_one_is_not_heard() {
     assert_eq!(heard, ["enters", "a", "b", "again", "anew", "c"]);
 }
 
-/// P2: the same where the session's shard has a new leader as well, which its manager has told nothing yet.
+/// P2: the room's messages are also deduplicated if the session's shard has a new leader too, to which the manager has not yet announced
+/// the session.
 #[test]
 fn what_a_room_s_old_leader_says_before_the_session_is_announced_is_heard_once() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());

@@ -81,7 +81,7 @@ fn what_only_the_manager_has_is_restored_in_pieces_from_the_newest_on() {
     assert_eq!(sent(&mut outbox), [(13, "c".into()), (14, "d".into()), (15, "e".into())]);
 }
 
-/// P1 before P2: nobody knows who else was handed it.
+/// P1 takes priority over P2: it is unknown which other sessions received a restored stanza.
 #[test]
 fn what_is_restored_is_answered_for_by_its_session_alone() {
     let mut outbox = Outbox::inherited();
@@ -107,7 +107,7 @@ fn a_confirmation_of_what_was_never_sent_is_ignored() {
     assert_eq!(sent(&mut outbox), [(1, "a".into())]);
 }
 
-/// Its client says so when it resumes the session: that is newer than what was confirmed.
+/// The position that a client reports on resumption is newer than its last ack.
 #[test]
 fn entries_count_as_got_up_to_where_the_client_is() {
     let mut outbox = Outbox::fresh();
@@ -134,7 +134,7 @@ fn a_full_outbox_says_so_and_keeps_what_it_has() {
     assert_eq!(outbox.into_unconfirmed().len(), STANZAS_MAX + WITH_BULK_MAX);
 }
 
-/// Who comes back to more than an outbox holds, or to many rooms with hundreds of people, is not ended again for it.
+/// A session is not closed again for an offline backlog that exceeds the outbox, or for rejoining many rooms with hundreds of occupants.
 #[test]
 fn what_comes_in_bulk_leaves_room_for_the_rest() {
     let mut waited = Envelope::clone(&message("a"));
@@ -152,7 +152,7 @@ fn what_comes_in_bulk_leaves_room_for_the_rest() {
         }
         assert_eq!(outbox.push(bulk, 0), Err(Full));
         assert_eq!(outbox.push(message("b"), 0), Err(Full));
-        // What is gone leaves room again.
+        // Acked stanzas free their space.
         sent(&mut outbox);
         outbox.confirm(Sequence((WITH_BULK_MAX - 1) as u64));
         outbox.push(message("b"), 0).expect("room");
