@@ -1,5 +1,5 @@
-//! The file of accounts: a line each, with the keys of SCRAM derived beforehand (RFC 5802 §5.1 lets a client keep them), so that
-//! a login costs this side microseconds.
+//! The accounts file, with one line per account. It holds precomputed SCRAM keys (RFC 5802 §5.1 lets a client cache them), so that a login
+//! costs the load generator only microseconds.
 //!
 //! ```text
 //! name TAB password TAB hash TAB salt TAB iterations TAB SaltedPassword
@@ -13,19 +13,19 @@ use vesta_xmpp::sasl::{Hash, decode_base64, encode_base64};
 
 use crate::error::Error;
 
-/// Somebody who can log in.
+/// An account's credentials.
 #[derive(Clone, Debug)]
 pub struct Account {
     /// The localpart.
     pub name: String,
     /// The password: ASCII, so that it needs no preparation.
     pub password: String,
-    /// What the password comes to, once the server has named a salt.
+    /// The salted password, once the server has sent a salt.
     pub salted: Option<Salted>,
 }
 
 impl Account {
-    /// Its line of the file, without the end. `None`: it has no keys, because it has never logged in with SCRAM.
+    /// Formats the account's line, without a newline. Returns `None` if it has no keys because it has never logged in with SCRAM.
     pub fn to_line(&self) -> Option<String> {
         let Account { name, password, salted: Some(salted) } = self else { return None };
         let (salt, key) = (encode_base64(&salted.salt), encode_base64(salted.password.expose()));

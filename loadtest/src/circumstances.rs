@@ -1,4 +1,4 @@
-//! Under what circumstances a run has shown what it has: without them its figures can't be compared.
+//! Records a run's start time, version, command and machine, which are needed to compare its figures.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -8,7 +8,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 use crate::process::value;
 use crate::report::Report;
 
-/// What is known before a run.
+/// The metadata that is known before a run.
 #[derive(Clone, Debug)]
 pub struct Circumstances {
     started: String,
@@ -16,15 +16,15 @@ pub struct Circumstances {
 }
 
 impl Circumstances {
-    /// Of a run that starts now, against what is called `label`.
+    /// Records a run that starts now against the server named `label`.
     pub fn now(label: Option<String>) -> Self {
-        // Only for the record: nothing is decided by it.
+        // The wall clock is only reported. No logic depends on it.
         #[allow(clippy::disallowed_methods)]
         let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         Self { started: DateTime::from_unix_ms(since_1970.as_secs() * 1000).to_string(), label }
     }
 
-    /// Adds them to what was found.
+    /// Adds the metadata to a report.
     pub fn add_to(self, report: Report) -> Report {
         let arguments: Vec<String> = std::env::args().skip(1).collect();
         let report = report
@@ -39,7 +39,7 @@ impl Circumstances {
     }
 }
 
-/// What it does not tell of itself is left empty: figures are worth something without.
+/// Describes the machine. Unavailable details are left empty, because the figures are still useful without them.
 fn machine() -> serde_json::Value {
     let read = |path| std::fs::read_to_string(path).unwrap_or_default();
     let processors = read("/proc/cpuinfo");

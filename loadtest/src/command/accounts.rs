@@ -1,4 +1,4 @@
-//! `accounts`: makes accounts by in-band registration, logs each in once, and keeps what SCRAM derives.
+//! The `accounts` command: creates accounts by in-band registration, logs each in once, and saves its SCRAM keys.
 
 use std::path::PathBuf;
 
@@ -55,7 +55,7 @@ impl Scenario for Accounts {
         &self.processes
     }
 
-    /// Makes them. Those that exist are taken as they are.
+    /// Creates this worker's accounts. Existing accounts are reused unchanged.
     async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let target = Target::new(self.target.clone())?;
         let (progress, numbers) = (worker.progress.clone(), worker.share.range(self.count));
@@ -79,7 +79,7 @@ impl Scenario for Accounts {
 }
 
 impl Accounts {
-    /// On one stream: registration, then authentication. Says whether the account is new.
+    /// Registers and then authenticates on one stream. Also returns whether the account is new.
     async fn make(&self, target: &Target, name: String) -> Result<(Account, bool), Error> {
         let mut account = Account { name, password: self.password.clone(), salted: None };
         let mut stream = login::connect(target).await?;
@@ -89,7 +89,8 @@ impl Accounts {
     }
 }
 
-/// XEP-0077 §3.1. `false`: an error came, because the account exists or because registration is off; the login will tell.
+/// Registers an account (XEP-0077 §3.1). Returns `false` on an error reply: either the account exists or registration is disabled, and the
+/// login shows which.
 async fn register(stream: &mut Stream, account: &Account) -> Result<bool, Error> {
     let query = Register {
         username: Some(account.name.clone()),

@@ -1,9 +1,9 @@
-//! `archive`: pages of archives (XEP-0313) of a given size, at their start, in their middle and at their end. Does it matter where a page
-//! lies?
+//! The `archive` command: measures page reads at the start, middle and end of archives (XEP-0313) of a given size, to show whether a
+//! page's position matters.
 //!
-//! What is missing of an archive is written first, over several connections: one alone would wait for the server's disk most of the time.
-//! The archive is read once from its beginning to its end, which finds the places; then pages are read at each of them in turn, so that a
-//! slow moment of the machine meets all alike. One page is asked for at a time.
+//! It first fills each archive to that size over several connections, because a single one would mostly wait for the server's disk. It
+//! then reads the whole archive once to find the three positions. Finally it reads pages at each position in turn, so that a temporary
+//! slowdown affects all equally. It requests one page at a time.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -38,13 +38,13 @@ use crate::target::Target;
 
 /// How long the server may take for one page.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(60);
-/// How many sessions write to as many others of its owner while an archive is filled.
+/// The number of sender and receiver pairs that fill an archive.
 const WRITERS: usize = 8;
-/// How many messages each of them has under way.
+/// The number of messages that each sender has in flight.
 const WINDOW: u64 = 100;
-/// How many messages are asked for at once when a whole archive is read. A server may give fewer.
+/// The page size for reading a whole archive. A server may return fewer messages.
 const PIECE_MESSAGES: u32 = 250;
-/// Where pages are read, as reports call it.
+/// The names of the measured positions in reports.
 const PLACES: [&str; 3] = ["start", "middle", "end"];
 
 /// See the module's documentation.
@@ -72,14 +72,14 @@ pub struct Archive {
     size: usize,
 }
 
-/// What is in an archive.
+/// An archive's size and page boundaries.
 struct Contents {
     messages: u64,
-    /// Where each piece begins that was read at once, and how many messages are before it; at least one.
+    /// For each page read, the number of messages before it and its position. Never empty.
     pieces: Vec<(u64, Position)>,
 }
 
-/// An archive that is read: the connection, and behind which message each of the [`PLACES`] begins.
+/// An archive under test: its connection and the starting position for each of the [`PLACES`].
 struct Archived {
     stream: Stream,
     places: [Position; 3],
@@ -127,9 +127,9 @@ impl Scenario for Archive {
 }
 
 impl Archive {
-    /// Opens the archive of the second of both, and writes what it lacks.
+    /// Opens the archive of the second account in `couple`, and fills it to the required size.
     async fn open(&self, target: &Target, couple: &[Account], progress: &Arc<Progress>) -> Result<Archived, Error> {
-        // A session that gets nothing but what it asks for: it has no presence.
+        // This session sends no presence, so it receives only responses to its own requests.
         let (mut stream, _) = log_in(target, &couple[1], self.common.mechanism, "reading").await?;
         let mut contents = read_all(&mut stream, progress).await?;
         let missing = self.archived_messages.saturating_sub(contents.messages);
@@ -145,7 +145,7 @@ impl Archive {
         Ok(Archived { stream, places: contents.places(self.pages as u64 * u64::from(self.page_messages)) })
     }
 
-    /// Has the first of both write to the second until `progress` has come to its end.
+    /// Sends messages from the first account to the second until `progress` is complete.
     async fn fill(&self, target: &Target, couple: &[Account], progress: &Arc<Progress>) -> Result<(), Error> {
         let shared = Shared { recorder: Arc::default(), progress: progress.clone() };
         let wakes: [Arc<Notify>; WRITERS] = Default::default();
@@ -160,7 +160,7 @@ impl Archive {
         }
         let mut writing = pin!(try_join_all(pairs));
         let tallies = tokio::select! {
-            // Before the end only an error ends a pair, or a server that has lost what was under way.
+            // A pair ends early only on an error, or if the server has lost its messages in flight.
             tallies = &mut writing => tallies?,
             () = progress.finished() => {
                 shared.recorder.end();
@@ -202,7 +202,7 @@ impl Archive {
 }
 
 impl Contents {
-    /// Where each of the [`PLACES`] begins, with at least so many messages behind it.
+    /// The starting position for each of the [`PLACES`], with at least `read` messages after it.
     fn places(&self, read: u64) -> [Position; 3] {
         let end = self.messages.saturating_sub(read);
         let last_within = |most| self.pieces.iter().rfind(|(before, _)| *before <= most);
@@ -210,7 +210,7 @@ impl Contents {
     }
 }
 
-/// Reads an archive from its beginning to its end. Not all servers tell how many messages there are.
+/// Reads a whole archive to count its messages, because not all servers report the count.
 async fn read_all(stream: &mut Stream, progress: &Progress) -> Result<Contents, Error> {
     progress.begin("reading whole archives", 0);
     let mut contents = Contents { messages: 0, pieces: Vec::new() };
@@ -233,7 +233,7 @@ struct Page {
     fin: Fin,
 }
 
-/// Asks for a page of one's own archive (XEP-0313 §4) and waits for its end.
+/// Requests a page of the account's own archive (XEP-0313 §4) and waits until it is complete.
 async fn page(stream: &mut Stream, messages_max: u32, position: Position) -> Result<Page, Error> {
     const ID: &str = "page";
     let query = Query { page: Some(rsm::Request { max: Some(messages_max), position }), ..Query::default() };

@@ -18,20 +18,20 @@ use crate::{Client, Config, Established, Events, Keepalive, Stream, random};
 pub const ACCOUNT: &str = "juliet@capulet.example";
 pub const PASSWORD: &str = "r0m30myr0m30";
 
-/// The client's configuration in tests: no timer, no second attempt.
+/// The client's configuration in tests: no keepalive and no reconnection.
 pub fn config() -> Config {
     let config = Config::new(ACCOUNT, PASSWORD).expect("a bare JID");
     Config { keepalive: Keepalive::Off, reconnect: None, ..config }
 }
 
-/// A server that says and hears what the test tells it.
+/// A server whose reads and writes the test scripts.
 pub struct Script {
     pipe: Box<dyn Transport>,
     heard: Vec<u8>,
 }
 
 impl Script {
-    /// A client whose session is up, and the server at its other end.
+    /// Creates a client with an established session, and the scripted server at the other end.
     pub async fn with_client(config: Config) -> (Client, Events, Script) {
         let (near, far) = duplex(64 * 1024);
         let mut script = Script::over(Box::new(far));
@@ -46,7 +46,7 @@ impl Script {
         (client, events, script)
     }
 
-    /// A server on a stream that is up.
+    /// Creates a scripted server on an established stream.
     pub fn over(pipe: Box<dyn Transport>) -> Self {
         Self { pipe, heard: Vec::new() }
     }
@@ -55,7 +55,7 @@ impl Script {
         self.pipe.write_all(xml.as_bytes()).await.expect("the client reads");
     }
 
-    /// Reads on until `end` has come, and gives all up to there.
+    /// Reads and returns the client's output up to and including `end`.
     pub async fn hear(&mut self, end: &str) -> String {
         loop {
             if let Some(at) = self.heard.windows(end.len()).position(|window| window == end.as_bytes()) {
@@ -67,12 +67,12 @@ impl Script {
         }
     }
 
-    /// The next stanza written, which has no content.
+    /// Reads the client's next stanza, which must be an empty element.
     pub async fn hear_empty(&mut self) -> String {
         self.hear("/>").await
     }
 
-    /// What is still written before the client closes the connection.
+    /// Reads the client's remaining output until it closes the connection.
     pub async fn hear_all(mut self) -> String {
         self.pipe.read_to_end(&mut self.heard).await.expect("the pipe holds");
         String::from_utf8(self.heard).expect("clients write UTF-8")
@@ -109,19 +109,18 @@ impl Identity {
 /// A server that lets [`ACCOUNT`] log in.
 pub struct LoginServer {
     pub identity: Option<Identity>,
-    /// What is put behind `<proceed/>`, in clear.
+    /// Plaintext that the server injects after `<proceed/>`.
     pub behind_proceed: &'static str,
-    /// What is offered after authentication beside resource binding.
+    /// The features offered after authentication in addition to resource binding.
     pub features: &'static str,
 }
 
 impl LoginServer {
-    /// A server in clear that manages streams.
+    /// A plaintext server that offers stream management.
     pub const MANAGING: LoginServer =
         LoginServer { identity: None, behind_proceed: "", features: "<sm xmlns='urn:xmpp:sm:3'/>" };
 
-    /// Plays the server until a session is up, an earlier stream is to be resumed, or the login has failed. Gives the connection,
-    /// with nothing unread.
+    /// Serves a login until the client binds, requests resumption or fails. Returns the connection with no unread input.
     pub async fn serve(&self, transport: impl Transport + 'static, direct_tls: bool) -> Box<dyn Transport> {
         let mut transport: Box<dyn Transport> = Box::new(transport);
         let mut machine = Receiving::new(Arc::new(self.offer()));
@@ -197,7 +196,7 @@ fn scanner() -> Scanner {
     Scanner::new(Limits::AUTHENTICATED)
 }
 
-/// `None`: the client has gone.
+/// Reads the client's next item. Returns `None` if the client has disconnected.
 async fn next_item(scanner: &mut Scanner, unread: &mut Vec<u8>, transport: &mut Box<dyn Transport>) -> Option<Event> {
     loop {
         let mut rest = &unread[..];

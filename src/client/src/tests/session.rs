@@ -1,4 +1,4 @@
-//! A session that is up: stanzas, requests, answers, roster pushes, the end.
+//! Tests of an established session: stanzas, requests, responses, roster pushes and closing.
 
 use std::time::Duration;
 
@@ -17,12 +17,12 @@ fn jid(text: &str) -> Jid {
     Jid::parse(text).expect("a JID")
 }
 
-/// The value of the attribute `id` in what a client wrote.
+/// The value of the `id` attribute in the client's output.
 fn id(heard: &str) -> &str {
     heard.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).expect("an id")
 }
 
-/// Shows that all that was said before has been handled: a ping is answered after it.
+/// Waits until the client has handled everything that the server has sent, by pinging it.
 async fn settle(server: &mut Script) {
     server.say("<iq type='get' id='settle'><ping xmlns='urn:xmpp:ping'/></iq>").await;
     assert_eq!(server.hear_empty().await, "<iq type='result' id='settle'/>", "something else was answered before");
@@ -47,7 +47,7 @@ async fn messages_come_and_go() {
     assert!(heard.ends_with(&rest), "{heard}");
 }
 
-/// T23: only the answer of whom was asked counts, whatever others send with the same id.
+/// T23: only the response from the request's recipient is accepted, even if others use the same id.
 #[tokio::test]
 async fn a_forged_answer_is_not_taken_for_the_answer() {
     let (client, _events, mut server) = Script::with_client(config()).await;
@@ -76,7 +76,7 @@ async fn an_error_that_answers_a_request_is_an_error() {
     assert!(matches!(answer, Err(Error::Refused(error)) if error.condition == Condition::ServiceUnavailable));
 }
 
-/// RFC 6120 §8.4: a request that nobody handles is answered all the same.
+/// RFC 6120 §8.4: an unhandled request still gets a response.
 #[tokio::test]
 async fn requests_are_answered_by_the_user_or_refused() {
     let (_client, mut events, mut server) = Script::with_client(config()).await;
@@ -95,7 +95,7 @@ async fn requests_are_answered_by_the_user_or_refused() {
     assert!(heard.contains("type='error' id='b'") && heard.contains("<service-unavailable"), "{heard}");
 }
 
-/// RFC 6121 §2.1.6, T23: pushes of the own account count, those of others are ignored.
+/// RFC 6121 §2.1.6, T23: roster pushes from the client's own account are accepted, and all others are ignored.
 #[tokio::test]
 async fn roster_pushes_come_from_the_own_account_alone() {
     let (_client, mut events, mut server) = Script::with_client(config()).await;
@@ -145,7 +145,7 @@ async fn roster_and_subscriptions_are_asked_for_as_the_rfc_says() {
     assert_eq!(server.hear_empty().await, "<presence to='nurse@capulet.example' type='subscribed'/>");
 }
 
-/// RFC 6120 §4.4: what was sent before goes out, both sides end their streams, then the connection ends.
+/// RFC 6120 §4.4: queued stanzas are sent, both sides close their streams, and then the connection closes.
 #[tokio::test]
 async fn a_client_that_is_closed_says_goodbye() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
@@ -182,7 +182,7 @@ async fn a_lost_connection_fails_what_waits_for_it() {
     assert_eq!(client.jid(), None);
 }
 
-/// RFC 6120 §4.9.3.3: a newer session has taken the resource. To come back would throw that one out in turn, for ever.
+/// RFC 6120 §4.9.3.3: a newer session has taken the resource. If the client reconnected, the two would replace each other forever.
 #[tokio::test]
 async fn after_a_conflict_the_client_does_not_come_back() {
     let reconnecting = Config { reconnect: Some(Backoff::default()), ..config() };
@@ -198,7 +198,7 @@ async fn after_a_conflict_the_client_does_not_come_back() {
     assert_eq!(server.hear_all().await, "</stream:stream>");
 }
 
-/// Whoever awaits an answer may be the one who should read the events before it.
+/// The task that awaits a response may be the one that reads events, so the client must read past a full event queue.
 #[tokio::test]
 async fn an_answer_is_found_behind_more_events_than_there_is_room_for() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
@@ -216,12 +216,12 @@ async fn an_answer_is_found_behind_more_events_than_there_is_room_for() {
     }
 }
 
-/// P7: nobody reads the events, so that the connection is read no further and the server can't write; sending goes on.
+/// P7: unread events cause backpressure on the server. The client can still send.
 #[tokio::test(start_paused = true)]
 async fn a_client_that_reads_no_events_stops_the_server() {
     let (client, _events, mut server) = Script::with_client(config()).await;
     let mut written = 0;
-    // Time moves on its own when everybody waits: then the pipe is full.
+    // The paused clock advances only when all tasks are blocked, so a timeout means that the pipe is full.
     while timeout(LONG, server.say("<presence from='nurse@capulet.example/kitchen'/>")).await.is_ok() {
         written += 1;
         assert!(written < 10_000, "the client takes what nobody reads");

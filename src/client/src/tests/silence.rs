@@ -1,4 +1,4 @@
-//! Servers that fall silent. Time is advanced, not waited for.
+//! Tests against servers that stop responding. They advance a paused clock instead of waiting.
 
 use std::time::Duration;
 
@@ -25,16 +25,16 @@ async fn a_server_that_does_not_answer_a_ping_is_lost() {
     assert!(matches!(events.next().await, Some(Event::Ended { reason: Error::TimedOut(_), .. })));
 }
 
-/// Its next tick is there when it gets to read the answer.
+/// The client's next keepalive tick is already due when it reads the ping's response.
 #[tokio::test(start_paused = true)]
 async fn a_client_that_was_busy_itself_does_not_take_the_server_for_silent() {
-    // What is looked at first is left to chance.
+    // Repeat, because `select!` polls its branches in random order.
     for _ in 0..16 {
         let keepalive = Keepalive::Ping(PERIOD);
         let (_client, _events, mut server) = Script::with_client(Config { keepalive, ..config() }).await;
         server.hear("</iq>").await;
         let answering = async {
-            // Both wake with one step of the clock, the server first.
+            // One clock advance wakes both the server and the client, the server first.
             tokio::time::sleep(PERIOD - Duration::from_secs(1)).await;
             server.say("<iq type='error' id='x'/>").await;
         };

@@ -1,4 +1,4 @@
-//! A client's end of a stream, its XML spelled out.
+//! A test client that sends and expects raw XML.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -17,10 +17,10 @@ use super::{HOSTS, World};
 pub(super) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 
-/// See the module's documentation.
+/// The client's end of a stream.
 pub(super) struct Client<S = Box<dyn Io>> {
     io: S,
-    /// What was read and not yet asked for.
+    /// Input that was read but not yet consumed by the test.
     read: String,
 }
 
@@ -78,7 +78,7 @@ impl Client {
         Self { io: Box::new(io), read: String::new() }
     }
 
-    /// Its two halves, to be used at once.
+    /// Splits the connection into halves that can read and write concurrently.
     pub(super) fn split(self) -> (ReadHalf<impl Io>, WriteHalf<impl Io>) {
         tokio::io::split(self.io)
     }
@@ -89,7 +89,7 @@ impl Client {
     }
 }
 
-/// A client in clear that may turn to TLS.
+/// A plaintext client that can upgrade to TLS.
 pub(super) type Clear = Client<TcpStream>;
 
 impl Clear {
@@ -114,7 +114,7 @@ impl<S: Io> Client<S> {
         self.io.flush().await.expect("the manager reads");
     }
 
-    /// Sends what the manager may have stopped reading.
+    /// Sends bytes and ignores errors, because the manager may have stopped reading.
     pub(super) async fn try_send(&mut self, bytes: &[u8]) {
         let _ = self.io.write_all(bytes).await;
         let _ = self.io.flush().await;
@@ -154,7 +154,7 @@ impl<S: Io> Client<S> {
         self.expect("</stream:features>").await
     }
 
-    /// From an encrypted connection to an authenticated stream.
+    /// Opens a stream on an encrypted connection and authenticates.
     pub(super) async fn authenticate(&mut self) {
         self.open(HOSTS[0]).await;
         self.send(PLAIN).await;
@@ -163,7 +163,7 @@ impl<S: Io> Client<S> {
         self.open(HOSTS[0]).await;
     }
 
-    /// From an encrypted connection to a bound resource.
+    /// Authenticates on an encrypted connection and binds a resource.
     pub(super) async fn log_in(&mut self, resource: &str) {
         self.authenticate().await;
         self.send(&bind(resource)).await;

@@ -1,4 +1,4 @@
-//! What comes in is hostile: each threat gets the RFC's error, once, and others notice nothing.
+//! Tests of hostile input. Each threat gets the RFC's error exactly once, and other clients are unaffected.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ fn hits(world: &World, limit: LimitLabel) -> u64 {
     world.metrics.limits.get_or_create(&ByLimit { limit }).get()
 }
 
-/// RFC 6120 §11.1 and what XML itself forbids. `@` stands for the stream's header, where that is not the fault.
+/// Input that RFC 6120 §11.1 or XML itself forbids. `@` stands for a valid stream header.
 const T1: [(&[u8], &str); 34] = [
     (b"<!DOCTYPE stream [<!ENTITY lol 'lol'>]><stream:stream>", "restricted-xml"),
     (b"<?xml version='1.0'?><!DOCTYPE s SYSTEM 'file:///etc/passwd'>", "restricted-xml"),
@@ -52,7 +52,7 @@ const T1: [(&[u8], &str); 34] = [
     (b"<?xml version='1.0' encoding='UTF-16'?>", "unsupported-encoding"),
 ];
 
-/// The condition that ends a stream; some faults may be told by either of two.
+/// Whether the stream ended with exactly one error, of this condition or an acceptable alternative.
 fn is_told(all: &str, condition: &str) -> bool {
     let alternatives: &[&str] = match condition {
         "not-well-formed" => &["not-well-formed", "bad-format", "bad-namespace-prefix"],
@@ -163,7 +163,7 @@ fn a_stanza_nested_5000_deep_ends_its_stream_and_no_other() {
     });
 }
 
-/// What somebody in between may put behind `<starttls/>` into one segment with it.
+/// A man in the middle can inject data after `<starttls/>` in the same TCP segment.
 #[test]
 fn t6_whatever_follows_starttls_in_clear_closes_the_connection() {
     run(async {
@@ -197,10 +197,10 @@ fn t8_half_handshakes_are_bounded_and_end() {
             half.push(tcp);
         }
         for tcp in &mut half {
-            // Closed, or reset: either way over.
+            // Either a close or a reset is acceptable.
             let _ = tcp.read_to_end(&mut Vec::new()).await;
         }
-        // Each is counted just after it is closed.
+        // The metric counts each connection just after it is closed.
         while hits(&world, LimitLabel::Handshake) < 40 {
             tokio::task::yield_now().await;
         }
@@ -285,7 +285,7 @@ fn an_address_with_too_many_connections_is_closed_without_a_word() {
     });
 }
 
-/// RFC 6120 §8.1.2.1: exactly one `from`, and it is the session's, however the client wrote its own.
+/// RFC 6120 §8.1.2.1: a stanza gets exactly one `from`, the session's JID, regardless of what the client wrote.
 #[test]
 fn t21_the_sender_is_stamped_whatever_the_client_wrote() {
     run(async {
@@ -330,7 +330,7 @@ fn t25_what_only_a_server_may_assert_is_taken_out() {
     });
 }
 
-/// XEP-0045 §7.9: history of a conversation that goes on in a room. Nobody else's word is given so.
+/// XEP-0045 §7.9: a client may add a delay in its own name, to continue a chat's history in a room, but not in anyone else's name.
 #[test]
 fn t25_a_client_may_say_in_its_own_name_when_something_was_said() {
     run(async {
@@ -345,7 +345,7 @@ fn t25_a_client_may_say_in_its_own_name_when_something_was_said() {
     });
 }
 
-/// RFC 6120 §8.3.3.8: its answer has a place among what goes to the router and comes from there; the stream goes on.
+/// RFC 6120 §8.3.3.8: the error reply passes through the router in sequence, and the stream stays open.
 #[test]
 fn a_stanza_to_no_jid_is_answered_and_the_next_one_goes_through() {
     run(async {
@@ -374,7 +374,7 @@ fn rfc6120_4_9_3_24_a_first_level_element_that_is_no_stanza_ends_the_stream() {
     });
 }
 
-/// RFC 6120 §4.9.1.1, §4.4: whoever is told of an error closes the stream, and tells of none itself.
+/// RFC 6120 §4.9.1.1, §4.4: the receiver of a stream error closes the stream without sending an error of its own.
 #[test]
 fn a_stream_error_of_the_client_is_answered_by_closing() {
     run(async {
@@ -387,7 +387,7 @@ fn a_stream_error_of_the_client_is_answered_by_closing() {
     });
 }
 
-/// T61: who sends what must be answered at the edge, and doesn't read the answers, is read no further; none is lost.
+/// T61: the manager stops reading from a client that does not read the manager's own responses. No response is lost.
 #[test]
 fn t61_answers_that_nobody_reads_stop_the_reading() {
     const REQUESTS: usize = 50_000;
@@ -419,7 +419,7 @@ fn t61_answers_that_nobody_reads_stop_the_reading() {
             }
         };
         let (_writer, answers) = tokio::join!(send, receive);
-        // And the last word.
+        // The extra one is the final response.
         assert_eq!(answers, REQUESTS + 1);
         assert!(most <= OUTGOING + 1024, "{most}");
     });

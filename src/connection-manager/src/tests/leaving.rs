@@ -1,4 +1,4 @@
-//! How a connection manager leaves a cluster (F19).
+//! Tests of a connection manager leaving the cluster (F19).
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ fn all_streams_end_with_system_shutdown_and_nobody_is_waited_for_longer_than_nee
     });
 }
 
-/// XEP-0198 §5: the client's own end tag, which answers ours, ends nothing.
+/// XEP-0198 §5: the client's closing tag does not end the session when it only answers the manager's.
 #[test]
 fn a_session_that_can_be_resumed_is_detached_and_kept_until_it_goes_on_elsewhere() {
     run(async {
@@ -81,13 +81,13 @@ fn new_clients_are_served_until_those_who_send_them_have_noticed() {
     });
 }
 
-/// Routers are there, and this manager reaches none: others may.
+/// This manager reaches no router, but other managers might.
 #[test]
 fn clients_go_elsewhere_when_nobody_within_reach_leads_their_shard() {
     run(async {
         let world = World::start_with(|config| {
             config.leader_patience = Duration::ZERO;
-            // Nobody is to wait for that.
+            // Long enough that the test cannot pass through this timeout.
             config.request_timeout = 60 * MINUTE;
         });
         let mut router = world.router().await;

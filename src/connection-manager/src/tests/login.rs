@@ -1,4 +1,4 @@
-//! How a stream comes up (RFC 6120 §4–7, XEP-0368), and how it ends.
+//! Tests of stream negotiation (RFC 6120 §4–7, XEP-0368) and stream closing.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::router::{SHARD, chat, session};
 use super::{Client, HOSTS, World, run};
 use crate::config::{LimitsConfig, Rate};
 
-/// F21: what can't be served in time costs neither a handshake nor a question.
+/// F21: a login that cannot be admitted in time costs neither a TLS handshake nor a request to a router.
 #[test]
 fn f21_who_would_wait_in_vain_for_its_turn_is_told_to_come_back_later() {
     run(async {
@@ -88,7 +88,7 @@ fn a_host_that_is_not_served_is_told_so() {
     });
 }
 
-/// RFC 6120 §6.4.5: a client that tries one mechanism after the other gets to its fifth.
+/// RFC 6120 §6.4.5: a client that tries several mechanisms gets five attempts.
 #[test]
 fn wrong_credentials_may_be_corrected_four_times_and_are_counted() {
     run(async {

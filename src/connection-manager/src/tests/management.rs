@@ -1,4 +1,4 @@
-//! XEP-0198 on a stream.
+//! Tests of stream management acks (XEP-0198).
 
 use vesta_wire::attach::{EndReason, Inbound};
 
@@ -13,7 +13,7 @@ fn answer(handled: u32) -> String {
     format!("<a xmlns='urn:xmpp:sm:3' h='{handled}'/>")
 }
 
-/// Juliet's stream, managed.
+/// Returns Juliet's stream with stream management enabled.
 async fn managed(world: &World, router: &mut Router) -> Client {
     let mut juliet = world.juliet(router).await;
     juliet.send(ENABLE).await;
@@ -21,7 +21,7 @@ async fn managed(world: &World, router: &mut Router) -> Client {
     juliet
 }
 
-/// P1: the count is that of what is done, not of what was read.
+/// P1: the ack count covers the stanzas that the router has accepted, not those that were merely read.
 #[test]
 fn a_stanza_is_counted_when_the_router_has_accepted_it_and_the_client_is_told_unasked() {
     run(async {

@@ -1,7 +1,7 @@
-//! The connection manager as its neighbours see it: real loopback sockets on one side, scripted routers on the other.
+//! Black-box tests of the connection manager, with real loopback sockets on one side and scripted routers on the other.
 //!
-//! [`World`] starts one, [`Router`] is a router's end of a link with its frames spelled out, [`Client`] is a client's with
-//! its XML. Nothing here waits for time to pass: every step waits for what it is told.
+//! [`World`] starts a manager. [`Router`] exchanges raw frames at the router's end of a link, and [`Client`] exchanges raw XML. No test
+//! sleeps: each step waits for an expected output.
 
 mod client;
 mod hostile;
@@ -60,7 +60,7 @@ impl World {
         Self { manager, metrics, dialer, data }
     }
 
-    /// The router at `verona`, said welcome to the manager, leading every shard in term 1.
+    /// Connects the router `verona`, which welcomes the manager and leads every shard in term 1.
     async fn router(&self) -> Router {
         let mut router = self.dialer.accept("verona").await;
         router.welcome(1, &["verona"]).await;
@@ -88,7 +88,7 @@ impl World {
     }
 }
 
-/// Runs a test with a guard against hanging.
+/// Runs a test with a 60-second timeout.
 fn run(test: impl Future<Output = ()>) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.expect("a runtime").block_on(async {

@@ -1,4 +1,4 @@
-//! XEP-0198 §5 at a connection manager: sessions that outlive their connection, and go on over another one.
+//! Tests of session resumption (XEP-0198 §5) at the connection manager.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ fn resumed(previous: &str, handled: u32) -> String {
     format!("<resumed xmlns='urn:xmpp:sm:3' previd='{previous}' h='{handled}'/>")
 }
 
-/// Juliet's stream, its id for resumption, and the digest that the router knows. The router has accepted one frame.
+/// Returns Juliet's resumable stream, its resumption id and the digest that the router knows. The router has accepted one frame.
 pub(super) async fn resumable(world: &World, router: &mut Router) -> (Client, String, Digest) {
     let mut juliet = world.juliet(router).await;
     juliet.send(ENABLE).await;
@@ -43,7 +43,7 @@ async fn back(world: &World, router: &mut Router) -> Client {
     juliet
 }
 
-/// Lets the session go on in epoch 2: so many frames came, so many are delivered.
+/// Resumes the session in epoch 2, with the given numbers of accepted and delivered frames.
 async fn let_go_on(router: &Router, request: vesta_wire::attach::RequestId, accepted: u64, delivered: u64) {
     let jid = FullJid::parse("juliet@capulet.example/balcony").expect("a full JID");
     let resumed = ResumedSession {
@@ -64,7 +64,7 @@ async fn is_detached(router: &mut Router) {
     assert!(matches!(frame, ToRouter::Detached { session: id, epoch: Epoch(1) } if id == session(7)), "{frame:?}");
 }
 
-/// Both sides count from the same place, and no client relies on a resumption that no router knows of.
+/// Both sides start counting at the same stanza, and the client is offered resumption only after the router knows of it.
 #[test]
 fn a_client_is_told_that_it_may_resume_when_the_router_knows_and_nothing_overtakes_that() {
     run(async {
@@ -110,7 +110,7 @@ fn where_nobody_may_resume_the_stream_is_counted_all_the_same() {
     });
 }
 
-/// P4: the connection is lost, what comes meanwhile is not.
+/// P4: stanzas that arrive while the client is disconnected are not lost.
 #[test]
 fn a_session_goes_on_over_another_connection() {
     run(async {
@@ -148,7 +148,7 @@ fn a_session_goes_on_over_another_connection() {
     });
 }
 
-/// P1: a new leader has nothing of what the client has not acknowledged; the manager has.
+/// P1: a new leader lacks the client's unacked stanzas, so the manager restores them.
 #[test]
 fn a_new_leader_is_given_back_what_the_client_has_not_acknowledged() {
     run(async {
@@ -206,7 +206,7 @@ fn whoever_closes_a_stream_or_is_closed_by_the_router_does_not_come_back() {
     });
 }
 
-/// XEP-0198 §5: forged, old and foreign ids; whoever is refused may bind.
+/// XEP-0198 §5: forged, expired and foreign ids are refused, and the client may then bind a resource.
 #[test]
 fn what_can_not_be_resumed_is_refused_and_a_resource_may_be_bound() {
     run(async {
@@ -227,7 +227,7 @@ fn what_can_not_be_resumed_is_refused_and_a_resource_may_be_bound() {
     });
 }
 
-/// XEP-0198 §5: after `<failed/>` a client gives its session up. Here it may try again.
+/// XEP-0198 §5: `<failed/>` makes a client abandon its session, so a transient failure closes the stream to allow a retry.
 #[test]
 fn what_can_not_be_resumed_yet_ends_the_stream_and_not_the_session() {
     run(async {
@@ -242,7 +242,7 @@ fn what_can_not_be_resumed_yet_ends_the_stream_and_not_the_session() {
     });
 }
 
-/// It may have resumed it over another stream meanwhile: that one would lose it again.
+/// The client may have resumed on another stream meanwhile, and a late resumption would take the session from that stream.
 #[test]
 fn nothing_is_resumed_for_a_client_that_has_gone_while_no_router_answers() {
     run(async {
@@ -256,7 +256,7 @@ fn nothing_is_resumed_for_a_client_that_has_gone_while_no_router_answers() {
         let ToRouter::Resume { request, .. } = router.next().await else { panic!("not asked") };
         drop(hasty);
         let mut patient = back(&world, &mut router).await;
-        // The manager would ask again for whoever still waits.
+        // The manager would retry the request if its client were still waiting.
         router.send(ToManager::NotLeader { request, leader: leader(1, 1) }).await;
         patient.send(&resume(&id, 1)).await;
         let ToRouter::Resume { request, handled: 1, .. } = router.next().await else { panic!("asked for the first") };

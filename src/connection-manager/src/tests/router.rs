@@ -1,4 +1,4 @@
-//! A router's end of a link, its frames spelled out.
+//! A scripted router that sends and expects raw frames on a link.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use vesta_wire::{Epoch, NodeId, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::sasl::{Answer, Question};
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaType};
 
-/// Shards of the tests' cluster: one, so that every account is in it.
+/// The test cluster has one shard, which holds every account.
 pub(super) const SHARDS: u32 = 1;
 pub(super) const SHARD: ShardId = ShardId(0);
 
-/// Hands the routers' ends of the links that the manager makes to the test.
+/// Gives the test the router's end of each link that the manager dials.
 #[derive(Default)]
 pub(super) struct Dialer {
     dialled: Mutex<HashMap<String, Ends>>,
@@ -52,7 +52,7 @@ impl AttachDialer for Dialer {
     }
 }
 
-/// See the module's documentation.
+/// The router's end of a link.
 pub(super) struct Router {
     link: RouterLink,
     /// The term in which it binds sessions.
@@ -76,7 +76,7 @@ pub(super) fn chat(body: &str) -> Arc<Envelope> {
 }
 
 impl Router {
-    /// Takes the hello and answers it: node `node` of routers at `addresses` (numbered from 1), node 1 leads in term 1.
+    /// Answers the manager's hello as node `node`. The routers at `addresses` are numbered from 1, and node 1 leads in term 1.
     pub(super) async fn welcome(&mut self, node: u64, addresses: &[&str]) {
         let ToRouter::Hello { version: VERSION, .. } = self.next().await else { panic!("no hello") };
         let info = |(at, address): (usize, &&str)| RouterInfo {
@@ -98,7 +98,7 @@ impl Router {
         self.link.sender.send(frame).await.expect("the manager listens");
     }
 
-    /// The next frame that is no ping.
+    /// Returns the next frame, after answering any pings.
     pub(super) async fn next(&mut self) -> ToRouter {
         loop {
             match self.link.receiver.recv().await.expect("the manager lives") {
@@ -118,13 +118,13 @@ impl Router {
         self.send(ToManager::Answered { request, answer, generation: None }).await;
     }
 
-    /// Accepts one password and binds what is asked for as session `number`, epoch 1.
+    /// Accepts one password and binds the requested resource as session `number`, epoch 1.
     pub(super) async fn log_in(&mut self, number: u64) {
         self.authenticate().await;
         self.bind(number).await;
     }
 
-    /// Binds what is asked for as session `number`, epoch 1.
+    /// Binds the requested resource as session `number`, epoch 1.
     pub(super) async fn bind(&mut self, number: u64) {
         let ToRouter::Bind { request, account, resource, .. } = self.next().await else { panic!("no bind") };
         let jid = account.with_resource(&resource.expect("a resource")).expect("a full JID");
@@ -156,7 +156,7 @@ impl Router {
         self.send(ToManager::Accepted { session: session(number), epoch: Epoch(1), sequence }).await;
     }
 
-    /// The next frame is an inbound event of session `number`: its place and what it is.
+    /// Expects an inbound event of session `number`, and returns its sequence number and the event.
     pub(super) async fn inbound(&mut self, number: u64) -> (u64, Inbound) {
         match self.next().await {
             ToRouter::Inbound { session: id, sequence, event, .. } if id == session(number) => (sequence.0, event),
@@ -164,7 +164,7 @@ impl Router {
         }
     }
 
-    /// The next frame is a stanza of session `number`: its place and itself.
+    /// Expects a stanza of session `number`, and returns its sequence number and the stanza.
     pub(super) async fn stanza(&mut self, number: u64) -> (u64, Arc<Envelope>) {
         match self.inbound(number).await {
             (sequence, Inbound::Stanza(stanza, _)) => (sequence, stanza),
@@ -172,7 +172,7 @@ impl Router {
         }
     }
 
-    /// The next frame says that session `number` was delivered everything up to the number returned.
+    /// Expects a `Delivered` frame of session `number`, and returns its sequence number.
     pub(super) async fn delivered(&mut self, number: u64) -> u64 {
         match self.next().await {
             ToRouter::Delivered { session: id, sequence, .. } if id == session(number) => sequence.0,
@@ -180,7 +180,7 @@ impl Router {
         }
     }
 
-    /// Whether nothing but pings has come.
+    /// Whether only pings have arrived.
     pub(super) fn is_quiet(&mut self) -> bool {
         loop {
             match self.link.receiver.try_recv() {

@@ -1,4 +1,4 @@
-//! Sessions on their links: windows, changes of leader, duplicates, slow readers.
+//! Tests of sessions on their router links: flow control windows, leader changes, duplicates and slow readers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,7 @@ async fn padua(world: &World, verona: &Router) -> Router {
     padua
 }
 
-/// The next frame announces session 7: what it has received, and what was accepted of it.
+/// Expects an announcement of session 7, and returns its `received` and `accepted` sequence numbers.
 async fn announcement(router: &mut Router) -> (u64, u64) {
     match router.next().await {
         ToRouter::Announce { session: id, epoch: Epoch(1), received, accepted, .. } if id == session(7) => {
@@ -53,7 +53,7 @@ fn continues(term: u64, accepted: u64) -> Announced {
     Announced::Continues { term: Term(term), accepted: Sequence(accepted), lacks: false }
 }
 
-/// What it says may mean something else by now.
+/// The frames of an unsupported version may have a different meaning.
 #[test]
 fn a_router_that_speaks_too_old_a_version_is_left() {
     run(async {
@@ -62,7 +62,7 @@ fn a_router_that_speaks_too_old_a_version_is_left() {
         assert!(matches!(old.next().await, ToRouter::Hello { .. }));
         let (node, shards) = (NodeId(1), super::router::SHARDS);
         old.send(ToManager::Welcome { version: OLDEST - 1, node, shards, routers: vec![], leaders: vec![] }).await;
-        // It may have been upgraded meanwhile.
+        // The manager dials again, because the router may have been upgraded.
         world.dialer.accept("verona").await.welcome(1, &["verona"]).await;
     });
 }
@@ -125,7 +125,7 @@ fn a_gap_is_announced_and_filled() {
     });
 }
 
-/// Also of a client that counts nothing (XEP-0198): what is said again in its rooms would be taken for heard.
+/// This also holds for a client without XEP-0198. Otherwise, retransmitted room messages would be wrongly treated as received.
 #[test]
 fn p2_a_new_leader_is_told_which_messages_have_come() {
     run(async {
@@ -155,7 +155,7 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         router.deliver(7, 4, 1, chat("of term 4")).await;
-        // The leader of a newer term has to be told of the session, and then begins where that one is.
+        // The manager must announce the session to the newer term's leader, which then continues from the announced position.
         loop {
             if let ToRouter::Announce { received, term, .. } = router.next().await {
                 assert_eq!((received, term), (Sequence(0), Term(4)));
@@ -191,12 +191,12 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
         router.deliver(7, 4, 2, chat("of term 4 again")).await;
         let all = juliet.expect("of term 4 again").await;
         assert!(!all.contains("of term 3") && !all.contains("of epoch 9"), "{all}");
-        // The router is told that nobody has got the first of the two: the next leader is to have it.
+        // The manager reports the first of the two as refused, so that the next leader gets it.
         assert_eq!(receipts(&mut router, 9).await, (9, vec![8]));
     });
 }
 
-/// The receipts that a router is given up to this one: the last of them, and those that say that nobody has the stanza.
+/// Reads receipts until `up_to`. Returns the last receipt number and the numbers of the refused frames.
 async fn receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
     let (mut last, mut refused) = (0, Vec::new());
     while last < up_to {
@@ -208,7 +208,7 @@ async fn receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
     (last, refused)
 }
 
-/// P1: what comes for a session that has just ended here is with its router alone, until that hears of it.
+/// P1: a stanza for a session that has just ended is refused, so the router holds the only copy until it learns of the end.
 #[test]
 fn a_frame_that_finds_only_sessions_that_have_ended_is_not_taken() {
     run(async {
@@ -243,13 +243,13 @@ fn at_256_unaccepted_stanzas_the_socket_is_read_no_further() {
         for n in 1..=STANZAS_MAX as u64 {
             assert_eq!(router.stanza(7).await.0, n);
         }
-        // A frame that the manager acknowledges shows that it has been round since, and read nothing.
+        // The ack for this frame shows that the manager's loop has run again without reading from the client.
         router.deliver(7, 1, 1, chat("meanwhile")).await;
         assert_eq!(router.delivered(7).await, 1);
         assert!(router.is_quiet());
         let by = ByLimit { limit: LimitLabel::Window };
         assert!(world.metrics.limits.get_or_create(&by).get() > 0);
-        // Room for one lets one through.
+        // One free slot in the window admits one stanza.
         router.accept(7, 1).await;
         assert_eq!(router.stanza(7).await.0, STANZAS_MAX as u64 + 1);
         router.accept(7, STANZAS_MAX as u64).await;
@@ -277,7 +277,7 @@ fn p3_a_new_leader_gets_what_was_not_accepted_in_order_and_exactly_once() {
         verona.accept(7, 1).await;
 
         padua.send(ToManager::Leaders(vec![leader(2, 2)])).await;
-        // What was read of the acceptance before the change is in the announcement; the answer knows the rest.
+        // The announcement includes the acceptance only if the manager read it before the leader change. The response supplies the rest.
         let (received, accepted) = announcement(&mut padua).await;
         assert!(received == 1 && accepted <= 1);
         juliet.send("<message id='5'/>").await;
@@ -328,7 +328,7 @@ fn while_there_is_no_leader_the_session_stays_and_its_stanzas_wait() {
         let mut juliet = world.juliet(&mut router).await;
         let election = Leader { shard: SHARD, term: Term(2), node: None };
         router.send(ToManager::Leaders(vec![election])).await;
-        // A message to the session shows that the news has been taken.
+        // Delivery of this message shows that the manager has processed the leader change.
         router.deliver(7, 2, 1, chat("election")).await;
         juliet.expect("election</body></message>").await;
         juliet.send("<message id='1'/>").await;
@@ -363,7 +363,7 @@ fn a_presumed_leader_that_is_none_is_asked_again_until_it_is() {
     });
 }
 
-/// The same router leads again, and the answer to its earlier self's question comes late.
+/// The same router leads again in a new term, and the bind response from its earlier term arrives late.
 #[test]
 fn a_session_that_was_bound_in_an_earlier_term_is_announced() {
     run(async {
@@ -397,7 +397,7 @@ fn what_an_earlier_leadership_says_to_an_announcement_means_nothing() {
             router.send(ToManager::Leaders(vec![leader(term, 1)])).await;
             assert_eq!(announcement(&mut router).await, (0, 0));
         }
-        // The first of the two has accepted a frame that the second knows nothing of.
+        // The first of the two leaders has accepted a frame that the second does not know.
         answer(&router, Announced::Continues { term: Term(2), accepted: Sequence(1), lacks: false }).await;
         answer(&router, Announced::Continues { term: Term(3), accepted: Sequence(0), lacks: false }).await;
         for n in 1..=2 {
@@ -435,7 +435,7 @@ fn an_end_that_was_not_accepted_is_told_to_the_next_leader() {
         assert!(matches!(router.inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
         router.accept(7, 1).await;
         router.send(ToManager::Leaders(vec![leader(3, 1)])).await;
-        // Nothing is announced any more: the next frame is the question of somebody new.
+        // The session is not announced again: the next frame is a new client's login request.
         let mut nurse = Client::direct_tls(&world, HOSTS[0]).await;
         tokio::join!(nurse.log_in("chamber"), router.log_in(8));
     });
@@ -451,7 +451,7 @@ fn a_frame_for_a_session_that_is_not_here_is_answered_with_its_end() {
     });
 }
 
-/// T61: a client that does not read holds nobody up, and its stream ends when too much waits.
+/// T61: a client that does not read blocks no other client, and its stream is closed when its output buffer is full.
 #[test]
 fn t61_a_slow_reader_is_ended_and_others_notice_nothing() {
     run(async {
@@ -493,7 +493,7 @@ fn a_client_ahead_of_its_rate_is_read_later_and_gets_no_error() {
         for n in 1..=30 {
             assert_eq!(router.stanza(7).await.0, n);
         }
-        // What was read is charged after it went on: the next read shows that it has been.
+        // Input is charged to the rate limit after it is forwarded. The next read shows that the charge was made.
         juliet.send("<presence/>").await;
         assert_eq!(router.stanza(7).await.0, 31);
         let by = ByLimit { limit: LimitLabel::Rate };
@@ -518,7 +518,7 @@ fn a_silent_client_is_sent_a_space_and_ended_in_the_end() {
     });
 }
 
-/// Bytes behind the request to bind belong to the stream that it establishes.
+/// Bytes pipelined after the bind request belong to the newly bound session.
 #[test]
 fn what_is_pipelined_behind_the_bind_is_not_lost() {
     run(async {
