@@ -1,11 +1,11 @@
-//! HTTP as far as health and metrics need it.
+//! A minimal HTTP client for the health and metrics endpoints.
 
 use std::net::SocketAddr;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// Status and body of the answer to `GET path`; `None` where nobody answers.
+/// The status and body of the response to `GET path`, or `None` if there is no response.
 pub async fn get(address: SocketAddr, path: &str) -> Option<(u16, String)> {
     let mut connection = TcpStream::connect(address).await.ok()?;
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
@@ -17,7 +17,7 @@ pub async fn get(address: SocketAddr, path: &str) -> Option<(u16, String)> {
     Some((status, body.to_owned()))
 }
 
-/// The value of a metric without labels; `None` where nobody answers or knows it.
+/// The value of a metric without labels, or `None` if there is no response or no such metric.
 pub async fn metric(address: SocketAddr, name: &str) -> Option<i64> {
     let (_, metrics) = get(address, "/metrics").await?;
     let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;

@@ -1,4 +1,4 @@
-//! RFC 7622: no text breaks the preparation of a JID, and what is prepared is prepared for good (threat T27).
+//! Fuzzes JID preparation (RFC 7622): no input may crash it, and it must be idempotent (threat T27).
 
 #![no_main]
 

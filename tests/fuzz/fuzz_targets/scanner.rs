@@ -1,6 +1,7 @@
-//! The scanner on any bytes: cut anywhere, against quick-xml and rxml. What must hold is in `oracle`.
+//! Fuzzes the scanner with arbitrary bytes, split at arbitrary points, and compares it with quick-xml and rxml. `oracle` has the
+//! invariants.
 //!
-//! The first byte of an input says how many of the next are cuts, and whether the rest stands behind a stream's header.
+//! An input's first byte encodes how many of the following bytes are split points, and whether the rest follows a stream header.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! The certificate that clients are shown: self-signed, for the domain and everything below it.
+//! The self-signed certificate that test servers present to clients, valid for the domain and its subdomains.
 
 use std::path::{Path, PathBuf};
 
@@ -7,10 +7,10 @@ use rustls::pki_types::CertificateDer;
 
 use super::DOMAIN;
 
-/// A certificate and where its files are.
+/// A certificate and the paths of its files.
 #[derive(Clone)]
 pub struct Certificate {
-    /// The certificate itself.
+    /// The certificate in DER encoding.
     pub der: CertificateDer<'static>,
     /// PEM file with the certificate.
     pub certificate: PathBuf,
@@ -19,7 +19,7 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// Makes one, in files below `directory`.
+    /// Generates a certificate and writes its files to `directory`.
     ///
     /// # Panics
     /// The files can't be written.
@@ -27,7 +27,7 @@ impl Certificate {
         Self::make_for(directory, vec![DOMAIN.to_owned(), format!("*.{DOMAIN}")])
     }
 
-    /// Makes one for other names.
+    /// Generates a certificate for `names` and writes its files to `directory`.
     ///
     /// # Panics
     /// The files can't be written.

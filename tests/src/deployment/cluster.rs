@@ -14,65 +14,65 @@ use crate::network::{Host, Network};
 use crate::process::{Place, Process, vesta};
 use crate::{http, postgres, until};
 
-/// How many connection managers at the start, and at most.
+/// The initial and the maximum number of connection managers.
 const MANAGERS: usize = 2;
 const MANAGERS_MAX: usize = 6;
-/// How many session routers: as few as can lose one.
+/// The number of session routers: the minimum that tolerates one failure.
 const ROUTERS: usize = 3;
-/// Where routers listen on hosts of their own.
+/// The port that routers listen on when each has its own host.
 pub const INTERNAL_PORT: u16 = 5280;
 /// Fewer shards than the default: elections of many groups take a debug build a while.
 pub const SHARDS: i64 = 8;
 
-/// The nodes, each a process.
+/// A running test cluster, with one process per node.
 pub struct Cluster {
     /// Connection managers, in the order of [`Access::starttls`].
     pub managers: Vec<Node>,
     /// Session routers.
     pub routers: Vec<Node>,
-    /// How it is reached.
+    /// The addresses and certificate for clients and administrators.
     pub access: Access,
     /// The nodes' certificates.
     pub certificates: NodeCertificates,
     plan: Plan,
     directory: TempDir,
-    /// Held as long as it runs.
+    /// The permit to run, held for the cluster's lifetime.
     _turn: Option<SemaphorePermit<'static>>,
 }
 
-/// How many clusters run at the same time: five processes each, for which heartbeats must not come late.
+/// Limits the number of concurrent clusters. Each has five processes, whose heartbeats must not be delayed.
 static TURNS: LazyLock<Semaphore> = LazyLock::new(|| {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     Semaphore::new((cores / 3).max(1))
 });
 
-/// Waits until another cluster may run, and keeps its place until the result is dropped.
+/// Waits for a permit to run another cluster. Dropping the permit releases it.
 pub(crate) async fn turn() -> SemaphorePermit<'static> {
     TURNS.acquire().await.expect("it is never closed")
 }
 
 /// A node of a cluster.
 pub struct Node {
-    /// Its name, as in its certificate.
+    /// The node's name, as in its certificate.
     pub name: String,
-    /// The process.
+    /// The node's process.
     pub process: Process,
-    /// Health and metrics.
+    /// The address of the health and metrics endpoints.
     pub http: SocketAddr,
-    /// Where it listens for other nodes: session routers alone.
+    /// The address for connections from other nodes. Only session routers have one.
     pub internal: Option<SocketAddr>,
-    /// Where it runs, from its next start on.
+    /// Where the node runs. A change takes effect at its next start.
     pub place: Place,
     role: &'static str,
     directory: PathBuf,
 }
 
-/// The cluster's own authority and what it has signed.
+/// The cluster's CA and the node certificates that it has issued.
 #[derive(Clone)]
 pub struct NodeCertificates(PathBuf);
 
 impl Cluster {
-    /// Starts one on a database of its own and waits until it is ready.
+    /// Starts a cluster on its own database and waits until it is ready.
     pub async fn start() -> Self {
         Self::start_with(&Options::default()).await
     }
@@ -82,35 +82,35 @@ impl Cluster {
         Self::start_on(options, &postgres::database().await).await
     }
 
-    /// Starts one on a given database.
+    /// Starts a cluster on `database`.
     ///
     /// # Panics
-    /// It does not become ready.
+    /// The cluster does not become ready.
     pub async fn start_on(options: &Options, database: &str) -> Self {
         Self::start_of(ROUTERS, options, database).await
     }
 
-    /// Starts one with so many routers.
+    /// Starts a cluster with `routers` routers.
     ///
     /// # Panics
-    /// It does not become ready.
+    /// The cluster does not become ready.
     pub async fn start_of(routers: usize, options: &Options, database: &str) -> Self {
         Self::start_at(routers, options, database, |_| Place::default()).await
     }
 
-    /// Starts one on a given database, each node on a host of its own that has the node's name.
+    /// Starts a cluster on `database`, with each node on its own host, named after the node.
     ///
     /// # Panics
-    /// It does not become ready.
+    /// The cluster does not become ready.
     pub async fn start_across(network: &mut Network, options: &Options, database: &str) -> Self {
         let place = |name: &str| Place { host: Some(network.host(name)), ..Place::default() };
         Self::start_at(ROUTERS, options, database, place).await
     }
 
-    /// Starts one with so many routers on a given database; `place` says where each node runs, by its name.
+    /// Starts a cluster with `routers` routers on `database`. `place` maps each node's name to where it runs.
     ///
     /// # Panics
-    /// It does not become ready.
+    /// The cluster does not become ready.
     pub async fn start_at(
         routers: usize,
         options: &Options,
@@ -156,13 +156,13 @@ impl Cluster {
         cluster
     }
 
-    /// Starts another router, which joins by the addresses of the first ones. Whoever needs it waits for [`Node::ready`].
+    /// Starts another router, which joins through the initial routers. Use [`Node::ready`] to wait for it.
     pub async fn add_router(&mut self) {
         let router = self.plan.router(self.routers.len(), free_address(None), Place::default()).await;
         self.routers.push(router);
     }
 
-    /// Starts another connection manager, at the next of [`Cluster::everywhere`]. Whoever needs it waits for [`Node::ready`].
+    /// Starts another connection manager at the next address of [`Cluster::everywhere`]. Use [`Node::ready`] to wait for it.
     pub async fn add_manager(&mut self) {
         let number = self.managers.len();
         self.managers.push(self.plan.manager(number, Place::default()).await);
@@ -171,25 +171,25 @@ impl Cluster {
         self.access.direct_tls.push(direct_tls);
     }
 
-    /// Access also by the connection managers that are yet to come, for clients that are to know all of them from the beginning.
+    /// Access that also lists the connection managers not yet started, for clients that must know all addresses in advance.
     pub fn everywhere(&self) -> Access {
         let (starttls, direct_tls) = self.plan.clients.iter().copied().unzip();
         Access { starttls, direct_tls, ..self.access.clone() }
     }
 
-    /// Starts a router again at another address, after its end. All configurations say so, to those who read them again.
+    /// Restarts a stopped router at a new address. All configuration files are updated, which nodes see when they next read them.
     ///
     /// # Panics
-    /// They can't be written.
+    /// The files can't be written.
     pub fn restart_elsewhere(&mut self, router: usize) {
         self.move_router(router);
         self.routers[router].restart();
     }
 
-    /// Gives a router another address in all configuration files.
+    /// Gives a router a new address in all configuration files.
     ///
     /// # Panics
-    /// They can't be written.
+    /// The files can't be written.
     pub fn move_router(&mut self, router: usize) {
         let now = free_address(None);
         let before = self.routers[router].internal.replace(now).expect("routers listen for others");
@@ -200,10 +200,10 @@ impl Cluster {
         }
     }
 
-    /// Waits until the cluster has as many routers as run, and every shard is where it should be.
+    /// Waits until the cluster has as many routers as are running, and shard placement has settled.
     ///
     /// # Panics
-    /// It does not get there.
+    /// The cluster does not settle.
     pub async fn settled(&mut self) {
         until("every shard to be in its place", async || {
             let running: Vec<_> =
@@ -214,18 +214,18 @@ impl Cluster {
         .await;
     }
 
-    /// Where everything is.
+    /// The cluster's routers and shard placement.
     ///
     /// # Panics
-    /// Nobody tells.
+    /// The cluster does not report its status.
     pub async fn status(&self) -> Status {
         until("the cluster's status", async || Status::ask(&self.access.administered).await).await
     }
 
-    /// Waits until every node that runs is ready.
+    /// Waits until every running node is ready.
     ///
     /// # Panics
-    /// One does not become ready.
+    /// A node does not become ready.
     pub async fn ready(&mut self) {
         for node in self.routers.iter_mut().chain(&mut self.managers) {
             if node.process.runs() {
@@ -245,27 +245,27 @@ impl Cluster {
         led >= SHARDS
     }
 
-    /// The directory that everything of it is in.
+    /// The directory with all of the cluster's files.
     pub fn directory(&self) -> &Path {
         self.directory.path()
     }
 
-    /// Every node.
+    /// All routers, then all connection managers.
     pub fn nodes(&self) -> impl Iterator<Item = &Node> {
         self.routers.iter().chain(&self.managers)
     }
 }
 
 impl Node {
-    /// Starts it again after its end, with the same data. Whoever needs it waits for [`Node::ready`].
+    /// Restarts a stopped node with the same data. Use [`Node::ready`] to wait for it.
     pub fn restart(&mut self) {
         self.process = launch(&self.name, self.role, &self.directory, &self.place);
     }
 
-    /// Waits until it is ready.
+    /// Waits until the node is ready.
     ///
     /// # Panics
-    /// It does not become ready.
+    /// The node does not become ready.
     pub async fn ready(&mut self) {
         until(&format!("{} to be ready", self.name), async || {
             assert!(self.process.runs(), "{} has ended:\n{}", self.name, self.process.log());
@@ -279,7 +279,7 @@ impl Node {
         http::metric(self.http, "vesta_router_led_shards").await
     }
 
-    /// Its data directory.
+    /// The node's data directory.
     pub fn data(&self) -> PathBuf {
         self.directory.join("data")
     }
@@ -298,17 +298,17 @@ impl NodeCertificates {
         self.0.to_str().expect("a plain path")
     }
 
-    /// Issues a certificate: `connection-manager`, `session-router`, `administrator`.
+    /// Issues a certificate. `role` is `connection-manager`, `session-router` or `administrator`.
     ///
     /// # Panics
-    /// It can't be issued.
+    /// The certificate can't be issued.
     pub async fn issue(&self, role: &str, name: &str) {
         let place = self.place();
         let arguments = ["certificates", "issue", "--role", role, "--name", name, "--authority", place, "--out", place];
         vesta(&arguments, "").await.success();
     }
 
-    /// The authority's certificate.
+    /// The path of the CA certificate.
     pub fn authority(&self) -> PathBuf {
         self.0.join("authority.pem")
     }
@@ -324,15 +324,15 @@ impl NodeCertificates {
     }
 }
 
-/// What the nodes' configurations are made of.
+/// The inputs for generating the nodes' configurations.
 struct Plan {
     options: Options,
     database: String,
     certificate: Certificate,
     certificates: NodeCertificates,
-    /// Where routers are found.
+    /// The router addresses that nodes use to join the cluster.
     join: Vec<SocketAddr>,
-    /// Where connection managers listen for clients, in clear and with TLS; also those that are yet to come.
+    /// The STARTTLS and direct TLS addresses of each connection manager, including those not yet started.
     clients: Vec<(SocketAddr, SocketAddr)>,
     directory: PathBuf,
 }
@@ -381,7 +381,7 @@ impl Plan {
     }
 }
 
-/// Where a router listens for other nodes. On hosts of their own all do at the same port, so that one name can stand for them.
+/// A router's address for other nodes. On separate hosts all routers use the same port, so that one name can resolve to all of them.
 fn internal_address(host: Option<&Host>) -> SocketAddr {
     host.map_or_else(|| free_address(None), |host| (host.address, INTERNAL_PORT).into())
 }

@@ -1,13 +1,13 @@
-//! Servers to test against.
+//! Starts the servers that end-to-end tests run against.
 //!
 //! | file | subject |
 //! |---|---|
 //! | `single` | `vesta serve`: one process on SQLite |
 //! | `cluster` | connection managers and session routers on PostgreSQL, with mutual TLS |
-//! | `status` | what a cluster says of itself |
-//! | `settings` | the configuration files that both are given |
+//! | `status` | a cluster's parsed status |
+//! | `settings` | the configuration files for both kinds of deployment |
 //! | `ports` | free ports |
-//! | `certificate` | the certificate that clients are shown |
+//! | `certificate` | the certificate presented to clients |
 
 mod certificate;
 mod cluster;
@@ -40,21 +40,21 @@ pub const PASSWORD: &str = "a rose by any other name";
 /// What a client and an administrator need to know of a deployment.
 #[derive(Clone)]
 pub struct Access {
-    /// Where connections begin in clear, one address for each connection manager.
+    /// The STARTTLS address of each connection manager.
     pub starttls: Vec<SocketAddr>,
-    /// Where connections begin with TLS.
+    /// The direct TLS address of each connection manager.
     pub direct_tls: Vec<SocketAddr>,
-    /// The certificate that clients are shown.
+    /// The certificate presented to clients.
     pub certificate: Certificate,
-    /// Data directory of a process that administers.
+    /// The data directory of a process that accepts `vesta ctl` commands.
     pub administered: PathBuf,
 }
 
 impl Access {
-    /// A client's configuration: `address` is a bare or a full JID, `manager` says which connection manager to go to.
+    /// A client configuration for `address`, a bare or full JID. `manager` selects the connection manager.
     ///
     /// # Panics
-    /// `address` is no JID.
+    /// `address` is not a valid JID.
     pub fn client(&self, address: &str, manager: usize) -> Config {
         let address_of_manager = self.starttls[manager % self.starttls.len()];
         let (account, resource) = match address.split_once('/') {
@@ -71,7 +71,7 @@ impl Access {
         config
     }
 
-    /// Trust in what clients are shown, and in nothing else.
+    /// Trusts only the deployment's certificate.
     pub fn trust(&self) -> Trust {
         Trust::Only(vec![self.certificate.der.clone()])
     }
@@ -82,11 +82,11 @@ impl Access {
         vesta(&[&["ctl", "--data", data], arguments].concat(), input).await
     }
 
-    /// As [`Access::ctl`], and again while the server says that it can't just now: on a machine with too much to do, a shard
-    /// may be without leader for a moment. Gives what the command has printed.
+    /// Like [`Access::ctl`], but retries while the server reports a temporary failure: on an overloaded machine a shard may briefly have
+    /// no leader. Returns the command's output.
     ///
     /// # Panics
-    /// The server refuses for good.
+    /// The command fails permanently.
     pub async fn administer(&self, arguments: &[&str], input: &str) -> String {
         crate::until("the server to obey", async || {
             let output = self.ctl(arguments, input).await;
@@ -96,7 +96,7 @@ impl Access {
         .await
     }
 
-    /// Makes an account with [`PASSWORD`].
+    /// Creates an account with [`PASSWORD`].
     ///
     /// # Panics
     /// The server refuses.

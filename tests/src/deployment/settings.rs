@@ -1,4 +1,4 @@
-//! The configuration files that deployments are given.
+//! Generates the configuration files of test deployments.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -7,12 +7,12 @@ use toml::{Table, Value};
 
 use super::{Certificate, DOMAIN};
 
-/// What a test may want otherwise.
+/// A test's deviations from the default deployment.
 #[derive(Clone, Default)]
 pub struct Options {
     /// Virtual hosts beside [`DOMAIN`].
     pub hosts: Vec<String>,
-    /// TOML that is laid over the file of every process.
+    /// TOML that overrides the configuration of every process.
     pub overrides: String,
     /// TOML for the keys that the test harness does not set.
     pub base: String,
@@ -30,12 +30,12 @@ impl Options {
         Self { hosts: hosts.into_iter().collect(), ..Self::default() }
     }
 
-    /// Options with TOML over the defaults.
+    /// Options with TOML that overrides the defaults.
     pub fn with_overrides(overrides: &str) -> Self {
         Self { overrides: overrides.into(), ..Self::default() }
     }
 
-    /// What all processes have in common.
+    /// The settings that all processes share.
     pub(super) fn common(&self, name: &str, certificate: &Certificate, http: SocketAddr) -> Table {
         let hosts = std::iter::once(DOMAIN).chain(self.hosts.iter().map(String::as_str));
         let hosts = hosts.map(|domain| {
@@ -46,7 +46,7 @@ impl Options {
             ])
         });
         let hosts: Vec<Value> = hosts.map(Value::Table).collect();
-        // All clients of a test come from one address, come quickly, and may be many.
+        // A test's clients all connect from one address, quickly, and possibly in large numbers.
         let limits = table([
             ("connections_per_address", Value::Integer(20_000)),
             ("connections_per_second", Value::Float(10_000.0)),
@@ -61,10 +61,10 @@ impl Options {
         ])
     }
 
-    /// Writes the file: `settings` with the overrides on top.
+    /// Writes the configuration file: `settings` with the overrides applied.
     ///
     /// # Panics
-    /// The overrides are no TOML.
+    /// The overrides are not valid TOML.
     pub(super) fn write(&self, settings: Table, file: &Path) {
         let own = settings.get("name").and_then(|name| self.node_overrides.get(name.as_str()?)).cloned();
         let mut all = self.base.parse().expect("a base in TOML");
@@ -84,10 +84,10 @@ impl Options {
     }
 }
 
-/// Where clients connect.
+/// The `clients` table with the listening addresses.
 pub(super) fn clients(starttls: SocketAddr, direct_tls: SocketAddr) -> Value {
     let addresses = |address: SocketAddr| Value::Array(vec![address.to_string().into()]);
-    // Clients of tests that end a server on purpose do not leave by themselves.
+    // Keep the drain short: clients do not disconnect by themselves when a test stops a server.
     let drain = Value::from("2 s");
     table([("starttls", addresses(starttls)), ("direct_tls", addresses(direct_tls)), ("drain", drain)]).into()
 }
@@ -97,7 +97,7 @@ pub(super) fn table<const N: usize>(entries: [(&str, Value); N]) -> Table {
     entries.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
-/// A path as a value.
+/// Converts a path to a TOML value.
 pub(super) fn path(path: &Path) -> Value {
     path.to_str().expect("a plain path").into()
 }

@@ -12,25 +12,25 @@ use crate::{http, until};
 
 /// One process with every role.
 pub struct Single {
-    /// The process.
+    /// The server's process.
     pub process: Process,
-    /// How it is reached.
+    /// The addresses and certificate for clients and administrators.
     pub access: Access,
-    /// Health and metrics.
+    /// The address of the health and metrics endpoints.
     pub http: SocketAddr,
     directory: TempDir,
 }
 
 impl Single {
-    /// Starts it with default options and waits until it is ready.
+    /// Starts the server with default options and waits until it is ready.
     pub async fn start() -> Self {
         Self::start_with(&Options::default()).await
     }
 
-    /// Starts it and waits until it is ready.
+    /// Starts the server and waits until it is ready.
     ///
     /// # Panics
-    /// It does not become ready.
+    /// The server does not become ready.
     pub async fn start_with(options: &Options) -> Self {
         let directory = tempfile::Builder::new().prefix("vesta-e2e").tempdir().expect("a directory");
         let certificate = Certificate::make(directory.path());
@@ -47,13 +47,13 @@ impl Single {
         single
     }
 
-    /// Starts it again after its end, with the same data.
+    /// Restarts the stopped server with the same data.
     pub async fn restart(&mut self) {
         self.process = launch(self.directory.path());
         self.ready().await;
     }
 
-    /// The directory that everything of it is in.
+    /// The directory with all of the server's files.
     pub fn directory(&self) -> &Path {
         self.directory.path()
     }

@@ -1,41 +1,41 @@
-//! What `vesta ctl cluster status` says, as data.
+//! Parses the output of `vesta ctl cluster status`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::process::vesta;
 
-/// Where everything is.
+/// A cluster's routers and shard placement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     /// The routers, by id.
     pub routers: BTreeMap<u64, Router>,
     /// The routers that hold each shard.
     pub shards: Vec<Vec<u64>>,
-    /// The newest term of `meta`, then of each shard: whenever somebody is elected, a new one has begun.
+    /// The latest term of `meta`, then of each shard. Every election starts a new term.
     pub terms: Vec<u64>,
-    /// Whether every shard is in its place.
+    /// Whether shard placement has settled.
     pub is_settled: bool,
 }
 
-/// A router.
+/// One router's line in the status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Router {
-    /// Its name.
+    /// The router's name.
     pub name: String,
-    /// Its zone, if it has one.
+    /// The router's zone, if it has one.
     pub zone: Option<String>,
-    /// How many shards it holds.
+    /// The number of shards that the router has a replica of.
     pub holds: usize,
-    /// How many of them it leads.
+    /// The number of shards that the router leads.
     pub leads: usize,
 }
 
 impl Status {
-    /// Asks the process with this data directory; `None` while it can't tell.
+    /// Queries the process with this data directory. Returns `None` if the command fails.
     ///
     /// # Panics
-    /// It answers otherwise than it should.
+    /// The output can't be parsed.
     pub async fn ask(data: &Path) -> Option<Self> {
         let data = data.to_str().expect("a plain path");
         let output = vesta(&["ctl", "--data", data, "cluster", "status"], "").await;
@@ -45,7 +45,7 @@ impl Status {
         })
     }
 
-    /// Takes in a line; `None` where it has not the form that it should.
+    /// Parses one line into the status. Returns `None` if the line is malformed.
     fn with(mut self, line: &str) -> Option<Self> {
         let words: Vec<_> = line.split_whitespace().collect();
         let behind = |word: &str| Some(words[words.iter().position(|it| *it == word)? + 1].trim_end_matches(','));
@@ -67,7 +67,7 @@ impl Status {
         Some(self)
     }
 
-    /// How far a number is from even: the difference between the router that has most of it and the one that has least.
+    /// The imbalance of a per-router count: its maximum minus its minimum.
     pub fn unevenness(&self, of: impl Fn(&Router) -> usize) -> usize {
         let counts = || self.routers.values().map(&of);
         counts().max().unwrap_or(0) - counts().min().unwrap_or(0)

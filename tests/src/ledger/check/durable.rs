@@ -1,4 +1,4 @@
-//! What is acknowledged is durable: it is in both archives, and comes sooner or later.
+//! Checks durability: an acked message is in both archives, and is eventually delivered.
 
 use std::collections::HashSet;
 
@@ -6,12 +6,12 @@ use super::Books;
 use crate::ledger::history::Event;
 use crate::ledger::line::Line;
 
-/// What the server answers for.
+/// The messages that the server is responsible for: acked and not bounced.
 fn promised<'a>(books: &'a Books<'_>) -> impl Iterator<Item = &'a Line> {
     books.counted.difference(&books.refused)
 }
 
-/// C1, in archives.
+/// C1: acked messages that are missing from an archive.
 pub(super) fn lost(books: &Books<'_>) -> Vec<String> {
     let mut lost = Vec::new();
     for (owner, account) in books.accounts() {
@@ -22,7 +22,7 @@ pub(super) fn lost(books: &Books<'_>) -> Vec<String> {
     lost
 }
 
-/// C1, at the recipient. Who has lost a session finds it in the archive.
+/// C1: acked messages that never reached the recipient. A recipient that lost a session is exempt, because it finds them in its archive.
 pub(super) fn never_delivered(books: &Books<'_>) -> Vec<String> {
     let missing = promised(books).filter(|it| !books.has_lost_session(it.to) && !books.received.contains(it));
     missing.map(|line| format!("{line:?} was counted and never came")).collect()

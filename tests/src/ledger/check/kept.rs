@@ -1,4 +1,4 @@
-//! Sessions outlive their connections, and contacts see nothing of it.
+//! Checks that sessions survive a lost connection without their contacts noticing.
 
 use super::Books;
 use crate::ledger::history::Event;

@@ -1,17 +1,17 @@
-//! The rules that a history must keep to, whatever has died meanwhile (`C1`–`C10`, as far as clients can see them). Each of the promises
-//! that they hold has its file:
+//! Checks a history against the invariants that must hold despite any failure (`C1`–`C10`, as far as clients can observe them). Each
+//! guarantee has its own file:
 //!
-//! | file | promise |
+//! | file | guarantee |
 //! |---|---|
-//! | `durable` | what is acknowledged is stored, and comes |
-//! | `once` | it is stored once, and comes once |
-//! | `ordered` | what one says to another stays in order |
-//! | `kept` | a session outlives its connection, and contacts see nothing of it |
-//! | `true_to_text` | nothing is altered or invented; archives are whole |
+//! | `durable` | an acked message is stored and delivered |
+//! | `once` | a message is stored once and delivered once |
+//! | `ordered` | messages from one account to another stay in order |
+//! | `kept` | a session survives a lost connection without its contacts noticing |
+//! | `true_to_text` | nothing is altered or invented; archives are consistent |
 //!
-//! The rules are about what is *promised*. What was not acknowledged is unknown: it may be there or not, but only once, only as it
-//! was written. What was refused with an error is the sender's again. In a new session a server may deliver again what it can't know
-//! to have come; within one session never.
+//! The rules cover only what is *guaranteed*. An unacked message may be present or absent, but at most once and unaltered. A message that
+//! was bounced with an error is the sender's responsibility again. In a new session the server may redeliver a message whose delivery it
+//! cannot confirm, but never within one session.
 
 mod durable;
 mod kept;
@@ -24,24 +24,25 @@ use std::collections::{BTreeSet, HashSet};
 use super::history::{Account, Event, History};
 use super::line::Line;
 
-/// What is promised.
+/// A guarantee that a history is checked against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Rule {
-    /// C1: what is counted is in the archives of its sender and its recipient.
+    /// C1: an acked message is in the archives of its sender and its recipient.
     NothingLost,
-    /// C1: what is counted comes to its recipient, sooner or later, unless its session was lost meanwhile: then its archive has it.
+    /// C1: an acked message eventually reaches its recipient. If the recipient's session was lost in the meantime, its archive has the
+    /// message instead.
     AllDelivered,
-    /// C2: nothing is in an archive twice, nothing comes twice in one session.
+    /// C2: no message is in an archive twice, or is delivered twice in one session.
     NothingDoubled,
-    /// C3: what one account sends to another comes, and is archived, in the order of sending.
+    /// C3: messages from one account to another are delivered and archived in the order of sending.
     InOrder,
-    /// C4: nobody is unavailable whose session goes on.
+    /// C4: no user appears unavailable while their session continues.
     PresenceKept,
-    /// C8: nothing is altered, nothing appears that nobody has sent.
+    /// C8: no message is altered, and none appears that was not sent.
     NothingAltered,
-    /// C9: an archive's ids grow, and both ways through it see the same.
+    /// C9: an archive's ids increase, and paging forwards and backwards returns the same messages.
     ArchivesWhole,
-    /// C10: nothing is counted that was not sent.
+    /// C10: the server acks no message that was not sent.
     CountedRight,
 }
 
@@ -58,7 +59,7 @@ impl Rule {
         Rule::CountedRight,
     ];
 
-    /// How the books break it.
+    /// Describes each violation of this rule in `books`.
     fn broken(self, books: &Books<'_>) -> Vec<String> {
         match self {
             Rule::NothingLost => durable::lost(books),
@@ -92,20 +93,20 @@ pub fn check(history: &History) -> Vec<Violation> {
 /// Whether accounts have archives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Archives {
-    /// All messages are kept there.
+    /// All messages are archived.
     Kept,
-    /// A message is nowhere but on its way.
+    /// There are no archives, so a message exists only in transit.
     None,
 }
 
-/// As [`check`], where there may be no archives for messages to be in.
+/// Like [`check`], but also for deployments without archives.
 pub fn check_with(archives: Archives, history: &History) -> Vec<Violation> {
     let mut violations = check(history);
     violations.retain(|it| archives == Archives::Kept || it.rule != Rule::NothingLost);
     violations
 }
 
-/// A history, and what all accounts together have seen.
+/// A history, with the events of all accounts aggregated.
 struct Books<'a> {
     history: &'a History,
     sent: BTreeSet<Line>,
@@ -133,12 +134,12 @@ impl<'a> Books<'a> {
         self.history.0.iter().map(|(number, account)| (*number, account))
     }
 
-    /// Whether a line was sent, and belongs into what this account has seen.
+    /// Whether a line was sent, with `owner` as its sender or recipient.
     fn belongs(&self, line: &Line, owner: u32) -> bool {
         self.sent.contains(line) && (line.from == owner || line.to == owner)
     }
 
-    /// What an archive has, as far as it belongs there, in its order.
+    /// The lines in an account's archive that belong there, in archive order.
     fn archived(&self, owner: u32, account: &'a Account) -> impl Iterator<Item = Line> {
         account
             .archive
@@ -147,38 +148,38 @@ impl<'a> Books<'a> {
             .filter(move |it| self.belongs(it, owner))
     }
 
-    /// Whether a session was lost with its counts.
+    /// Whether the account lost a session, and with it the stream management counters.
     fn has_lost_session(&self, account: u32) -> bool {
         self.history.0.get(&account).is_some_and(|account| account.events.contains(&Event::NewSession))
     }
 }
 
-/// How much a history shows.
+/// Event totals for a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     /// Messages sent.
     pub sent: usize,
-    /// Messages counted by the server.
+    /// Messages acked by the server.
     pub counted: usize,
     /// Messages that came back as errors.
     pub refused: usize,
     /// Messages sent again in a new session.
     pub resent: usize,
-    /// Messages that came.
+    /// Messages received.
     pub received: usize,
-    /// Messages that came again in a later session: allowed, and better seldom.
+    /// Messages redelivered in a later session. This is allowed, but should be rare.
     pub redelivered: usize,
     /// Connections lost.
     pub disconnections: usize,
-    /// Sessions that went on.
+    /// Sessions that were resumed.
     pub resumptions: usize,
-    /// Sessions that did not.
+    /// Sessions that could not be resumed and were replaced.
     pub new_sessions: usize,
     /// Rows in all archives.
     pub archived: usize,
 }
 
-/// Counts what the history shows.
+/// Counts the events in a history.
 pub fn summary(history: &History) -> Summary {
     let mut summary = Summary::default();
     for account in history.0.values() {
@@ -222,7 +223,7 @@ mod tests {
         Account { events, archive, backwards }
     }
 
-    /// Account 1 sends three lines to account 2, all goes well.
+    /// A valid history in which account 1 sends three lines to account 2.
     fn good() -> History {
         use Event::{Counted, Received, Sent};
         let one = (1..=3).flat_map(|n| [Sent(line(n)), Counted(line(n))]).collect();
@@ -231,7 +232,7 @@ mod tests {
         History([(1, account(one, archive())), (2, account(two, archive()))].into())
     }
 
-    /// The rules that are broken when `plant` was done to a good history.
+    /// The rules that a valid history violates after `plant` has modified it.
     pub fn broken(plant: impl FnOnce(&mut Account, &mut Account)) -> Vec<Rule> {
         let mut history = good();
         let mut two = history.0.remove(&2).expect("it is there");
