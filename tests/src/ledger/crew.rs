@@ -1,5 +1,5 @@
-//! The clients of the ledger. Pairs of accounts are contacts and write to each other; others stay away, and are written to all the
-//! same. Everybody records what happens.
+//! The clients of the ledger test. Pairs of accounts are contacts and write to each other. Other accounts stay offline and receive
+//! messages too. Every client records its events.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
@@ -23,41 +23,41 @@ use crate::{BETWEEN_QUESTIONS, PATIENCE, until, within};
 /// How many accounts take part, and how they write.
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
-    /// Pairs of accounts that are there and write to each other.
+    /// The number of pairs of online accounts that write to each other.
     pub pairs: u32,
-    /// Accounts that come only when all is over.
+    /// The number of offline accounts, which log in only at the end.
     pub away: u32,
     /// The pause between two messages of one account.
     pub pace: Duration,
 }
 
-/// The resource of those who take part.
+/// The resource of every client.
 const RESOURCE: &str = "ledger";
 /// How many archives are read at the same time.
 const AUDITORS: usize = 4;
-/// Every how manieth archive is read both ways.
+/// One in this many archives is read in both directions.
 const BACKWARDS_EVERY: u32 = 4;
-/// Every how manieth message goes to somebody who is away.
+/// One in this many messages goes to an offline account.
 const AWAY_EVERY: usize = 5;
-/// Every how manieth message goes elsewhere while somebody is deaf.
+/// While a client is not reading, one in this many messages goes to another recipient.
 const NOT_TO_THE_DEAF_EVERY: usize = 4;
-/// No account that is away has this number.
+/// A number that no offline account has.
 const NOBODY: u32 = 0;
 
-/// All of them.
+/// All clients of a run.
 pub struct Crew {
     plan: Plan,
     run: Arc<str>,
     access: Access,
     members: Vec<Member>,
     post: Arc<Post>,
-    /// Who is written to most of all.
+    /// The account whose client is not reading, which receives most messages.
     deaf: Arc<AtomicU32>,
     stop: CancellationToken,
     tasks: JoinSet<()>,
 }
 
-/// Somebody who was away is there, counts (XEP-0198), and reads nothing. Dropped, it is gone.
+/// A client of an offline account that has enabled XEP-0198 and reads nothing. Dropping it disconnects the client.
 pub struct Deaf {
     _player: Player,
     deaf: Arc<AtomicU32>,
@@ -69,33 +69,33 @@ impl Drop for Deaf {
     }
 }
 
-/// One who is there.
+/// An online account and its client.
 struct Member {
     number: u32,
     client: Client,
     record: Arc<Record>,
 }
 
-/// What one has seen so far.
+/// The events that one client has recorded so far.
 #[derive(Default)]
 struct Record {
     events: Mutex<Vec<history::Event>>,
-    /// Messages that the server has counted.
+    /// Messages that the server has acknowledged.
     counted: AtomicUsize,
-    /// Messages that the client library has taken.
+    /// Messages that the client library has accepted for sending.
     taken: AtomicUsize,
     received: AtomicUsize,
     refused: AtomicUsize,
     disconnections: AtomicUsize,
     new_sessions: AtomicUsize,
-    /// Whether its contact was seen to be there.
+    /// Whether its contact's available presence has arrived.
     sees_contact: AtomicBool,
 }
 
-/// How long messages take from one client to the other.
+/// The end-to-end latencies of messages.
 #[derive(Default)]
 struct Post {
-    /// Those that have not come yet.
+    /// The send times of the messages in flight.
     under_way: Mutex<HashMap<Line, Instant>>,
     taken: Mutex<Vec<(Line, Duration)>>,
 }
@@ -118,7 +118,8 @@ impl Record {
     }
 }
 
-/// A client that knows every place, prefers the one of its number, and loses patience soon: it shall notice what happens.
+/// Configures a client that knows every server address and prefers the one chosen by `number`. Its timeouts are short, so that it notices
+/// faults quickly.
 pub(super) fn alert(access: &Access, address: &str, number: usize) -> Config {
     let mut config = access.client(address, number);
     for other in 1..access.starttls.len() {
@@ -142,11 +143,11 @@ fn number_of(jid: &Jid) -> Option<u32> {
 }
 
 impl Crew {
-    /// Makes the accounts and lets those log in who take part; each pair is a pair of contacts who see each other. `access` names
-    /// where they connect: everybody knows every place, and prefers another one.
+    /// Creates the accounts and logs in the online ones. The accounts of each pair see each other's presence. `access` lists the server
+    /// addresses. Every client knows all of them, and the clients prefer different ones.
     ///
     /// # Panics
-    /// The server does not let them.
+    /// The server refuses a step.
     pub async fn assemble(plan: Plan, run: &str, administered: &Access, access: Access) -> Self {
         for number in 0..plan.pairs * 2 + plan.away {
             administered.add_user(account(number).as_str()).await;
@@ -183,7 +184,7 @@ impl Crew {
         alert(&self.access, &format!("{}/{RESOURCE}", account(number)), number as usize)
     }
 
-    /// Lets everybody write, until [`Crew::quiet`].
+    /// Makes all clients send messages until [`Crew::quiet`].
     pub fn write(&mut self) {
         for member in &self.members {
             let targets = Targets { own: member.number, plan: self.plan, deaf: self.deaf.clone() };
@@ -193,10 +194,10 @@ impl Crew {
         }
     }
 
-    /// Lets somebody come who was away and reads nothing; everybody writes there most of all.
+    /// Logs in an offline account with a client that reads nothing. Most messages then go to that account.
     ///
     /// # Panics
-    /// It is not let in.
+    /// The login fails.
     pub async fn deafen(&self) -> Deaf {
         let number = self.plan.pairs * 2;
         let mut player = Player::logged_in("the deaf one", self.config(number)).await;
@@ -205,17 +206,17 @@ impl Crew {
         Deaf { _player: player, deaf: self.deaf.clone() }
     }
 
-    /// How many messages the server has counted.
+    /// How many messages the server has acknowledged.
     pub fn counted(&self) -> usize {
         self.sum(|record| &record.counted)
     }
 
-    /// How many messages were handed to the clients.
+    /// How many messages the client library has accepted for sending.
     pub fn taken(&self) -> usize {
         self.sum(|record| &record.taken)
     }
 
-    /// How many are there and write.
+    /// How many clients are online and sending.
     pub fn members(&self) -> usize {
         self.members.len()
     }
@@ -225,18 +226,18 @@ impl Crew {
         self.sum(|record| &record.disconnections)
     }
 
-    /// How many sessions were bound anew instead of resumed.
+    /// How many times a client bound a new session instead of resuming.
     pub fn new_sessions(&self) -> usize {
         self.sum(|record| &record.new_sessions)
     }
 
-    /// How long each message took from one client to the other, of those that have come since this was asked last.
+    /// The end-to-end latency of each message that has arrived since the last call.
     pub fn times(&self) -> Vec<Duration> {
         let taken = std::mem::take(&mut *self.post.taken.lock().expect("nobody panics with it"));
         taken.into_iter().map(|(_, time)| time).collect()
     }
 
-    /// The same for the slowest message of each pair of contacts, quickest pair first; they are still there for [`Crew::times`].
+    /// The highest latency of each pair of contacts, in ascending order. The samples remain available to [`Crew::times`].
     pub fn slowest_of_pairs(&self) -> Vec<Duration> {
         let mut slowest = HashMap::<u32, Duration>::new();
         for (line, time) in self.post.taken.lock().expect("nobody panics with it").iter() {
@@ -252,10 +253,10 @@ impl Crew {
         self.members.iter().map(|member| of(&member.record).load(Ordering::Relaxed)).sum()
     }
 
-    /// Waits until everybody has got through again, and so many messages more are counted.
+    /// Waits until the server has acknowledged a new message from every client, and `messages` more in total.
     ///
     /// # Panics
-    /// Somebody does not.
+    /// A client makes no progress.
     pub async fn goes_on(&self, messages: usize) {
         let counted = |member: &Member| member.record.counted.load(Ordering::Relaxed);
         let before: Vec<_> = self.members.iter().map(counted).collect();
@@ -274,15 +275,15 @@ impl Crew {
         }
     }
 
-    /// Ends the writing, and waits until all that was sent is counted, and what was counted has arrived, as far as it will.
+    /// Stops sending, and waits until all sent messages are acknowledged and all that will arrive have arrived.
     ///
     /// # Panics
-    /// Something is never counted.
+    /// A message is never acknowledged.
     pub async fn quiet(&mut self) {
         self.stop.cancel();
         until("all that was sent to be counted", async || (self.counted() >= self.taken()).then_some(())).await;
-        // A message to oneself is behind all others: when it is back, nothing more is on its way to this member from itself, and
-        // everybody else's have been handled before they were counted.
+        // Each client sends a final message to itself. Once that returns, the client has no messages of its own in flight, and those of
+        // other senders were handled before they were acknowledged.
         for member in &self.members {
             let before = member.record.received.load(Ordering::Relaxed);
             let own = account(member.number);
@@ -296,10 +297,10 @@ impl Crew {
         }
     }
 
-    /// Ends everything, lets those come who were away, reads every archive, and gives the history.
+    /// Disconnects the clients, logs in the offline accounts, reads every archive, and returns the history.
     ///
     /// # Panics
-    /// Somebody can't log in, or an archive can't be read.
+    /// A login fails, or an archive can't be read.
     pub async fn history(mut self, archives: Archives) -> History {
         let mut history = History::default();
         for number in 0..self.plan.pairs * 2 {
@@ -320,7 +321,7 @@ impl Crew {
                     _ => {}
                 }
             }
-            // What comes back is counted too.
+            // Bounced messages are acknowledged too, but will not arrive.
             open.retain(|line| !refused.contains(line));
             let events = self.come_late(number, open).await;
             history.0.insert(number, Account { events, ..Account::default() });
@@ -349,7 +350,8 @@ impl Crew {
         }
     }
 
-    /// What comes to somebody who was away, until all that was counted has come, and a message to itself. The checker judges what has not.
+    /// Logs in an offline account and records its events until all acknowledged messages and a message to itself have arrived. The checker
+    /// reports any that are missing.
     async fn come_late(&self, number: u32, mut open: HashSet<Line>) -> Vec<history::Event> {
         let (client, mut events) =
             within("somebody to log in", Client::connect(self.config(number))).await.expect("it is let in");
@@ -376,7 +378,7 @@ impl Crew {
     }
 }
 
-/// The whole archive, and, for some accounts, its ids the other way.
+/// Reads the whole archive. For some accounts, also reads its ids in reverse order.
 async fn read_archive(config: Config, run: &str, number: u32) -> (Vec<Row>, Option<Vec<String>>) {
     let (client, events) = within("an auditor to log in", Client::connect(config)).await.expect("it is let in");
     let mut rows = Vec::new();
@@ -398,7 +400,7 @@ async fn read_archive(config: Config, run: &str, number: u32) -> (Vec<Row>, Opti
     (rows, backwards)
 }
 
-/// Whom one account writes to.
+/// The recipients of one account's messages.
 struct Targets {
     own: u32,
     plan: Plan,
@@ -406,8 +408,8 @@ struct Targets {
 }
 
 impl Targets {
-    /// The account that the message number `turn` goes to, counted from 1, and the address: half of the members write to their
-    /// contact's account, half to its session.
+    /// The recipient's account and address for message number `turn`, counted from 1. Half of the members write to their contact's bare
+    /// JID, and half to its full JID.
     fn of(&self, turn: usize) -> (u32, Jid) {
         let deaf = self.deaf.load(Ordering::Relaxed);
         if deaf != NOBODY && !turn.is_multiple_of(NOT_TO_THE_DEAF_EVERY) {
@@ -440,7 +442,7 @@ fn received(message: &Envelope, run: &str) -> history::Event {
     }
 }
 
-/// Writes, a message at each tick, until it is told to stop.
+/// Sends one message per tick until `stop` is cancelled.
 async fn write(
     client: Client,
     targets: Targets,
@@ -466,7 +468,7 @@ async fn write(
             post.sent(line);
             match client.send(message(address.clone(), line, &run)).await {
                 Ok(()) => break,
-                // A new session is on its way.
+                // The client is establishing a new session.
                 Err(Error::NotConnected) => {}
                 Err(error) => panic!("{} can't send: {error}", targets.own),
             }
@@ -475,7 +477,7 @@ async fn write(
     }
 }
 
-/// Reads, and records all that matters.
+/// Reads a client's events and records those that the checker needs.
 async fn read(
     client: Client,
     mut events: Events,
@@ -530,7 +532,7 @@ async fn read(
                 record.new_sessions.fetch_add(1, Ordering::Relaxed);
                 let lines = resent.iter().filter_map(|stanza| stanza.id.as_deref().and_then(Line::from_id));
                 lines.for_each(|line| record.add(history::Event::Resent(line)));
-                // Without a session again it is told of the next one.
+                // If this session is already lost too, the next one triggers this event again.
                 let _ = client.set_presence(None, None, 0).await;
             }
             Event::Ended { reason, unacknowledged } => {

@@ -1,4 +1,4 @@
-//! What everybody has seen: the input of the checker.
+//! The events that all clients have recorded, which are the checker's input.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +9,8 @@ use super::line::Line;
 pub struct History(pub BTreeMap<u32, Account>);
 
 impl History {
-    /// A room as one of its occupants knows it: to the ledger an account that everybody writes to. `said`: what its occupants have seen of
-    /// their own lines, and whatever else; `seen`: what this one has seen in it.
+    /// The history of a room from one occupant's view. The ledger treats the room as an account that all occupants write to. `said` has
+    /// the occupants' events, of which only those about their own lines are used. `seen` has this occupant's events in the room.
     pub fn of_room(room: u32, said: impl IntoIterator<Item = Event>, seen: Vec<Event>, archive: &[Row]) -> Self {
         let mut accounts = BTreeMap::<u32, Account>::new();
         for event in said {
@@ -29,10 +29,10 @@ impl History {
     }
 }
 
-/// What one account's client has seen, and what its archive holds afterwards.
+/// The events of one account's client, and the account's archive after the run.
 #[derive(Clone, Debug, Default)]
 pub struct Account {
-    /// What its client has seen, in order.
+    /// The client's events, in order.
     pub events: Vec<Event>,
     /// Its archive, walked from the beginning to the end.
     pub archive: Vec<Row>,
@@ -43,35 +43,35 @@ pub struct Account {
 /// A message in an archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// Its id there.
+    /// Its archive id.
     pub id: String,
-    /// The line; the text where it is none.
+    /// The line, or the message's text if that is not a valid line.
     pub line: Result<Line, String>,
 }
 
-/// What a client has seen.
+/// An event that a client has recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// It was about to send this. Whether it has gone out is unknown.
+    /// The client was about to send this line. Whether it was sent is unknown.
     Sent(Line),
-    /// The server has counted this: it answers for it.
+    /// The server acknowledged this line and is responsible for it.
     Counted(Line),
-    /// This came back as an error: it is not on its way.
+    /// This line bounced with an error and will not be delivered.
     Refused(Line),
-    /// This was lost with its session, or not, and is sent again in the next one.
+    /// This line may have been lost with its session, and is sent again in the next one.
     Resent(Line),
-    /// This came.
+    /// The client received this line.
     Received(Line),
-    /// A message came that is no line.
+    /// The client received a message that is not a valid line.
     Altered(String),
-    /// Another account was said to be unavailable.
+    /// The client received another account's unavailable presence.
     Unavailable(u32),
     /// The connection was lost.
     Disconnected,
     /// The server acknowledged more than was sent.
     Miscounted,
-    /// The session went on.
+    /// The session was resumed.
     Resumed,
-    /// The session was another one.
+    /// The client bound a new session.
     NewSession,
 }

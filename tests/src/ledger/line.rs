@@ -1,4 +1,4 @@
-//! A line of the ledger: one message, known by who sent it to whom as the how manieth.
+//! A line of the ledger: one message, identified by its sender, recipient and sequence number.
 
 /// A message. Accounts are numbered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -11,7 +11,7 @@ pub struct Line {
     pub sequence: u32,
 }
 
-/// Markup, and characters of two to four bytes: what is easily spoilt.
+/// Text that is easily corrupted: markup, and characters of two to four bytes.
 const FILLER: &str = "<&'\">]]> ü☾🜂 ";
 
 impl Line {
@@ -28,16 +28,16 @@ impl Line {
         (line.id() == id).then_some(line)
     }
 
-    /// The message's body. Follows from the line: any other text was altered.
+    /// The message's body. It is derived from the line, so any other text was altered.
     pub fn text(self, run: &str) -> String {
         let filler = FILLER.repeat(1 + self.sequence as usize % 8);
         format!("ledger {run} {} {filler}", self.id())
     }
 
-    /// The line that a body tells of.
+    /// Parses a message's body into its line.
     ///
     /// # Errors
-    /// The text, if it is no line of this run as it was written.
+    /// The text, if it is not an unaltered line of this run.
     pub fn from_text(run: &str, text: &str) -> Result<Self, String> {
         let line = text.split(' ').nth(2).and_then(Self::from_id);
         line.filter(|line| line.text(run) == text).ok_or_else(|| text.to_owned())

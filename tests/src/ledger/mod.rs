@@ -1,19 +1,19 @@
-//! The ledger: many accounts write to each other while processes die around them, and afterwards the books are checked.
+//! The ledger test: many accounts exchange messages while faults are injected, and the recorded history is checked afterwards.
 //!
 //! | module | subject |
 //! |---|---|
-//! | [`line`](mod@line) | a message that can be recognised, and whose text can't be altered unseen |
-//! | [`history`] | what everybody has seen, as data |
+//! | [`line`](mod@line) | an identifiable message in which any alteration is detected |
+//! | [`history`] | the events that all clients recorded |
 //! | [`check`](mod@check) | the rules, as functions over a history; no I/O |
 //! | [`crew`] | the clients: they write, read, and record |
 //! | [`rooms`] | the occupants of rooms, likewise |
 //! | [`visitors`] | clients that log in and leave again, one after the other |
 //! | [`relay`] | connections that can be cut |
-//! | [`nemesis`] | the faults, each with the proof that it took hold |
+//! | [`nemesis`] | the faults, each with a check that it took effect |
 //! | [`partition`] | the faults of the network between the nodes |
 //!
-//! A run ends in one of three ways: the books are right; they are not ([`check::Violation`]); or the run is *invalid*, since there
-//! was too little traffic or a fault did not take hold. An invalid run panics with that word: it has shown nothing.
+//! A run has one of three results: the history is correct; it breaks a rule ([`check::Violation`]); or the run is *invalid*, because there
+//! was too little traffic or a fault did not take effect. An invalid run proves nothing, and panics with that word.
 
 pub mod check;
 pub mod crew;
@@ -28,7 +28,7 @@ pub mod visitors;
 /// A number from the environment: `VESTA_LEDGER_SEED`, `VESTA_LEDGER_ROUNDS`.
 ///
 /// # Panics
-/// It is there and no number.
+/// The variable is set and is not a number.
 pub fn setting(name: &str, default: u64) -> u64 {
     match std::env::var(name) {
         Ok(value) => value.parse().unwrap_or_else(|_| panic!("{name} is no number: {value}")),
@@ -36,10 +36,10 @@ pub fn setting(name: &str, default: u64) -> u64 {
     }
 }
 
-/// Waits for the sign that shows something to have happened without which the run is worth nothing.
+/// Polls `sign` for evidence of an event that the run needs in order to be valid.
 ///
 /// # Panics
-/// It does not come: the run is invalid.
+/// The evidence does not appear, so the run is invalid.
 pub async fn prove<T>(what: &str, mut sign: impl AsyncFnMut() -> Option<T>) -> T {
     let asking = async {
         loop {

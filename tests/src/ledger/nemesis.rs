@@ -1,4 +1,4 @@
-//! What goes wrong: one fault after the other, in an order that follows from a seed, each with the proof that it took hold.
+//! Injects faults one at a time, in an order derived from a seed, and verifies that each took effect.
 
 use std::net::SocketAddr;
 
@@ -12,33 +12,33 @@ use crate::deployment::{Cluster, Node};
 use crate::redis::Redis;
 use crate::{http, postgres};
 
-/// A fault (in brackets: the number in the list of faults that the design was made for).
+/// A fault. The number in brackets refers to the design's list of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The connection manager with the most clients is killed (F1), and comes back when all have gone on at another.
+    /// The connection manager with the most clients is killed (F1), and restarts once all its clients have moved to another.
     KillManager,
     /// The router that leads the most shards is killed (F2).
     KillLeader,
     /// The connection manager with the most clients and the router that leads the most shards are killed at once (F3).
     KillManagerAndLeader,
-    /// All routers but the one that leads the most shards are killed, and come back when it was noticed by every client (F4).
+    /// All routers but the one that leads the most shards are killed, and restart once every client has noticed (F4).
     KillMajority,
     /// The database crashes (F11).
     CrashDatabase,
-    /// The database crashes, and before it is back the router that leads the most shards is killed (F11 and F2): what it had not
-    /// stored is gone.
+    /// The database crashes, and before it is back the router that leads the most shards is killed (F11 and F2). That router's unstored
+    /// data is lost.
     KillLeaderWithoutDatabase,
-    /// The router that leads the most shards sleeps, and wakes (F9).
+    /// The router that leads the most shards is paused, then continued (F9).
     PauseLeader,
-    /// The connection manager with the most clients sleeps (F9), and wakes when all have gone on at another.
+    /// The connection manager with the most clients is paused (F9), and continued once all its clients have moved to another.
     PauseManager,
     /// The connections of the clients of one connection manager are cut.
     CutClients,
     /// All connections to the router that leads the most shards are cut: those of connection managers and of other routers.
     CutLinks,
-    /// The database holds back every write for some seconds (F13).
+    /// The database delays every write by some seconds (F13).
     SlowDatabase,
-    /// The process of the database through which a router writes stops (F13), and goes on when much waits for it.
+    /// The database process through which a router writes is paused (F13), and continued once a backlog has built up.
     StopWriter,
     /// All connection managers are killed, and all clients come back at once (F21).
     KillManagers,
@@ -66,12 +66,12 @@ impl Fault {
     ];
 }
 
-/// So many messages are sent while there is no database.
+/// The number of messages that are sent while the database is unavailable.
 const UNSTORED: usize = 100;
-/// So many messages are sent at least before a client that reads nothing is too far behind.
+/// The minimum number of messages sent before a client that reads nothing is too far behind.
 const UNREAD: usize = 1_000;
 
-/// Every one of `faults` once for each round, in an order that follows from the seed.
+/// Schedules each of `faults` once per round, in an order derived from the seed.
 pub fn plan<F: Copy>(faults: &[F], seed: u64, rounds: u64) -> Vec<F> {
     let mut chance = Chance(seed);
     let mut planned = Vec::new();
@@ -85,7 +85,7 @@ pub fn plan<F: Copy>(faults: &[F], seed: u64, rounds: u64) -> Vec<F> {
     planned
 }
 
-/// SplitMix64: the same seed gives the same numbers for ever.
+/// SplitMix64, so that a seed always gives the same numbers.
 struct Chance(u64);
 
 impl Chance {
@@ -98,25 +98,25 @@ impl Chance {
     }
 }
 
-/// How often routers elect each other from its making on.
+/// Counts the routers' elections from its creation on.
 pub struct Elections {
-    /// The newest term of each group then.
+    /// The newest term of each group at the start.
     before: Vec<u64>,
     begun: Instant,
 }
 
 impl Elections {
-    /// Begins to count.
+    /// Starts counting.
     pub async fn watch(cluster: &Cluster) -> Self {
         Self { before: cluster.status().await.terms, begun: Instant::now() }
     }
 
-    /// Ends it.
+    /// Checks the rate of elections since the start.
     ///
     /// # Panics
-    /// They do little else.
+    /// A group has had too many elections.
     pub async fn judge(self, cluster: &Cluster) {
-        /// New terms of one group in a minute that are too many (F7).
+        /// This many new terms of one group per minute are an election storm (F7).
         const STORM: u64 = 6;
         let (before, now, time) = (self.before, cluster.status().await.terms, self.begun.elapsed());
         let most = now.iter().zip(&before).map(|(now, before)| now.saturating_sub(*before)).max().unwrap_or(0);
@@ -126,7 +126,7 @@ impl Elections {
     }
 }
 
-/// What faults happen to.
+/// The deployment into which faults are injected.
 pub struct Scene {
     /// The servers.
     pub cluster: Cluster,
@@ -134,21 +134,21 @@ pub struct Scene {
     pub database: postgres::Server,
     /// Its URL.
     pub url: String,
-    /// What connection managers share, on a host of its own, where there is one.
+    /// The Redis server that the connection managers share, if any. It runs on a host of its own.
     pub redis: Option<Redis>,
-    /// What stands before the connection managers, in their order.
+    /// The relay in front of each connection manager, in the managers' order.
     pub relays: Vec<Relay>,
     /// The clients.
     pub crew: Crew,
-    /// How many sessions have ended that could not go on.
+    /// How many sessions ended because a fault made resumption impossible.
     pub excused: usize,
 }
 
 impl Scene {
-    /// Lets a fault happen, proves that it took hold, and heals it.
+    /// Injects a fault, verifies that it took effect, and repairs it.
     ///
     /// # Panics
-    /// It does not take hold, or the cluster does not recover.
+    /// The fault does not take effect, or the cluster does not recover.
     pub async fn suffer(&mut self, fault: Fault) {
         match fault {
             Fault::KillManager => {
@@ -197,7 +197,8 @@ impl Scene {
             Fault::KillLeaderWithoutDatabase => self.kill_leader_without_database().await,
         }
         self.cluster.ready().await;
-        // Leaderships are spread anew after most faults. A fault amid that would be a second one: what only an old leader knew is gone with it.
+        // Most faults cause a rebalancing of leaderships. A fault during it would be a double fault, which loses state that only an old
+        // leader had.
         self.cluster.settled().await;
     }
 
@@ -221,7 +222,7 @@ impl Scene {
         .await;
         self.others_lead(router).await;
         self.crew.goes_on(0).await;
-        // Only with both of them does a session's count die.
+        // A session's handled count is lost only if both its manager and its leader die.
         self.excused = self.crew.new_sessions();
         self.cluster.managers[manager].restart();
         self.cluster.routers[router].restart();
@@ -255,7 +256,7 @@ impl Scene {
         let slow = postgres::Server::slow_down(&self.url);
         let (mut taken, mut counted) = (self.crew.taken(), self.crew.counted());
         prove("messages wait for the database", async || {
-            // It takes a moment until it is slow.
+            // The slowdown takes a moment to start.
             if self.crew.counted() - counted >= UNSTORED {
                 (taken, counted) = (self.crew.taken(), self.crew.counted());
             }
@@ -297,7 +298,7 @@ impl Scene {
         self.is_not_ready(&self.cluster.routers[0]).await;
     }
 
-    /// Waits until a node says that something is away which it needs.
+    /// Waits until a node reports that it is not ready because a dependency is unavailable.
     pub async fn is_not_ready(&self, node: &Node) {
         prove(&format!("{} misses something", node.name), async || {
             http::get(node.http, "/readyz").await.filter(|(status, _)| *status != 200)
@@ -354,7 +355,7 @@ async fn cut_connections_to(address: SocketAddr) {
     let direct = Command::new("ss").args(arguments).output().await.expect("ss is installed (Debian: iproute2)");
     let mut cut = direct.stdout;
     if cut.is_empty() {
-        // Only root may do that.
+        // Killing sockets requires root.
         let output = Command::new("sudo").args(["-n", "ss"]).args(arguments).output().await;
         cut = output.map(|output| output.stdout).unwrap_or_default();
     }

@@ -1,5 +1,5 @@
-//! What goes wrong between the nodes: each in turn, with the proof that it took hold. Clients reach every connection manager all the
-//! time, also one that nobody else reaches.
+//! Injects network faults between the nodes one at a time, and verifies that each took effect. Clients can always reach every connection
+//! manager, even one that is cut off from all other nodes.
 
 use futures_util::future::join_all;
 use tokio::time::Instant;
@@ -11,7 +11,7 @@ use crate::network::{Host, Loss, Network};
 use crate::player::Player;
 use crate::{http, until};
 
-/// A fault of the network (in brackets: the number in the list of faults that the design was made for).
+/// A network fault. The number in brackets refers to the design's list of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Partition {
     /// The connection manager with the most clients and the router that leads the most shards are cut off from all others and from
@@ -22,23 +22,23 @@ pub enum Partition {
     /// The connection manager with the most clients and the router that leads the most shards don't reach each other, and everybody else
     /// reaches both (F6).
     Link,
-    /// The others don't hear the router that leads the most shards, and it hears them (F7).
+    /// Packets from the router that leads the most shards to the other routers are lost, while it still receives theirs (F7).
     Mute,
     /// Two routers don't reach each other, and the third one reaches both (F7).
     Bridge,
-    /// Each of five routers reaches its two neighbours alone (F7). For a test of its own.
+    /// Each of five routers reaches only its two neighbours (F7). Used by a separate test.
     Ring,
     /// The router that leads the most shards does not reach the database (F6).
     Database,
-    /// Nobody reaches the database (F6).
+    /// No node reaches the database (F6).
     DatabaseAlone,
-    /// Nobody reaches Redis (F6).
+    /// No node reaches Redis (F6).
     Redis,
     /// Every twentieth packet is lost, everywhere (F8).
     Flaky,
     /// Large packets are lost, everywhere (F8).
     SmallPackets,
-    /// Packets are late, everywhere (F8).
+    /// Packets are delayed, everywhere (F8).
     Narrow,
 }
 
@@ -59,16 +59,16 @@ impl Partition {
     ];
 }
 
-/// So many messages come through before a fault ends that others do not feel.
+/// The number of messages that must get through before a fault ends, if the fault leaves other clients unaffected.
 const MEANWHILE: usize = 200;
-/// So many packets are lost before a fault ends in which nobody gets through for long.
+/// The number of packets that must be lost before a fault ends, if the fault soon stalls all clients.
 const LOST: u64 = 100;
 
 impl Scene {
-    /// Lets a fault of the network happen, proves that it took hold, and heals it.
+    /// Injects a network fault, verifies that it took effect, and repairs it.
     ///
     /// # Panics
-    /// It does not take hold, or the cluster does not recover.
+    /// The fault does not take effect, or the cluster does not recover.
     pub async fn suffer_partition(&mut self, network: &Network, partition: Partition) {
         let elections = Elections::watch(&self.cluster).await;
         let router = self.busiest_router().await;
@@ -85,7 +85,7 @@ impl Scene {
             }
             Partition::Link => {
                 let manager = host(&self.cluster.managers[self.busiest_manager()].place.host);
-                // Nothing is wrong with either: those go on elsewhere whom the manager can't serve.
+                // Both nodes are healthy. The clients that the manager can't serve move to another manager.
                 self.clients_notice(async |_| network.cut(&manager, &own)).await;
                 self.crew.goes_on(MEANWHILE).await;
             }
@@ -133,13 +133,13 @@ impl Scene {
         let own = host(&self.cluster.routers[router].place.host);
         network.cut_off(&[&host(&self.cluster.managers[manager].place.host), &own]);
         self.others_lead(router).await;
-        // As a load balancer does, which asks whether each manager is ready.
+        // Redirect the clients, as a load balancer does after checking each manager's readiness.
         self.is_not_ready(&self.cluster.managers[manager]).await;
         let [from, to] = [manager, (manager + 1) % self.relays.len()].map(|it| self.cluster.access.starttls[it]);
         self.clients_notice(async |scene| scene.relays[manager].lead_to(to)).await;
         self.crew.goes_on(MEANWHILE).await;
         self.relays[manager].lead_to(from);
-        // As when both are killed: nobody else knows how much has come from their clients.
+        // As when both are killed, no other node knows the handled counts of their clients.
         self.crew.goes_on(0).await;
         self.excused = self.crew.new_sessions();
     }
@@ -149,8 +149,8 @@ impl Scene {
         for (number, one) in ring.iter().enumerate() {
             network.cut(one, &ring[(number + 2) % ring.len()]);
         }
-        // Twice: what was under way counts once, whoever leads. What does not reach the router of a contact comes back as an error
-        // after a while, and counts as well.
+        // Wait twice, because messages already in flight satisfy the first wait under any leader. A message that can't reach its
+        // recipient's router bounces after a while, and is acknowledged too.
         for _ in 0..2 {
             self.crew.goes_on(MEANWHILE).await;
         }
@@ -175,7 +175,7 @@ impl Scene {
         self.crew.goes_on(MEANWHILE).await;
     }
 
-    /// Waits until every connection manager says whether it shares its limits with the others.
+    /// Waits until every connection manager reports that its limits are shared, or not shared, as `are_shared` says.
     async fn limits_are_shared(&self, are_shared: bool) {
         for manager in &self.cluster.managers {
             until(&format!("{} to know whether it shares its limits: {are_shared}", manager.name), async || {
@@ -186,7 +186,7 @@ impl Scene {
         }
     }
 
-    /// Waits until messages have come through, of whomever.
+    /// Waits until more messages from any clients have been acknowledged.
     async fn some_go_on(&self) {
         let before = self.crew.counted();
         prove("others go on", async || (self.crew.counted() > before + MEANWHILE).then_some(())).await;

@@ -1,4 +1,4 @@
-//! A relay in front of a connection manager or a database: its connections can be cut, and it can be led elsewhere.
+//! A TCP relay in front of a connection manager or a database. Tests can cut its connections and redirect it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,18 +9,18 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-/// Passes bytes both ways. Dropped, it and its connections end.
+/// Copies bytes in both directions. Dropping it closes the listener and all connections.
 pub struct Relay {
-    /// Where it listens.
+    /// The listening address.
     pub address: SocketAddr,
-    /// Where it leads. Each change ends the connections that there are.
+    /// The target address. Each change closes the existing connections.
     target: watch::Sender<SocketAddr>,
     connections: Arc<AtomicUsize>,
     _listening: JoinSet<()>,
 }
 
 impl Relay {
-    /// Starts one in front of `target`.
+    /// Starts a relay in front of `target`.
     ///
     /// # Panics
     /// No port is free.
@@ -39,7 +39,7 @@ impl Relay {
         self.target.send_modify(|_| {});
     }
 
-    /// Cuts all connections, and leads new ones to another target.
+    /// Cuts all connections, and sends new ones to another target.
     pub fn lead_to(&self, target: SocketAddr) {
         self.target.send_replace(target);
     }
@@ -64,7 +64,7 @@ async fn listen(listener: TcpListener, target: watch::Receiver<SocketAddr>, conn
 
 async fn pass(mut client: TcpStream, mut target: watch::Receiver<SocketAddr>, connections: Arc<AtomicUsize>) {
     let address = *target.borrow_and_update();
-    // Whoever connects while nobody listens behind sees the connection closed.
+    // If the target is not listening, the client's connection is closed.
     let Ok(mut server) = TcpStream::connect(address).await else { return };
     connections.fetch_add(1, Ordering::Relaxed);
     tokio::select! {

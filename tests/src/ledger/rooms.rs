@@ -1,4 +1,5 @@
-//! The occupants of rooms: they talk while processes die, and the books of every room are checked for each of its occupants.
+//! The room occupants of the ledger test. They send messages while processes are killed, and each room's history is then checked for each
+//! occupant.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -22,9 +23,9 @@ use super::line::Line;
 use crate::deployment::{Access, DOMAIN};
 use crate::{PATIENCE, until, within};
 
-/// The numbers of rooms in the ledger begin here; those below are people's.
+/// The first ledger number of a room. Lower numbers are accounts.
 const ROOMS_FROM: u32 = 1_000_000;
-/// Who says what everybody in a room is waited for to hear.
+/// The sender number of the probe messages, which every occupant of a room must receive.
 const CRIER: u32 = ROOMS_FROM - 1;
 /// How many rooms are filled at the same time, and how many occupants leave.
 const AT_ONCE: usize = 16;
@@ -33,7 +34,7 @@ const AT_ONCE: usize = 16;
 pub struct Rooms {
     rooms: Vec<Vec<Occupant>>,
     run: Arc<str>,
-    /// How much the criers have said.
+    /// How many probe messages were sent to each room.
     cries: u32,
     stop: CancellationToken,
     talking: JoinSet<()>,
@@ -47,17 +48,18 @@ struct Occupant {
     _reading: JoinSet<()>,
 }
 
-/// What an occupant has seen so far.
+/// The events that an occupant has recorded so far.
 #[derive(Default)]
 struct Record {
     events: Mutex<Vec<history::Event>>,
-    /// What must not happen while nobody leaves.
+    /// Join and leave events, which must not occur while no occupant leaves.
     movements: Mutex<Vec<String>>,
-    /// Whether everybody is in, and nobody is to come or go. Before, each hears of each: too much to be written down.
+    /// Whether all occupants have joined and none should join or leave. Before that, every occupant sees every join, which is too much to
+    /// record.
     is_settled: AtomicBool,
     counted: AtomicUsize,
     taken: AtomicUsize,
-    /// The last thing that came of the crier.
+    /// The sequence number of the last probe message received.
     cry: watch::Sender<u32>,
 }
 
@@ -79,18 +81,18 @@ fn number_of(room: usize) -> u32 {
 }
 
 impl Rooms {
-    /// Makes rooms and lets everybody enter theirs. There is an account `occupant-N` for each, from 0.
+    /// Creates the rooms and joins all occupants to theirs. Each occupant has an account `occupant-N`, counted from 0.
     ///
     /// # Panics
-    /// Somebody is not let in.
+    /// An occupant can't log in or join.
     pub async fn fill(rooms: usize, occupants: usize, run: &str, access: &Access) -> Self {
         let (run, began): (Arc<str>, _) = (run.into(), Instant::now());
-        // The accounts are copies of one, with its salt: their keys are derived once.
+        // The accounts are copies of one account and share its salt, so their keys are derived once.
         let known = &Known::default();
         let filling = (0..rooms).map(|room| fill(room, occupants, run.clone(), access, known));
         let rooms = stream::iter(filling).buffered(AT_ONCE).collect().await;
         let mut all = Self { rooms, run, cries: 0, stop: CancellationToken::new(), talking: JoinSet::new() };
-        // Everybody has seen everybody enter, and what comes now is news.
+        // After this probe, every occupant has seen every join. Any later join or leave is unexpected.
         all.goes_on().await;
         for occupant in all.rooms.iter().flatten() {
             occupant.record.movements.lock().expect("nobody panics with it").clear();
@@ -104,8 +106,8 @@ impl Rooms {
         self.rooms.iter().flatten().for_each(|it| it.record.is_settled.store(is_settled, Ordering::Relaxed));
     }
 
-    /// Lets everybody talk, once in each `pace`, until [`Rooms::judge`]. Those whose turn is in the same second speak at once, and no more:
-    /// if thousands did, there would be more to hear in a moment than in the minute after it.
+    /// Makes every occupant send one message per `pace`, until [`Rooms::judge`]. Only occupants scheduled for the same second send
+    /// together. If thousands did, one burst would exceed the traffic of the following minute.
     pub fn talk(&mut self, pace: Duration) {
         let (began, rooms) = (Instant::now(), self.rooms.len());
         let all: usize = self.rooms.iter().map(Vec::len).sum();
@@ -121,11 +123,11 @@ impl Rooms {
         }
     }
 
-    /// In each room one says something, and all hear it: what was said before has come as well, or never will. Returns how long that took in
-    /// the slowest room.
+    /// Sends a probe message in each room and waits until all occupants have it. Earlier messages have then arrived or never will. Returns
+    /// the time taken in the slowest room.
     ///
     /// # Panics
-    /// Somebody does not hear it.
+    /// An occupant does not receive the probe.
     pub async fn goes_on(&mut self) -> Duration {
         self.cries += 1;
         let (began, run, sequence) = (Instant::now(), &self.run, self.cries);
@@ -152,10 +154,11 @@ impl Rooms {
         self.rooms.iter().flatten().map(|it| of(&it.record).load(Ordering::Relaxed)).sum()
     }
 
-    /// Ends the talk and checks the books: of each room for each of its occupants, and that all have heard the same in the same order.
+    /// Stops the messages and checks each room's history for each occupant. Also checks that all occupants received the same messages in
+    /// the same order.
     ///
     /// # Panics
-    /// Something is never counted, or an archive can't be read.
+    /// A message is never acknowledged, or an archive can't be read.
     pub async fn judge(mut self) -> Vec<Violation> {
         self.stop.cancel();
         until("all that was said to be counted", async || {
@@ -168,7 +171,7 @@ impl Rooms {
         for (room, inside) in self.rooms.iter().enumerate() {
             let archive = archive_of(&inside[0].room, &self.run).await;
             let lines: Vec<_> = archive.iter().filter_map(|row| row.line.clone().ok()).collect();
-            // Good for all who have heard just that.
+            // One check covers all occupants that received exactly the archived messages.
             violations.extend(check(&history(number_of(room), inside, &lines, &archive)));
             for listener in inside {
                 let heard = heard(&listener.record);
@@ -191,7 +194,7 @@ impl Rooms {
     }
 }
 
-/// Whether what was said was counted, and who has not heard it: for whoever looks for the reason.
+/// Describes for a failure message whether the probe was acknowledged, and which occupants did not receive it.
 fn deaf(inside: &[Occupant], cry: Line) -> String {
     let seen = |occupant: &Occupant, is: &dyn Fn(&history::Event) -> bool| {
         occupant.record.events.lock().expect("nobody panics with it").iter().any(is)
@@ -209,7 +212,7 @@ fn deaf(inside: &[Occupant], cry: Line) -> String {
     format!("{}{}", if is_counted { "it was counted" } else { "it was not counted" }, deaf.collect::<String>())
 }
 
-/// Makes a room, and lets its occupants enter one after the other.
+/// Creates a room, and joins its occupants one after the other.
 async fn fill(room: usize, occupants: usize, run: Arc<str>, access: &Access, known: &Known) -> Vec<Occupant> {
     let address = BareJid::parse(&format!("room-{room}@rooms.{DOMAIN}")).expect("a bare JID");
     let mut inside = Vec::with_capacity(occupants);
@@ -227,7 +230,7 @@ async fn enter(address: &BareJid, number: u32, run: Arc<str>, access: &Access, k
     let account = format!("occupant-{number}@{DOMAIN}");
     let management = Some(Management { resend: true, ..Management::default() });
     let config = alert(access, &format!("{account}/ledger"), number as usize);
-    // No server falls silent here: among thousands who come back at once, each waits for its turn and does not begin again.
+    // No server hangs in this test. When thousands reconnect at once, each must wait for login admission instead of starting again.
     let timeouts = Timeouts { negotiate: PATIENCE, ..config.timeouts };
     let config = Config { management, timeouts, known: known.clone(), ..config };
     let (client, events) = within("an occupant to log in", Client::connect(config)).await.expect("it is let in");
@@ -240,7 +243,7 @@ async fn enter(address: &BareJid, number: u32, run: Arc<str>, access: &Access, k
     Occupant { number, room, client, record, _reading: reading }
 }
 
-/// What somebody has heard, in order.
+/// The lines that an occupant has received, in order.
 fn heard(record: &Record) -> Vec<Line> {
     let events = record.events.lock().expect("nobody panics with it");
     let line = |event: &history::Event| match event {
@@ -250,7 +253,7 @@ fn heard(record: &Record) -> Vec<Line> {
     events.iter().filter_map(line).collect()
 }
 
-/// A room as one of its occupants knows it.
+/// A room's history from one occupant's view.
 fn history(room: u32, inside: &[Occupant], heard: &[Line], archive: &[Row]) -> History {
     let events = |occupant: &Occupant| occupant.record.events.lock().expect("nobody panics with it").clone();
     let seen = heard.iter().copied().map(history::Event::Received).collect();
@@ -273,7 +276,7 @@ async fn say(client: &Client, room: &Room, line: Line, run: &str) -> Result<(), 
     client.send(message).await
 }
 
-/// Talks, a message at each tick from the first one on, until it is told to stop.
+/// Sends one message per tick, starting at `first`, until `stop` is cancelled.
 async fn talk(
     client: Client,
     room: Room,
@@ -297,7 +300,7 @@ async fn talk(
     }
 }
 
-/// Reads, and records all that matters.
+/// Reads an occupant's events and records those that the checker needs.
 async fn read(mut events: Events, run: Arc<str>, record: Arc<Record>) {
     while let Some(event) = events.next().await {
         match event {

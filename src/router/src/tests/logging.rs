@@ -19,8 +19,8 @@ fn entries(world: &World, account: &BareJid) -> usize {
     world.store.log(account).len()
 }
 
-/// P1: the frame waits for the sender's and the recipient's entries. Stanzas that are not stored continue meanwhile, but do not overtake
-/// it.
+/// P1: the frame waits for the sender's and the recipient's entries. Unstored stanzas of other sessions are delivered meanwhile, while
+/// those of the same session stay behind it.
 #[tokio::test(start_paused = true)]
 async fn a_message_is_accepted_when_it_is_durable() {
     let world = World::of_three().await;

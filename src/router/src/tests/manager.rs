@@ -487,7 +487,7 @@ impl Manager {
         .await
     }
 
-    /// Passes over what the session receives until something is so.
+    /// Skips received stanzas until one matches `is_it`.
     pub(super) async fn until(&mut self, id: SessionId, is_it: impl Fn(&Envelope) -> bool) -> Envelope {
         loop {
             let stanza = self.next(id).await;
@@ -530,7 +530,7 @@ impl Manager {
         .await
     }
 
-    /// Nothing but presence comes for the session, however long one waits; that is forgotten.
+    /// Asserts that the session receives nothing more except presence, which is discarded.
     pub(super) async fn nothing_more_but_presence(&mut self, id: SessionId) {
         self.take_frames_for(Duration::from_secs(2)).await;
         let inbox = &mut self.sessions.get_mut(&id).expect("a session").inbox;
@@ -538,19 +538,19 @@ impl Manager {
         self.nothing_more(id).await;
     }
 
-    /// Nothing more comes for the session, however long one waits.
+    /// Asserts that the session receives nothing more.
     pub(super) async fn nothing_more(&mut self, id: SessionId) {
         self.take_frames_for(Duration::from_secs(2)).await;
         let left: Vec<String> = self.sessions[&id].inbox.iter().map(printed).collect();
         assert!(left.is_empty(), "{}: received as well: {left:?}", self.jid(id));
     }
 
-    /// Takes what the session has received so far.
+    /// Takes the stanzas that the session has received so far.
     pub(super) fn take_inbox(&mut self, id: SessionId) -> VecDeque<Envelope> {
         std::mem::take(&mut self.sessions.get_mut(&id).expect("a session").inbox)
     }
 
-    /// What the router has closed the session's stream with, if it has.
+    /// The stream error with which the router closed the session, if any.
     pub(super) fn is_closed(&self, id: SessionId) -> Option<StreamCondition> {
         self.sessions[&id].closed
     }
@@ -575,7 +575,7 @@ fn read(xml: &str) -> Envelope {
     Envelope::read_alone(alone.as_bytes()).unwrap_or_else(|error| panic!("{error}: {xml}"))
 }
 
-/// A stanza as a person wants to read it.
+/// Serializes a stanza for assertion messages.
 pub(super) fn printed(stanza: &Envelope) -> String {
     let mut out = Vec::new();
     stanza.write(&mut out, None);

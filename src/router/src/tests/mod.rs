@@ -1,29 +1,29 @@
-//! What the tier promises, shown on whole routers: one or three in one process, on wires that can be cut, with connection managers
-//! that speak their frames by hand.
+//! Tests of the routing tier's guarantees on whole routers. One or three routers run in one process, over links that can be cut, with fake
+//! connection managers.
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`world`] | the stage: routers, their store, and the wires between them |
-//! | [`manager`] | connection managers by hand |
-//! | [`cast`] | somebody who writes and somebody who reads |
-//! | [`module`] | a module that keeps what is undeliverable, and has bugs on request |
-//! | `sessions` | logging in, binding, conflicts, sessions that end in whatever way |
+//! | [`world`] | the fixture: routers, their store, and the links between them |
+//! | [`manager`] | fake connection managers |
+//! | [`cast`] | a sender and a recipient |
+//! | [`module`] | a module that records undeliverable messages and has bugs on request |
+//! | `sessions` | login, binding, conflicts, and the ways in which sessions end |
 //! | `delivery` | stanzas between accounts of different routers |
-//! | `resumption` | sessions that go on at whatever manager |
+//! | `resumption` | sessions that resume at any manager |
 //! | `hibernation` | sessions with push notifications, which stay for days |
-//! | `absence` | what devices have that are away, and others may need |
-//! | `failover` | leaders that are killed, hand over, or are left without a majority |
+//! | `absence` | messages held for unavailable devices that other devices may need |
+//! | `failover` | leaders that are killed, transfer leadership, or lose their quorum |
 //! | `scaling` | routers that join, leave, lose their disks, and shards that lose their voters |
-//! | `logging` | messages that are accepted when they are durable |
-//! | `unlogged` | and those that no log keeps: when a second node has them |
+//! | `logging` | stored messages, which are accepted when they are durable |
+//! | `unlogged` | unstored messages, which are accepted when a second node has them |
 //! | `forwarding` | the order of frames from router to router |
-//! | [`simulation`] | all of it together under a seed, with the real connection managers, judged by the ledger |
-//! | `rooms` | rooms whose leaders change while everybody talks |
+//! | [`simulation`] | everything together under a seed, with the real connection managers, checked by the ledger |
+//! | `rooms` | rooms whose leaders change while all occupants send messages |
 //! | `regressions` | scripted versions of failures that the simulation found |
 //! | `calls` | registration, administration and admission |
 //!
-//! Time is tokio's, and paused: it moves on when everybody waits. Nobody sleeps; whoever waits for something that never comes is
-//! told so after some minutes of that time.
+//! The tests use tokio's paused clock, which advances when all tasks are idle, so no test really sleeps. A wait for an event that never
+//! happens fails after a few simulated minutes.
 
 mod absence;
 mod calls;

@@ -1,4 +1,5 @@
-//! A module of the tests: it remembers the messages that nobody took, archives those whose id says so for a day, registers accounts, and has bugs.
+//! A server module for tests. It records undelivered messages, archives messages with a special id for a day, registers accounts, and has
+//! deliberate bugs.
 
 use std::sync::Arc;
 
@@ -11,22 +12,22 @@ use vesta_engine::hooks::{
 use vesta_engine::module::{Module, Spec};
 use vesta_xmpp::Envelope;
 
-/// The namespace of the request that meets the bug.
+/// The namespace of the request that triggers a bug.
 pub(super) const BUG: &str = "urn:vesta:test:bug";
-/// The id of the archived message whose delivery meets another bug.
+/// The id of the archived message whose delivery triggers another bug.
 pub(super) const LOG_BUG: &str = "log-bug";
 
-/// For how long archives keep what they have.
+/// The retention time of archives.
 const LOG_KEPT_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// See the module's documentation.
+/// The test module, with the undelivered messages that it has recorded.
 #[derive(Default)]
 pub(super) struct TestModule {
     kept: Mutex<Vec<String>>,
 }
 
 impl TestModule {
-    /// The ids of the messages that were kept, in order.
+    /// The ids of the undelivered messages, in order.
     pub(super) fn kept(&self) -> Vec<String> {
         self.kept.lock().clone()
     }

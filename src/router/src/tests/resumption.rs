@@ -1,4 +1,4 @@
-//! XEP-0198 §5: sessions that go on at whatever manager, while routers and managers come and go.
+//! Tests of XEP-0198 §5: sessions resume at any manager while routers and managers fail.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,12 +19,12 @@ use crate::shard::leader::ShardLeader;
 pub(super) const DIGEST: Digest = Digest([7; 32]);
 const NOT_FOUND: Refusal = Refusal::Failed { condition: Condition::ItemNotFound, handled: None };
 
-/// Juliet, who counts, and her contact Romeo, each at a manager of their own; two leaders.
+/// Juliet, who uses stream management, and her contact Romeo. Each has a separate manager and shard leader.
 struct Verona {
     world: World,
     /// Juliet's manager.
     first: Manager,
-    /// Romeo's, and where Juliet comes back to.
+    /// Romeo's manager, where Juliet resumes.
     second: Manager,
     juliet: BareJid,
     session: SessionId,
@@ -48,7 +48,7 @@ impl Verona {
         Self { world, first, second, juliet, session, contact }
     }
 
-    /// Romeo says things to Juliet, who has them at her manager.
+    /// Romeo sends messages to Juliet. Returns when her manager has them.
     async fn says(&mut self, ids: &[&str]) {
         for id in ids {
             self.second.says(self.contact, &chat(&self.juliet, id));
@@ -57,7 +57,7 @@ impl Verona {
         self.second.all_accepted(self.contact).await;
     }
 
-    /// She has got three and a word of her own, and has acknowledged one.
+    /// Juliet has received three messages from Romeo and one from herself, and has acknowledged one.
     async fn in_the_middle() -> Self {
         let mut it = Self::new().await;
         it.says(&["1", "2", "3"]).await;
@@ -75,7 +75,7 @@ impl Verona {
     }
 }
 
-/// P4: nothing is missed, nothing comes twice, and the contacts see nothing of it.
+/// P4: no stanza is lost or duplicated, and her contacts see no presence change.
 #[tokio::test(start_paused = true)]
 async fn a_session_goes_on_at_another_manager_when_its_own_is_dead() {
     let mut it = Verona::in_the_middle().await;
@@ -94,7 +94,7 @@ async fn a_session_goes_on_at_another_manager_when_its_own_is_dead() {
     it.second.nothing_more(it.contact).await;
 }
 
-/// P4: a session that was taken for lost with its manager is as good as before when that one speaks of it again.
+/// P4: a session that was considered lost with its manager is fully restored when the manager announces it again.
 #[tokio::test(start_paused = true)]
 async fn a_session_goes_on_when_its_manager_was_cut_off_for_a_while() {
     let mut it = Verona::new().await;
@@ -102,13 +102,13 @@ async fn a_session_goes_on_when_its_manager_was_cut_off_for_a_while() {
     tokio::time::sleep(GRACE * 3).await;
     it.world.wires.heal("cm-1");
     it.first.take_frames_for(GRACE).await;
-    // Longer than a session waits for its client.
+    // Longer than the resumption timeout.
     tokio::time::sleep(Duration::from_secs(400)).await;
     it.says(&["1"]).await;
     it.second.nothing_more(it.contact).await;
 }
 
-/// P6: of two streams that resume a session, the later one has it.
+/// P6: of two streams that resume a session, the later one wins.
 #[tokio::test(start_paused = true)]
 async fn whoever_resumes_last_has_the_session_and_the_others_are_closed() {
     let mut it = Verona::new().await;
@@ -125,8 +125,8 @@ async fn whoever_resumes_last_has_the_session_and_the_others_are_closed() {
     it.second.nothing_more(it.contact).await;
 }
 
-/// Both at the same moment: both ask the leader before either has an answer. A client that has lost patience asks again elsewhere, and must
-/// not lose that stream to its earlier wish.
+/// Both streams ask the leader before either has an answer. A client that times out retries elsewhere, and must not lose that stream to
+/// its earlier request.
 #[tokio::test(start_paused = true)]
 async fn of_two_who_resume_at_once_the_later_one_has_the_session() {
     let mut it = Verona::new().await;
@@ -152,14 +152,14 @@ fn leading_sessions(router: &Arc<crate::Router>, account: &BareJid) -> usize {
     leading.state.read(|state| state.records(account).count())
 }
 
-/// Waits until some stream has asked a shard's leader for a session.
+/// Waits until a stream has asked the shard's leader to resume a session.
 async fn somebody_wishes_to_resume(leader: &ShardLeader, manager: &mut Manager) {
     while leader.failover.attempts() == 0 {
         manager.take_frames_for(Duration::from_millis(1)).await;
     }
 }
 
-/// The stream of a session says goodbye while another one is about to go on with it.
+/// Closes a session's stream while another stream is resuming the session.
 async fn leaves_when_another_resumes(leader: &ShardLeader, manager: &mut Manager, session: SessionId) {
     somebody_wishes_to_resume(leader, manager).await;
     manager.take_frames_for(Duration::from_millis(100)).await;
@@ -167,13 +167,13 @@ async fn leaves_when_another_resumes(leader: &ShardLeader, manager: &mut Manager
     manager.take_frames_for(Duration::from_millis(100)).await;
 }
 
-/// Somebody waits until all is done that a session's client had sent, and another stream takes its resource: nothing is left to wait for.
+/// A resumption waits until all stanzas from the session's client are handled. Another stream then takes the resource, which ends the wait.
 #[tokio::test(start_paused = true)]
 async fn who_waits_for_a_session_that_ends_is_told_what_was_handled() {
     let mut it = Verona::new().await;
     let mut third = Manager::attach(&it.world, "cm-3").await;
     let leader = it.world.router(NAMES[0]).leading(it.session.shard).expect("it leads");
-    // What she says to Romeo can't be passed on for a while.
+    // Her message to Romeo can't be forwarded for a while.
     let padua = it.world.router(NAMES[1]);
     let held = padua.leading(it.contact.shard).expect("it leads");
     set_acting(&padua, &held, false);
@@ -191,12 +191,12 @@ async fn who_waits_for_a_session_that_ends_is_told_what_was_handled() {
     assert_eq!(resumed, Err(Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(0) }));
 }
 
-/// P4: the old stream says goodbye while another one is about to go on with the session. That is not heard any more.
+/// P4: the old stream closes while another one is resuming the session. The close is ignored.
 #[tokio::test(start_paused = true)]
 async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
     let Verona { world, mut first, mut second, juliet, session, contact } = Verona::new().await;
     let leader = world.router(NAMES[0]).leading(session.shard).expect("it leads");
-    // What she says to Romeo can't be passed on for a while.
+    // Her message to Romeo can't be forwarded for a while.
     let padua = world.router(NAMES[1]);
     let held = padua.leading(contact.shard).expect("it leads");
     set_acting(&padua, &held, false);
@@ -214,12 +214,13 @@ async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
     second.nothing_more(contact).await;
 }
 
-/// P1: the same where no other stream goes on with it. What is said to her then stays with her shard, and nobody waits until she is back.
+/// P1: the old stream closes during a resumption that then fails. Her shard keeps the messages to her, and their senders do not wait for
+/// her return.
 #[tokio::test(start_paused = true)]
 async fn nobody_waits_for_a_session_that_one_stream_has_left_and_no_other_has_resumed() {
     let Verona { world, mut first, mut second, juliet, session, contact } = Verona::new().await;
     let leader = world.router(NAMES[0]).leading(session.shard).expect("it leads");
-    // What she has said is not durable before she loses patience.
+    // Her message does not become durable before the resumption times out.
     world.store.hold();
     first.says(session, &chat(&second.jid(contact).to_bare(), "log-1"));
     first.take_frames_for(Duration::from_millis(100)).await;
@@ -230,10 +231,10 @@ async fn nobody_waits_for_a_session_that_one_stream_has_left_and_no_other_has_re
     assert_eq!(second.next_ids(contact, 1).await, ["log-1"]);
 
     second.says(contact, &chat(&juliet, "log-2"));
-    // She may come back for longer.
+    // Her resumption timeout is longer than this.
     second.take_frames_for(Duration::from_secs(60)).await;
     assert_eq!(second.unaccepted(contact), 0);
-    // Nor for longer than for one whose manager is lost.
+    // Senders wait no longer than for a session whose manager is lost.
     let begun = tokio::time::Instant::now();
     for id in ["log-3", "log-4", "log-5"] {
         second.says(contact, &chat(&juliet, id));
@@ -302,7 +303,7 @@ async fn a_client_that_got_more_than_was_sent_is_told_so() {
     assert_eq!(it.comes_back(2).await, Ok(0), "the session is still to be had");
 }
 
-/// The old stream is closed with that: its manager is sent nothing more, which it would disown.
+/// The refusal also closes the old stream. Its manager gets no more deliveries, because it would disown them.
 #[tokio::test(start_paused = true)]
 async fn what_is_said_to_who_got_more_than_was_sent_waits_for_its_client() {
     let mut it = Verona::new().await;
@@ -315,7 +316,8 @@ async fn what_is_said_to_who_got_more_than_was_sent_waits_for_its_client() {
     assert_eq!(it.second.next_ids(it.session, 1).await, ["2"]);
 }
 
-/// When its time is over the session ends as any other: unavailable presence, and what was not taken goes where RFC 6121 says.
+/// After the resumption timeout the session ends like any other: unavailable presence is sent, and unacked stanzas are rerouted per RFC
+/// 6121.
 #[tokio::test(start_paused = true)]
 async fn a_session_that_nobody_resumes_ends_and_what_it_has_not_taken_goes_elsewhere() {
     let mut it = Verona::new().await;
@@ -325,7 +327,7 @@ async fn a_session_that_nobody_resumes_ends_and_what_it_has_not_taken_goes_elsew
     it.first.take_frames_for(Duration::from_secs(200)).await;
     it.second.nothing_more(it.contact).await;
     let other = it.second.online(&it.juliet, "chamber").await;
-    // She may come back for 300 seconds, and not for much longer.
+    // She may resume for 300 seconds, and not much longer.
     it.second.take_frames_for(Duration::from_secs(102)).await;
     let balcony = it.first.jid(it.session).to_string();
     let is_farewell = |stanza: &Envelope| {
@@ -338,7 +340,7 @@ async fn a_session_that_nobody_resumes_ends_and_what_it_has_not_taken_goes_elsew
     assert_eq!(it.comes_back(0).await, Err(too_late), "and is told what was handled");
 }
 
-/// P1, P5: the leader dies while the session is detached; its manager has the twin of everything.
+/// P1, P5: the leader dies while the session is detached. The manager's unacked queue has all its stanzas.
 #[tokio::test(start_paused = true)]
 async fn a_session_goes_on_after_its_leader_was_killed() {
     let mut it = Verona::new().await;
@@ -362,7 +364,7 @@ async fn a_session_goes_on_after_its_leader_was_killed() {
     it.second.nothing_more(it.contact).await;
 }
 
-/// P4: the shard has agreed, so that the old manager has lost the session, and the new one has not heard of it.
+/// P4: the shard has committed the resumption, so the old manager has lost the session, but the new manager has no answer yet.
 #[tokio::test(start_paused = true)]
 async fn a_session_goes_on_when_its_leader_is_killed_before_it_has_answered() {
     let Verona { world, mut second, juliet, session, .. } = Verona::in_the_middle().await;
@@ -391,7 +393,7 @@ async fn a_session_goes_on_after_its_manager_and_then_its_leader_are_gone() {
             tokio::time::sleep(GRACE * 3).await;
             it.world.kill(NAMES[0]);
         } else {
-            // In no log: the shard keeps it.
+            // This message is not stored, so the shard keeps it.
             it.second.says(it.contact, &chat(&it.juliet, "4"));
             missed.push("4");
             it.second.all_accepted(it.contact).await;
@@ -411,7 +413,7 @@ async fn a_session_goes_on_after_its_manager_and_then_its_leader_are_gone() {
     }
 }
 
-/// Nobody knows any more what came from the client: it has to begin anew, and the resource is free.
+/// No node knows the client's handled count any more. The client must bind a new session, and the resource is free.
 #[tokio::test(start_paused = true)]
 async fn where_manager_and_leader_are_both_lost_the_session_is_bound_anew() {
     let mut it = Verona::new().await;

@@ -1,4 +1,4 @@
-//! What is sent is stored once and comes once.
+//! Checks that each sent message is stored once and delivered once.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! What one account says to another stays in order.
+//! Checks that the messages from one account to another stay in order.
 
 use std::collections::{HashMap, HashSet};
 
@@ -6,7 +6,7 @@ use super::Books;
 use crate::ledger::history::Event;
 use crate::ledger::line::Line;
 
-/// C3, in archives and at recipients. What comes again has been judged when it first came.
+/// C3, in archives and at recipients. Only the first copy of a duplicate is checked.
 pub(super) fn overtaken(books: &Books<'_>) -> Vec<String> {
     let mut overtaken = Vec::new();
     for (owner, account) in books.accounts() {
@@ -20,7 +20,7 @@ pub(super) fn overtaken(books: &Books<'_>) -> Vec<String> {
     overtaken
 }
 
-/// Lines that are behind a newer one of the same conversation, with its number.
+/// The lines that follow a newer line of the same conversation, each with that line's sequence number.
 fn behind(lines: impl Iterator<Item = Line>) -> Vec<(Line, u32)> {
     let (mut seen, mut newest) = (HashSet::new(), HashMap::<(u32, u32), u32>::new());
     let mut behind = Vec::new();

@@ -1,4 +1,4 @@
-//! Nothing is altered, nothing is invented, and archives are whole.
+//! Checks that no message is altered or invented, and that archives are intact.
 
 use super::Books;
 use crate::ledger::history::Event;

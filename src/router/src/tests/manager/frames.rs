@@ -1,4 +1,4 @@
-//! What a manager does with the frames of routers.
+//! The fake manager's handling of frames from routers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::Manager;
 const SETTLE: Duration = Duration::from_secs(1);
 
 impl Manager {
-    /// A frame has come from a router; `None`: its link is lost.
+    /// Handles a frame from a router. `None` means that the link was lost.
     pub(super) fn hear(&mut self, router: &'static str, frame: Option<ToManager>) {
         match frame {
             None => {
@@ -34,7 +34,7 @@ impl Manager {
             Some(ToManager::Deliver { .. }) if self.is_deaf => {}
             Some(ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) => {
                 let is_current = term >= self.term(shard);
-                // For those that have left, it takes nothing.
+                // The manager accepts no deliveries for sessions whose client has left.
                 let has_left = |target: &Target| self.has_left(SessionId { shard, number: target.session });
                 let open: Vec<_> = targets.into_iter().filter(|target| !has_left(target)).collect();
                 let mut is_taken = is_current && !open.is_empty();
@@ -119,7 +119,8 @@ impl Manager {
         }
     }
 
-    /// The answer of a router may come later than the news of the next leader, which has heard of all sessions but this one.
+    /// Announces a session whose bind or resume answer arrived after the news of the next leader. That leader knows all sessions except
+    /// this one.
     pub(super) fn announce_if_led_anew(&mut self, id: SessionId) {
         if self.sessions[&id].bound.term < self.term(id.shard) {
             self.announce_where(|it| it == id);
@@ -165,12 +166,12 @@ impl Manager {
         }
     }
 
-    /// Whether a session's client has left, and its router has not accepted that.
+    /// Whether a session's client has left, and its router has not accepted that frame yet.
     fn has_left(&self, id: SessionId) -> bool {
         self.sessions.get(&id).is_some_and(|session| matches!(session.window.back(), Some(Inbound::Ended(_))))
     }
 
-    /// A frame has come from the leader of a term. `false`: the session is to get it from another one.
+    /// Handles a delivery from the leader of a term. Returns `false` if the session must get it from another leader.
     fn delivered(
         &mut self,
         (router, term): (&str, Term),
