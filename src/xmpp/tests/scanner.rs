@@ -1,12 +1,11 @@
-//! Properties of the scanner, on text that is XML, almost XML, and no XML at all. What must hold is in `oracle`, which the
-//! fuzz target uses, too.
+//! Property tests of the scanner on well-formed, damaged and random XML. The invariants are in `oracle`, which the fuzz target also uses.
 
 mod oracle;
 
 use proptest::prelude::*;
 use vesta_xmpp::{Element, escape_into};
 
-/// Pieces of which hostile text is made.
+/// The fragments from which hostile input is generated.
 const PIECES: &[&str] = &[
     "<",
     ">",
@@ -82,7 +81,7 @@ fn hostile() -> impl Strategy<Value = Vec<u8>> {
     proptest::collection::vec(piece, 0..24).prop_map(|pieces| pieces.concat())
 }
 
-/// An element with declared prefixes and what may stand in it, spelt in many ways.
+/// Generates an element with declared prefixes and valid content, in many syntactic variants.
 fn element() -> impl Strategy<Value = String> {
     let name = proptest::sample::select(&["a", "body", "h:x", "stream:y", "é", "_-.1"][..]);
     let attribute = proptest::sample::select(
@@ -124,7 +123,7 @@ fn well_formed() -> impl Strategy<Value = Vec<u8>> {
     proptest::collection::vec(stanza, 0..4).prop_map(|stanzas| stanzas.concat().into_bytes())
 }
 
-/// `bytes` with a few bytes lost, doubled or changed.
+/// `bytes` with a few bytes deleted, duplicated or changed.
 fn damaged(bytes: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
     let damage = (any::<prop::sample::Index>(), 0..3u8, any::<u8>());
     (bytes, proptest::collection::vec(damage, 0..4)).prop_map(|(mut bytes, damages)| {

@@ -1,5 +1,5 @@
-//! What befalls the machines under a cluster while everybody writes: clocks jump, a core is busy, the power fails. The ledger judges.
-//! And what is too much for them: a crowd of clients, and more than their memory holds.
+//! Tests a cluster under machine faults while clients send messages: clock jumps, CPU starvation and power loss. The ledger checks the
+//! outcome. Also tests overload: a burst of logins, and memory exhaustion.
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
@@ -23,7 +23,7 @@ use crate::disks::{ROUTER, ends_writing, shell, stage};
 use crate::ledger::{BETWEEN, PACE, live_through, scene};
 use crate::verona::{A, B, address, message_arrives, online, verona};
 
-/// Starts a node anew with a clock that can be made wrong by a file: see `wrong_clock.c`.
+/// Restarts a node with a clock that the returned file can skew: see `wrong_clock.c`.
 async fn give_clock(node: &mut Node, library: &Path) -> PathBuf {
     let clock = library.with_file_name(format!("clock-of-{}", node.name));
     for (name, value) in [("LD_PRELOAD", library), ("WRONG_CLOCK", &clock)] {
@@ -35,8 +35,8 @@ async fn give_clock(node: &mut Node, library: &Path) -> PathBuf {
     clock
 }
 
-/// F10. Every clock jumps by an hour, some forwards and some back, and at last some run a tenth too fast and some a tenth too slowly:
-/// nobody loses a connection or a leadership, and archives grow.
+/// F10. Every clock jumps by an hour, some forward and some back. Finally, some run 10% fast and some 10% slow. No client loses its
+/// connection, no leader changes, and archives keep growing.
 #[test]
 fn f10_clocks_that_jump_and_drift_are_noticed_by_nobody() {
     run(async {
@@ -50,7 +50,7 @@ fn f10_clocks_that_jump_and_drift_are_noticed_by_nobody() {
         }
         cluster.ready().await;
         cluster.settled().await;
-        // By so many seconds, and from then on so many percent too fast; every other clock the other way.
+        // Offsets each clock by `seconds` and makes it run `percent` too fast. Every second clock is skewed in the opposite direction.
         let go_wrong = async |scene: &mut Scene, (seconds, percent): (i64, i64)| {
             let before = (scene.crew.disconnections(), scene.cluster.status().await.terms);
             let directions = || [1, -1].into_iter().cycle();
@@ -61,10 +61,10 @@ fn f10_clocks_that_jump_and_drift_are_noticed_by_nobody() {
             for ((node, clock), direction) in scene.cluster.nodes().zip(&clocks).zip(directions()) {
                 let told = clock.with_extension("told");
                 let sign = async || {
-                    // Every answer has a date.
+                    // Every HTTP response has a date, so the request makes the node read its clock.
                     http::get(node.http, "/healthz").await?;
                     let off: i64 = fs::read_to_string(&told).ok()?.parse().ok()?;
-                    // What it drifts by in ten seconds, or more: others have been asked before.
+                    // Expect at least ten seconds' worth of drift. It may be more, because other nodes were checked first.
                     (percent / 10..60).contains(&(off * direction - seconds)).then_some(())
                 };
                 prove(&format!("the clock of {} goes wrong as it should", node.name), sign).await;
@@ -82,18 +82,18 @@ fn source(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(name)
 }
 
-/// Lets a process run for a tenth of the time, until the result is dropped.
+/// Limits a process to 10% of the time with SIGSTOP and SIGCONT, until the result is dropped.
 fn starve(process: u32) -> Child {
     let line = "trap 'kill -CONT $1' EXIT; while kill -STOP $1; do sleep 0.09; kill -CONT $1; sleep 0.01; done";
     let mut command = Command::new("sh");
     command.args(["-c", line, "sh", &process.to_string()]).kill_on_drop(true).spawn().expect("sh runs")
 }
 
-/// F23. The router that leads the most shards gets a tenth of a core: it serves slowly or is done without, and everybody gets through.
-/// It does not lead them again only to lose them once more.
+/// F23. The router that leads the most shards gets a tenth of a core. It serves slowly or loses its leaderships, and every client makes
+/// progress. Leadership does not flap back to it.
 #[test]
 fn f23_a_router_that_hardly_runs_holds_nobody_up_for_good() {
-    /// For several times as long as a leader's lease.
+    /// Enough messages to last several leader leases.
     const MEANWHILE: usize = 6 * BETWEEN;
     run(async {
         let (database, url) = postgres::Server::start().await;
@@ -105,7 +105,7 @@ fn f23_a_router_that_hardly_runs_holds_nobody_up_for_good() {
             let starving = starve(process);
             scene.crew.goes_on(MEANWHILE).await;
             drop(starving);
-            // It may have been stopped last.
+            // The last signal may have been SIGSTOP.
             scene.cluster.routers[router].process.signal("CONT").await;
             scene.cluster.ready().await;
             elections.judge(&scene.cluster).await;
@@ -114,14 +114,14 @@ fn f23_a_router_that_hardly_runs_holds_nobody_up_for_good() {
     });
 }
 
-/// F21. All come at once to one connection manager, as after the loss of another one: everybody is let in, and others go on meanwhile.
-/// `VESTA_CROWD` says how many.
+/// F21. Many clients connect to one connection manager at once, as after the loss of another. All of them log in, and existing sessions
+/// keep working meanwhile. `VESTA_CROWD` sets the number of clients.
 #[test]
 fn f21_a_crowd_is_let_in_and_holds_nobody_up() {
     let crowd = setting("VESTA_CROWD", 1_000) as usize;
-    // The crowd has threads of its own: it would hold the others up without any server.
+    // The crowd runs on its own threads. Otherwise it would delay the other clients within the test process itself.
     Runtime::new().expect("a runtime").block_on(async {
-        // Each has a connection.
+        // Raise the limit on open files, because each client has a connection.
         shell("prlimit --pid \"$PPID\" --nofile=\"$(ulimit -Hn)\":", &[]).await;
         let database = postgres::database().await;
         let cluster = Cluster::start_on(&Options::default(), &database).await;
@@ -158,9 +158,9 @@ fn f21_a_crowd_is_let_in_and_holds_nobody_up() {
     });
 }
 
-/// Tries until it is let in, and stays.
+/// Retries until the login succeeds, and returns the connected client.
 async fn get_in(config: Config, inside: Arc<AtomicUsize>) -> Player {
-    /// As clients wait that are told to come back later.
+    /// The delay before a retry, as in a client that is told to try again later.
     const PAUSE: Duration = Duration::from_secs(1);
     let mut guest = Player::new("a guest", config);
     while guest.try_log_in().await.is_err() {
@@ -170,12 +170,13 @@ async fn get_in(config: Config, inside: Arc<AtomicUsize>) -> Player {
     guest
 }
 
-/// F22. A connection manager that has taken nearly all the memory that it may lets nobody in: who is there goes on, others come in elsewhere.
+/// F22. A connection manager near its memory limit refuses new logins. Existing sessions continue, and new clients log in at another
+/// manager.
 #[test]
 fn f22_memory_that_runs_short_is_left_to_those_who_are_there() {
-    /// For more than the first sessions need.
+    /// Memory headroom, more than the first sessions need.
     const ROOM: u64 = 4 * 1024 * 1024;
-    /// An account may have 64 sessions.
+    /// The sessions are divided among several accounts, because an account may have at most 64.
     const GUESTS: usize = 20;
     run(async {
         let mut cluster = Cluster::start().await;
@@ -213,21 +214,21 @@ fn f22_memory_that_runs_short_is_left_to_those_who_are_there() {
     });
 }
 
-/// Lets a process have no more memory than it has: the system kills it when it asks for some. Gives the control group that it is in then.
+/// Limits a process to the memory that it already has, so that the kernel kills it when it allocates more. Returns its new control group.
 fn allow_no_more_memory(process: u32) -> PathBuf {
-    // Control groups of version 1, or 2.
+    // The paths for cgroup v1 and v2.
     let [first, second] = ["/sys/fs/cgroup/memory", "/sys/fs/cgroup"].map(Path::new);
     let (groups, limit) = if first.exists() { (first, "memory.limit_in_bytes") } else { (second, "memory.max") };
     let group = groups.join("vesta-test");
     fs::create_dir_all(&group).expect("the run is invalid: no control group can be made");
-    // What a process has already counts where it was.
+    // Memory that the process already has stays charged to its previous control group.
     for (file, what) in [(limit, "4096"), ("cgroup.procs", &process.to_string())] {
         fs::write(group.join(file), what).expect("the run is invalid: memory can't be limited");
     }
     group
 }
 
-/// F22. A router that runs out of memory is killed, and done without as after any other death (F2).
+/// F22. A router that runs out of memory is killed, and the cluster continues as after any other crash (F2).
 #[test]
 #[ignore = "makes a control group on this machine: by hand"]
 fn f22_a_router_that_has_run_out_of_memory_is_done_without() {
@@ -242,20 +243,20 @@ fn f22_a_router_that_has_run_out_of_memory_is_done_without() {
 
         cluster.routers[ROUTER].restart();
         cluster.ready().await;
-        // Without it there is no majority now.
+        // After this kill, a quorum needs the restarted router.
         cluster.routers[0].process.kill().await;
         message_arrives(&mut juliet, &mut romeo).await;
     });
 }
 
-/// A disk whose power can fail: a file system in a file.
+/// A file system in an image file, for simulating power loss.
 struct Disk {
     image: PathBuf,
     place: PathBuf,
 }
 
 impl Disk {
-    /// Puts one under the log of a router that does not run.
+    /// Moves the Raft log of a stopped router onto a new disk.
     async fn put_under(router: &Node) -> Self {
         let (place, image) = (router.data().join("raft"), router.data().join("disk"));
         let line = "truncate -s 256M \"$2\"; mkfs.ext4 -q -F \"$2\"; mv \"$1\" \"$1.old\"; mkdir \"$1\"";
@@ -266,15 +267,16 @@ impl Disk {
         disk
     }
 
-    /// Past the cache of the file system that the image is in: what the image holds was written by the one in it.
+    /// Mounts the image with direct I/O, bypassing the outer file system's cache. The image then holds only what the inner file system has
+    /// written out.
     async fn mount(&self) {
         let line = "mount \"$(losetup --find --show --direct-io=on \"$2\")\" \"$1\"";
         shell(line, &[&self.place, &self.image]).await;
     }
 
-    /// Goes on with what the disk held when the power failed. Its router was killed.
+    /// Remounts the disk with the contents that it had when the power failed. Its router must already be killed.
     async fn lose_power(&self) {
-        // The copy is made while the newest writes are in memory alone: unmounting would write them.
+        // Copy the image while the newest writes are still only in memory, because unmounting would flush them.
         let line = "cp --sparse=always \"$2\" \"$2.kept\"; device=$(findmnt -no SOURCE \"$1\"); umount \"$1\"; losetup -d \"$device\"; \
                     mv \"$2.kept\" \"$2\"";
         shell(line, &[&self.place, &self.image]).await;
@@ -282,7 +284,7 @@ impl Disk {
     }
 }
 
-/// F16. The power fails under one router, then under all at once: what was acknowledged was on their disks.
+/// F16. One router loses power, then all of them at once. Every acknowledged write is still on their disks.
 #[test]
 fn f16_nothing_acknowledged_is_lost_when_the_power_fails() {
     sandbox::run(async {

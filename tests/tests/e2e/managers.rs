@@ -1,4 +1,4 @@
-//! Connection managers as a crowd: how one of them leaves, and what they know together.
+//! Tests several connection managers together: how one of them drains, and the state that they share.
 
 use vesta_tests::deployment::{Cluster, DOMAIN, Node, Options};
 use vesta_tests::player::{Incoming, Player};
@@ -10,7 +10,7 @@ fn address(name: &str) -> String {
     format!("{name}@{DOMAIN}")
 }
 
-/// Waits until a connection manager says whether it shares its limits with the others.
+/// Waits until a connection manager's metrics report the expected state of limit sharing.
 async fn shares(node: &Node, is_shared: bool) {
     let wanted = format!("\nxmpp_server_limits_shared {}\n", u8::from(is_shared));
     until(&format!("{} to say{wanted}", node.name), async || {
@@ -19,7 +19,7 @@ async fn shares(node: &Node, is_shared: bool) {
     .await;
 }
 
-/// F24, and T11: limits are shared while Redis is there, and each connection manager goes on by itself while it is not.
+/// F24 and T11: limits are shared while Redis is available, and each connection manager continues on its own while Redis is unavailable.
 #[test]
 fn f24_limits_are_shared_through_redis_and_nobody_misses_it_while_it_is_away() {
     run(async {
@@ -58,7 +58,7 @@ fn f24_limits_are_shared_through_redis_and_nobody_misses_it_while_it_is_away() {
             assert_eq!(told, 2, "once for each time: {}", node.process.log());
         }
 
-        // Whoever guesses at one connection manager is banned at the other as well.
+        // A client that guesses passwords at one connection manager is banned at the other as well.
         let mut romeo = Player::logged_in("romeo", cluster.access.client(&address("romeo"), 1)).await;
         for _ in 0..8 {
             let mut config = cluster.access.client(&address("juliet"), 0);

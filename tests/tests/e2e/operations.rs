@@ -1,4 +1,4 @@
-//! What operators use of running servers: health, metrics, `vesta ctl`.
+//! Tests the operator's interfaces to running servers: health checks, metrics and `vesta ctl`.
 
 use std::path::Path;
 
@@ -32,7 +32,7 @@ fn every_role_tells_its_health_and_metrics() {
     });
 }
 
-/// A collector of logs that hangs, or a disk that stalls under them, must not take the server along.
+/// A hung log collector or a stalled log disk must not block the server.
 #[test]
 fn a_server_goes_on_while_nobody_takes_its_log() {
     run(async {
@@ -43,7 +43,7 @@ fn a_server_goes_on_while_nobody_takes_its_log() {
         assert!(std::process::Command::new("mkfifo").arg(&log).status().expect("mkfifo runs").success());
         let pipe = pipe::OpenOptions::new().read_write(true).open_sender(&log).expect("a pipe");
         single.restart().await;
-        // Whoever read it to its end would wait for ever.
+        // Remove the FIFO, because reading it to its end would block forever.
         std::fs::remove_file(&log).expect("it is there");
         pipe.writable().await.expect("it has room");
         while pipe.try_write(b"\n").is_ok() {}
@@ -147,7 +147,7 @@ fn rooms_are_administered_by_ctl() {
     });
 }
 
-/// `vesta ctl` from another machine, with a certificate.
+/// Runs `vesta ctl` over the network, with a client certificate.
 async fn remote(cluster: &Cluster, name: &str, router: usize, arguments: &[&str]) -> Output {
     let text = |path: &Path| path.to_str().expect("a plain path").to_owned();
     let (authority, certificate) =
@@ -164,7 +164,7 @@ fn t58_a_cluster_is_administered_over_mutual_tls_by_administrators_alone() {
         let cluster = Cluster::start().await;
         cluster.certificates.issue("administrator", "operator").await;
         remote(&cluster, "operator", 1, &["user", "add", &address("romeo")]).await.success();
-        // Asked of another router, the answer is the same.
+        // Another router gives the same answer.
         let list = remote(&cluster, "operator", 2, &["user", "list", DOMAIN]).await.success();
         assert_eq!(list, format!("{}\n", address("romeo")));
         let status = remote(&cluster, "operator", 0, &["cluster", "status"]).await.success();
@@ -183,7 +183,7 @@ fn t58_a_cluster_is_administered_over_mutual_tls_by_administrators_alone() {
             let refused = remote(&cluster, "operator", 0, &["cluster", "size", size]).await;
             assert_eq!(refused.code, Some(code), "{refused:?}");
         }
-        // A connection manager faces the Internet: its certificate does not open this door.
+        // A connection manager faces the Internet, so its certificate does not authorize administration.
         for arguments in
             [&["user", "list", DOMAIN][..], &["user", "add", "tybalt@vesta.example"], &["cluster", "status"]]
         {

@@ -1,6 +1,6 @@
-//! The client library against a server that we did not write: what our server and our client agree on may be wrong in both.
+//! Tests the client library against an independent server, because Vesta's server and client could share the same mistake.
 //!
-//! It is Prosody, which `tests/install` installs and `loadtest/peers` runs on loopback.
+//! The server is Prosody, which `tests/install` installs and `loadtest/peers` runs on loopback.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -16,11 +16,11 @@ use vesta_tests::{run, within};
 
 const PASSWORD: &str = "a rose";
 
-/// A Prosody that runs. Dropped, it is stopped.
+/// A running Prosody, which is stopped on drop.
 struct Prosody {
     directory: TempDir,
     address: SocketAddr,
-    /// Its certificate's: it is no certificate of a public server.
+    /// The fingerprint of its certificate, which is not publicly trusted.
     fingerprint: [u8; 32],
 }
 
@@ -59,7 +59,7 @@ impl Prosody {
         prosody
     }
 
-    /// Ends it, and starts it again with the same data.
+    /// Restarts Prosody with the same data.
     async fn restart(&self) {
         output(Command::new(script()).arg("restart").arg(self.directory.path())).await;
     }
@@ -72,16 +72,16 @@ impl Drop for Prosody {
     }
 }
 
-/// A client that is there, with the events it gets.
+/// A connected client and its event stream.
 struct Player {
     client: Client,
     events: Events,
-    /// How often its session went on over another connection.
+    /// The number of times that its session was resumed.
     resumptions: u32,
 }
 
 impl Prosody {
-    /// Logs in at `address`: its own, or a relay's before it.
+    /// Logs in at `address`, which is Prosody's own or that of a relay in front of it.
     async fn online(&self, name: &str, resource: &str, address: SocketAddr) -> Player {
         let config = Config::new(&format!("{name}@localhost"), PASSWORD)
             .expect("a bare JID")
@@ -112,7 +112,7 @@ impl Player {
         .await
     }
 
-    /// Reads until a message with this body has come, and gives the bodies of all on the way.
+    /// Reads until a message with the body `last` arrives, and returns the bodies of all messages read.
     async fn read_until(&mut self, last: &str) -> Vec<String> {
         let mut bodies = Vec::new();
         self.wait_for(&format!("the message {last:?}"), |event| {
@@ -144,7 +144,7 @@ fn numbered(numbers: std::ops::RangeInclusive<u32>) -> Vec<String> {
     numbers.map(|number| number.to_string()).collect()
 }
 
-/// XEP-0198: cut again and again, with messages both ways, nothing is lost, doubled or overtaken.
+/// XEP-0198: the connection is cut repeatedly while messages flow both ways. No message is lost, duplicated or reordered.
 #[test]
 fn prosody_resumes_sessions_whose_connections_were_cut() {
     run(async {
@@ -171,7 +171,7 @@ fn prosody_resumes_sessions_whose_connections_were_cut() {
     });
 }
 
-/// XEP-0198 §5: a server that was restarted has forgotten the session; the client goes on with a new one, and says what may be lost.
+/// XEP-0198 §5: a restarted server has forgotten the session. The client starts a new one, and reports the stanzas that may be lost.
 #[test]
 fn prosody_forgets_sessions_when_it_is_restarted() {
     run(async {
@@ -200,7 +200,7 @@ fn prosody_forgets_sessions_when_it_is_restarted() {
     });
 }
 
-/// XEP-0313: over all pages, forwards, backwards, from a message on, and with one contact alone.
+/// XEP-0313: pages through the archive forward, backward, from a given message, and filtered by one contact.
 #[test]
 fn prosodys_archive_is_walked_through() {
     run(async {
@@ -233,7 +233,7 @@ fn prosodys_archive_is_walked_through() {
     });
 }
 
-/// XEP-0280 and XEP-0184: copies of both directions, and receipts that are asked for and given.
+/// XEP-0280 and XEP-0184: carbon copies in both directions, and requested delivery receipts.
 #[test]
 fn prosody_sends_copies_and_passes_receipts() {
     run(async {

@@ -1,5 +1,5 @@
-//! How soon a cluster is itself again after a loss: benchmarks, since machines differ and no test judges a time. Each loss happens five
-//! times, and the median is held against what is asked for.
+//! Benchmarks how quickly a cluster recovers from a failure. They are not tests, because timings differ between machines. Each failure is
+//! repeated five times, and the median is compared with the target.
 //!
 //! `tests/run --full large` runs them.
 
@@ -11,10 +11,10 @@ use vesta_tests::{postgres, run, sandbox};
 use crate::faults::cut_minority_off;
 use crate::ledger::{BETWEEN, PACE, scene};
 
-/// How often each loss happens.
+/// The number of repetitions of each failure.
 const TIMES: usize = 5;
 
-/// Says how long something took each time, and whether the median is as short as it should be.
+/// Prints the measured durations, and whether their median meets the target `asked`.
 pub fn report(what: &str, mut times: Vec<Duration>, asked: Duration) {
     times.sort_unstable();
     let median = times[times.len() / 2];
@@ -22,8 +22,7 @@ pub fn report(what: &str, mut times: Vec<Duration>, asked: Duration) {
     println!("{what}: {times:?}, median {median:?}; at most {asked:?} are asked for: {verdict}");
 }
 
-/// The router that leads a third of the shards is killed. Everybody writes all the time: the message that took longest tells how long
-/// none came.
+/// Kills the router that leads a third of the shards. All clients send continuously, so the slowest message measures the outage.
 #[test]
 #[ignore = "a benchmark: tests/run --full large"]
 fn messages_flow_again_after_a_leader_was_killed() {

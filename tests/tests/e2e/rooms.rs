@@ -1,12 +1,12 @@
-//! Rooms of a cluster whose processes are killed while everybody talks.
+//! Tests rooms in a cluster whose processes are killed while all occupants send messages.
 //!
-//! | variable | says | default |
+//! | variable | meaning | default |
 //! |---|---|---|
-//! | `VESTA_ROOMS`, `VESTA_OCCUPANTS` | how many rooms, and how many occupants each has | 4 of 8 |
-//! | `VESTA_PACE` | how many messages all occupants together say in a second | 64 |
-//! | `VESTA_KILLS` | how many routers are killed, one after the other | 3: all |
+//! | `VESTA_ROOMS`, `VESTA_OCCUPANTS` | the number of rooms, and of occupants per room | 4 rooms of 8 |
+//! | `VESTA_PACE` | messages per second, from all occupants together | 64 |
+//! | `VESTA_KILLS` | the number of routers killed, one after the other | 3 (all) |
 //!
-//! A debug build of the tests can't read for more than about 200 occupants. For more, use release builds:
+//! A debug build of the tests cannot keep up with more than about 200 occupants. For more, use release builds:
 //! `VESTA_ROOMS=50 VESTA_OCCUPANTS=100 tests/run --release --no-capture rooms_outlive`.
 
 use std::time::Duration;
@@ -16,7 +16,7 @@ use vesta_tests::ledger::rooms::Rooms;
 use vesta_tests::ledger::setting;
 use vesta_tests::{postgres, run};
 
-/// P5: nobody leaves or enters, all hear everything once and in one order, and the archive has it.
+/// P5: no occupant leaves or rejoins, all occupants receive every message once and in the same order, and the archive has every message.
 #[test]
 fn rooms_outlive_the_processes_that_carry_them() {
     run(async {
@@ -29,7 +29,7 @@ fn rooms_outlive_the_processes_that_carry_them() {
         let kills = (setting("VESTA_KILLS", 3) as usize).min(cluster.routers.len());
         let mut rooms = Rooms::fill(rooms as usize, occupants as usize, "r", &cluster.access).await;
         rooms.talk(pace);
-        // Each leads something: after all of them every room has had another leader.
+        // Every router leads some shard, so killing each in turn changes the leader of every room.
         for router in 0..kills {
             for _ in 0..3 {
                 println!("everybody hears everybody within {} ms", rooms.goes_on().await.as_millis());
@@ -38,12 +38,12 @@ fn rooms_outlive_the_processes_that_carry_them() {
             println!("without router {router} after {} ms", rooms.goes_on().await.as_millis());
             cluster.routers[router].restart();
             cluster.ready().await;
-            // Until it leads its part again, and every session was announced to its leader: where a connection manager dies before that,
-            // nobody knows what its clients have sent.
+            // Wait until the router leads its shards again and every session is announced to its leader. If a connection manager dies
+            // before that, no node knows what its clients have sent.
             cluster.settled().await;
             rooms.goes_on().await;
         }
-        // Half of the occupants go on at the other one, and the others notice nothing (P4).
+        // Half of the occupants resume at the other connection manager, and the rest notice nothing (P4).
         cluster.managers[1].process.kill().await;
         println!("without a connection manager after {} ms", rooms.goes_on().await.as_millis());
         cluster.managers[1].restart();

@@ -1,4 +1,4 @@
-//! Routers that come and go while clients write: who was promised something gets it, and nobody notices.
+//! Tests adding and removing routers while clients send messages. Every acknowledged message is delivered, and no client notices.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -14,13 +14,13 @@ use vesta_tests::player::Player;
 use vesta_tests::process::{Place, vesta};
 use vesta_tests::{postgres, run, sandbox, until};
 
-/// Messages that are to come through after each change.
+/// The number of messages that must be delivered after each change.
 const BETWEEN: usize = 100;
 
-/// Nobody is refused, loses a session, or is told anything but to resume it elsewhere.
+/// No client is refused or loses its session. At most, a client is told to resume at another connection manager.
 #[test]
 fn routers_and_connection_managers_come_and_go_and_no_client_notices() {
-    /// What people notice. Nothing is decided by it: machines differ.
+    /// A delay that users would notice. The test asserts nothing about it, because machines differ.
     const LATE: Duration = Duration::from_secs(2);
     run(async {
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
@@ -43,14 +43,15 @@ fn routers_and_connection_managers_come_and_go_and_no_client_notices() {
             println!("{routers} routers: {:?}", cluster.status().await.routers);
             crew.goes_on(BETWEEN).await;
         }
-        // As in an upgrade.
+        // Restart the routers one by one, as in a rolling upgrade.
         for router in 0..cluster.routers.len() {
             assert_eq!(cluster.routers[router].process.terminate().await.code(), Some(0));
             cluster.routers[router].restart();
             cluster.routers[router].ready().await;
             crew.goes_on(BETWEEN).await;
         }
-        // Those that were there first are among those who leave: the founder, and all that the clients have known so far.
+        // The original nodes are among those that leave: the bootstrap router, and every connection manager that the clients have used so
+        // far.
         cluster.access.administered = cluster.routers[1].data();
         for leaving in 0..4 {
             let status = cluster.managers[leaving].process.terminate().await;
@@ -128,7 +129,7 @@ fn a_router_that_has_lost_its_disk_takes_its_place_again() {
         crew.goes_on(BETWEEN).await;
         cluster.ready().await;
         cluster.settled().await;
-        // It has everything now: another one can go.
+        // The restarted router has caught up, so the cluster can lose another one.
         cluster.routers[1].process.kill().await;
         crew.goes_on(BETWEEN).await;
         crew.quiet().await;
@@ -136,7 +137,7 @@ fn a_router_that_has_lost_its_disk_takes_its_place_again() {
     });
 }
 
-/// Where a router is, the others know from its last start: the membership of each shard still says where it came in.
+/// The other routers learn a router's address from its latest start. Each shard's membership still has the address with which it joined.
 #[test]
 fn routers_move_to_other_addresses_one_after_the_other() {
     run(async {
@@ -151,7 +152,7 @@ fn routers_move_to_other_addresses_one_after_the_other() {
             cluster.settled().await;
             crew.goes_on(BETWEEN).await;
         }
-        // Two that have moved have to agree.
+        // After this kill, the quorum consists of two routers that have both moved.
         cluster.routers[0].process.kill().await;
         crew.goes_on(BETWEEN).await;
         crew.quiet().await;
@@ -159,7 +160,8 @@ fn routers_move_to_other_addresses_one_after_the_other() {
     });
 }
 
-/// `meta` has a majority, some shards have one voter: they go on with what that one knows, and clients wait meanwhile.
+/// `meta` keeps its quorum, but some shards have only one voter left. Quorum recovery continues them from that voter's state, and clients
+/// wait meanwhile.
 #[test]
 fn two_of_five_routers_are_lost_for_good_and_sessions_go_on() {
     run(async {
@@ -191,8 +193,8 @@ fn two_of_five_routers_are_lost_for_good_and_sessions_go_on() {
     });
 }
 
-/// F5. What is left of the cluster neither counts anything nor founds another one. After `vesta ctl cluster recover` everything is there that was
-/// counted before, and clients have only had to log in again.
+/// F5. Without a quorum, the remaining routers neither acknowledge stanzas nor bootstrap a new cluster. After `vesta ctl cluster recover`,
+/// everything that was acknowledged is still there, and clients only have to log in again.
 #[test]
 fn a_cluster_that_has_lost_its_majority_is_founded_anew_with_all_that_was_stored() {
     const LOST: [usize; 2] = [0, 2];
@@ -252,7 +254,7 @@ fn a_cluster_that_has_lost_its_majority_is_founded_anew_with_all_that_was_stored
     });
 }
 
-/// As in Kubernetes: all routers are behind one name, at the same port, and each says where it stands.
+/// As in Kubernetes: one DNS name resolves to all routers, which use the same port, and each router declares its zone.
 #[test]
 fn nodes_find_each_other_by_one_name_and_shards_spread_over_zones() {
     const NAME: &str = "routers.internal";
@@ -286,7 +288,7 @@ fn nodes_find_each_other_by_one_name_and_shards_spread_over_zones() {
     });
 }
 
-/// From 1 router to 16 and back to 3, with as many shards as a large deployment has, and every router restarted in between.
+/// Scales from 1 router to 16 and back to 3, with as many shards as a large deployment has, and restarts every router in between.
 #[test]
 #[ignore = "eighteen processes of a release build: tests/run --full large"]
 fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
@@ -339,8 +341,8 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
     });
 }
 
-/// P7, F18: while everybody writes, each node of a cluster gets the release after the one that it runs, routers first. The first router and
-/// the first connection manager go back once and get it again, as if it had disappointed.
+/// P7, F18: upgrades each node to the next release, routers first, while clients send messages. The first router and the first connection
+/// manager are rolled back once and then upgraded again.
 #[test]
 #[ignore = "needs an older build in VESTA_PREVIOUS_BINARY: tests/run --full upgrade"]
 fn a_cluster_is_upgraded_node_by_node_and_may_go_back_meanwhile() {

@@ -1,5 +1,5 @@
-//! A client that we did not write: slixmpp logs in, subscribes, chats, sees unavailable presence, resumes its session, and finds copies,
-//! archive, offline messages, client states and rooms as it takes them to be.
+//! Tests the server with slixmpp, an independent client. It covers login, subscriptions, chat, unavailable presence, session resumption,
+//! carbons, the archive, offline messages, client states and rooms.
 
 use std::path::{Path, PathBuf};
 
@@ -8,7 +8,7 @@ use tokio::process::Command;
 use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single};
 use vesta_tests::{run, within};
 
-/// Where `tests/slixmpp/install` has put it; installs it if nobody has.
+/// The Python interpreter that has slixmpp. `tests/slixmpp/install` installs it if necessary.
 pub async fn python() -> PathBuf {
     let place = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp");
     let output = Command::new(place.join("install")).output().await.expect("the script runs");
@@ -16,7 +16,7 @@ pub async fn python() -> PathBuf {
     String::from_utf8_lossy(&output.stdout).trim().into()
 }
 
-/// Runs the clients of a script. `lose` is called when it asks for Juliet's connection to be lost.
+/// Runs a script's clients. Calls `lose` when the script asks for Juliet's connection to be dropped.
 async fn play(script: &str, access: &Access, mut lose: impl AsyncFnMut()) {
     for name in ["romeo", "juliet"] {
         access.add_user(&format!("{name}@{DOMAIN}")).await;
@@ -70,7 +70,7 @@ fn finds_every_use_case_of_rooms() {
     });
 }
 
-/// XEP-0050, at the service that keeps the rooms.
+/// XEP-0050: ad-hoc commands on the MUC service.
 #[test]
 fn administers_rooms_by_commands() {
     run(async {
@@ -85,7 +85,7 @@ fn administers_rooms_by_commands() {
 fn converses_through_one_process() {
     run(async {
         let single = Single::start().await;
-        // Both are on the same process: her session is closed instead.
+        // Both clients are connected to the same process, so close Juliet's session instead of killing the process.
         let access = single.access.clone();
         let close = async || {
             access.ctl(&["session", "close", &format!("juliet@{DOMAIN}")], "").await.success();
@@ -103,7 +103,7 @@ fn converses_across_a_cluster_and_sees_a_killed_connection_manager() {
     });
 }
 
-/// XEP-0198: it was asked to go, by an error and the end of its stream.
+/// XEP-0198: resumes after a draining connection manager sent a stream error and closed the stream.
 #[test]
 fn resumes_its_session_when_its_connection_manager_leaves() {
     run(async {
@@ -117,7 +117,7 @@ fn resumes_its_session_when_its_connection_manager_leaves() {
     });
 }
 
-/// XEP-0198: at the other connection manager, after the first was killed.
+/// XEP-0198: resumes at the other connection manager after the first was killed.
 #[test]
 fn resumes_its_session_at_another_connection_manager() {
     run(async {

@@ -1,5 +1,5 @@
-//! Hostile clients against real processes: the server lives, others notice nothing, memory stays bounded. The names begin
-//! with the number of the threat; what unit tests show of it is not repeated.
+//! Tests real processes against hostile clients: the server survives, other clients notice nothing, and memory stays bounded. Each test's
+//! name begins with its threat's number. Cases that unit tests cover are not repeated.
 
 use rustls::version::{TLS12, TLS13};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -10,8 +10,8 @@ use vesta_tests::player::{Incoming, Player, header};
 use vesta_tests::raw::{Offer, Raw, direct_tls};
 use vesta_tests::{run, within};
 
-/// What any two of these tests may add to a process that holds nothing for them any more: buffers, caches, the allocator's
-/// reserve. Without bounds, what is sent would come to many times as much.
+/// The memory growth that these tests allow in a process that no longer holds any of their data: buffers, caches and the allocator's
+/// reserve. Without limits, the data sent would take many times as much.
 const MAY_GROW_BYTES: u64 = 96 * 1024 * 1024;
 
 fn address(name: &str) -> String {
@@ -22,7 +22,7 @@ async fn player(single: &Single, name: &str, resource: &str) -> Player {
     Player::logged_in(name, single.access.client(&format!("{}/{resource}", address(name)), 0)).await
 }
 
-/// A server with Juliet, who must notice nothing.
+/// Starts a server with Juliet online, as a client who must stay unaffected.
 async fn with_witness() -> (Single, Player) {
     let single = Single::start().await;
     for name in ["juliet", "romeo", "tybalt"] {
@@ -85,7 +85,7 @@ fn t1_t3_hostile_xml_ends_its_stream_and_no_other() {
 fn t5_oversized_stanzas_are_bounded_in_memory_and_others_are_served() {
     run(async {
         let (single, mut juliet) = with_witness().await;
-        // The first round warms up what stays.
+        // The first round warms up the long-lived allocations.
         oversized(&single).await;
         let before = single.process.resident_bytes();
         for _ in 0..4 {
@@ -97,12 +97,12 @@ fn t5_oversized_stanzas_are_bounded_in_memory_and_others_are_served() {
     });
 }
 
-/// Some clients at once that send a stanza which never ends.
+/// Several concurrent clients each send a stanza that never ends.
 async fn oversized(single: &Single) {
     let mut clients = Vec::new();
     for number in 0..8 {
         let mut tybalt = player(single, "tybalt", &format!("street-{number}")).await;
-        // Short of the limit: all of it is kept.
+        // Just below the size limit, so the server buffers all of it.
         tybalt.send(&format!("<message><body>{}", "a".repeat(200_000))).await;
         clients.push(tybalt);
     }
@@ -178,7 +178,7 @@ fn t10_whoever_drips_bytes_is_ended_and_others_are_served() {
         let mut raw = Raw::connect(single.access.starttls[0]).await;
         raw.send(header(DOMAIN)).await;
         let (mut read, mut write) = tokio::io::split(raw.0);
-        // A byte whenever the server lets us, until it hangs up.
+        // Send one byte at a time until the server closes the connection.
         let drip = async {
             let mut pause = tokio::time::interval(std::time::Duration::from_millis(100));
             loop {
@@ -244,13 +244,13 @@ fn t14_absent_and_existing_accounts_look_alike_in_every_mechanism() {
             let unknown = dialogue(&single, mechanism, "nobody").await;
             assert_eq!(known, unknown, "{mechanism}");
         }
-        // The salt of an absent account is the same every time, as of one that exists.
+        // A nonexistent account has a stable salt, like an existing one.
         assert_eq!(salt(&single, "nobody").await, salt(&single, "nobody").await);
         assert_ne!(salt(&single, "nobody").await, salt(&single, "nobody-else").await);
     });
 }
 
-/// What the server says to a wrong password: names of elements and shapes of challenges, without what is random.
+/// The server's replies to a wrong password: element names and the structure of the challenges, without their random parts.
 async fn dialogue(single: &Single, mechanism: &str, user: &str) -> Vec<String> {
     let mut config = single.access.client(&address(user), 0);
     config.password = "wrong".into();
@@ -315,7 +315,8 @@ fn decode(text: &str) -> String {
 #[test]
 fn t17_t60_no_log_of_any_process_shows_a_password() {
     run(async {
-        // All that we write ourselves and all that sees requests; what Raft and HTTP/2 say of each frame would only be slow.
+        // Trace all of Vesta's own code and every library that sees requests. The per-frame traces of Raft and HTTP/2 would only slow the
+        // test.
         let log = "telemetry.log = \"trace,openraft=info,h2=info,hyper=info,hyper_util=info,tower=info\"";
         let mut cluster = Cluster::start_with(&Options::with_overrides(log)).await;
         let (account, canary) = (address("romeo"), "canary-in-the-mine");
@@ -373,7 +374,7 @@ fn t21_a_forged_sender_is_overwritten_or_refused() {
             let received = juliet.wait_for("a message", |it| it.attribute("id") == Some(&id)).await;
             assert_eq!(received.attribute("from"), Some(tybalt.address()), "{received:?}");
         }
-        // What is no address at all comes back, and nobody else hears of it.
+        // A stanza with a malformed `from` is bounced, and no other client receives it.
         let id = tybalt.fresh_id();
         tybalt.send(&format!("<message from='@@' to='{}' id='{id}'><body>x</body></message>", juliet.address())).await;
         let answer = tybalt.wait_for("an error", |it| it.attribute("id") == Some(&id)).await;
@@ -438,7 +439,7 @@ fn t61_a_client_that_does_not_read_is_bounded_and_others_are_served() {
         let mut romeo = player(&single, "romeo", "orchard").await;
         let before = single.process.resident_bytes();
         let body = "a".repeat(50_000);
-        // 50 MB for somebody who reads nothing; what the system's own buffers hold is little beside it.
+        // Send 50 MB to a client that never reads. The kernel's socket buffers hold only a small part of that.
         for _ in 0..1_000 {
             romeo.send(&format!("<message to='{}'><body>{body}</body></message>", deaf.address())).await;
         }

@@ -1,4 +1,5 @@
-//! Which crate may use which. A new edge is a decision: it is taken in ARCHITECTURE.md first, and then here.
+//! Checks the allowed dependencies between the workspace's crates. A new dependency is a design decision: record it in ARCHITECTURE.md
+//! first, and then here.
 //!
 //! Also checks that the manual defines every threat and fault that a comment cites.
 
@@ -7,7 +8,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-/// Each crate with all that it may use of the workspace; what only its tests use is in brackets.
+/// Each crate with the workspace crates that it may depend on. Test-only dependencies are in brackets.
 const EDGES: &[(&str, &str)] = &[
     (
         "vesta-admin",
@@ -35,7 +36,7 @@ const EDGES: &[(&str, &str)] = &[
     ),
     ("vesta-storage", "vesta-engine vesta-management vesta-telemetry vesta-xmpp"),
     ("vesta-telemetry", ""),
-    // The harness meets the server as a process: it shares nothing with it but xmpp.
+    // The harness runs the server as a separate process, and shares only the xmpp crate with it.
     ("vesta-tests", "vesta-client vesta-xmpp"),
     ("vesta-wire", "vesta-telemetry vesta-xmpp"),
     ("vesta-xmpp", ""),
@@ -52,7 +53,7 @@ fn metadata() -> Value {
     serde_json::from_slice(&output.stdout).expect("cargo writes JSON")
 }
 
-/// Every crate of the workspace with what it uses: at run time or for building, and in tests alone.
+/// Every workspace crate with two sets of dependencies: normal and build dependencies, and test-only dependencies.
 fn edges() -> BTreeMap<String, [BTreeSet<String>; 2]> {
     let metadata = metadata();
     let packages = metadata["packages"].as_array().expect("a list").iter();

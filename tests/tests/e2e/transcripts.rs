@@ -1,4 +1,4 @@
-//! Every transcript, against every kind of deployment.
+//! Runs every transcript against every kind of deployment.
 
 use std::panic::AssertUnwindSafe;
 
@@ -24,7 +24,7 @@ fn on_a_cluster() {
     });
 }
 
-/// All of them, or those whose name contains what `VESTA_TRANSCRIPT` says.
+/// All transcripts, or those whose name contains the value of `VESTA_TRANSCRIPT`.
 fn chosen() -> Vec<Transcript> {
     let part = std::env::var("VESTA_TRANSCRIPT").unwrap_or_default();
     let mut transcripts = all();
@@ -37,7 +37,7 @@ fn hosts(transcripts: &[Transcript]) -> Options {
     Options::with_hosts(transcripts.iter().map(|transcript| transcript.host.clone()))
 }
 
-/// Performs them one after the other; a failure does not keep the next ones from being seen.
+/// Runs the transcripts one after the other, and continues after a failure.
 async fn perform_all(transcripts: &[Transcript], access: &Access) {
     let mut failed = Vec::new();
     for transcript in transcripts {

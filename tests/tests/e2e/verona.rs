@@ -1,4 +1,4 @@
-//! Those who play in many tests, and what they do.
+//! The accounts and client actions that many end-to-end tests share.
 
 use std::time::{Duration, Instant};
 
@@ -6,11 +6,11 @@ use vesta_tests::deployment::{Cluster, DOMAIN};
 use vesta_tests::player::{Player, subscribe};
 use vesta_tests::{until, within};
 
-/// The two connection managers.
+/// The indices of the two connection managers.
 pub const A: usize = 0;
 pub const B: usize = 1;
 
-/// A cluster with accounts, in which Romeo and Juliet are contacts.
+/// Adds the test accounts to a cluster, and makes Romeo and Juliet contacts.
 pub async fn verona(cluster: &Cluster) {
     for name in ["romeo", "juliet", "tybalt"] {
         cluster.access.add_user(&address(name)).await;
@@ -28,8 +28,8 @@ pub async fn online(cluster: &Cluster, name: &str, resource: &str, manager: usiz
     Player::online(name, config).await
 }
 
-/// Sends messages from one to the other until one has arrived: while leaders change, one may be answered with an error. One
-/// that is neither delivered nor answered is sent again after a while, as a person would, and counted in the record.
+/// Sends messages from `from` to `to` until one arrives, because a message may be bounced during a leader change. A message that is
+/// neither delivered nor bounced is resent after a timeout, as a user would do, and the test's output reports how many were.
 pub async fn message_arrives(from: &mut Player, to: &mut Player) {
     let recipient = to.address().to_owned();
     let asking = within("a message to arrive", async {
@@ -52,7 +52,7 @@ pub async fn message_arrives(from: &mut Player, to: &mut Player) {
     asking.await;
 }
 
-/// How long a person waits before saying it again.
+/// The time to wait before resending an unanswered message.
 pub const ASK_AGAIN: Duration = Duration::from_secs(10);
 
 /// Tries until a login works.

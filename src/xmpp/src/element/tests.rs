@@ -1,4 +1,4 @@
-//! Reading and writing of trees.
+//! Tests parsing and serializing element trees.
 
 use super::{DEPTH_MAX, Element, ElementError, Node};
 use crate::ns;

@@ -1,4 +1,4 @@
-//! RFC 7622's own examples, the forms that must fall together, and what no input may break.
+//! Tests JIDs with the examples of RFC 7622, spellings that must normalize to the same JID, and invariants that hold for any input.
 
 use std::borrow::Cow;
 
@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// RFC 7622 §3.5, table 1, and what each is prepared to.
+/// RFC 7622 §3.5, table 1: each valid JID with its prepared form.
 const VALID: &[(&str, &str)] = &[
     ("juliet@example.com", "juliet@example.com"),
     ("juliet@example.com/foo", "juliet@example.com/foo"),
@@ -23,7 +23,7 @@ const VALID: &[(&str, &str)] = &[
     ("example.com", "example.com"),
     ("example.com/foobar", "example.com/foobar"),
     ("a.example.com/b@example.net", "a.example.com/b@example.net"),
-    // Table 2 lists this one; erratum 4560 takes it out again.
+    // Table 2 lists this one as invalid, but erratum 4560 removes it from that table.
     ("juliet@example.com/ foo", "juliet@example.com/ foo"),
 ];
 
@@ -57,7 +57,7 @@ fn each_excluded_character_is_refused_in_a_localpart_also_where_mapping_brings_i
     for character in "\"&'/:<>@ \t\0\u{7F}".chars() {
         assert_eq!(prepare_local(&format!("a{character}b")), Err(JidError::Forbidden(Part::Local)), "{character:?}");
     }
-    // Full-width forms of the same.
+    // The full-width forms of the same characters.
     for character in "\u{FF02}\u{FF06}\u{FF07}\u{FF0F}\u{FF1A}\u{FF1C}\u{FF1E}\u{FF20}".chars() {
         assert_eq!(prepare_local(&format!("a{character}b")), Err(JidError::Forbidden(Part::Local)), "{character:?}");
     }
@@ -145,7 +145,7 @@ fn a_part_has_at_most_1023_bytes_after_preparation() {
         assert!(matches!(prepare(&"\u{E9}".repeat(512)), Err(JidError::TooLong(_))));
         assert!(matches!(prepare(&"\u{E9}".repeat(1 << 20)), Err(JidError::TooLong(_))));
     }
-    // Full-width letters have three bytes and become letters of one.
+    // A full-width letter takes three bytes and is mapped to a one-byte letter.
     assert_eq!(prepare_local(&"\u{FF41}".repeat(1023)).map(|text| text.len()), Ok(1023));
     let domain = |labels| vec!["a"; labels].join(".");
     assert!(prepare_domain(&domain(512)).is_ok());
@@ -159,7 +159,7 @@ fn characters_that_hang_on_their_surroundings_are_checked_and_counted() {
     assert_eq!(prepare_resource("\u{660}\u{6F0}"), Err(JidError::Forbidden(Part::Resource)));
     assert!(prepare_resource(&"\u{660}".repeat(64)).is_ok());
     assert_eq!(prepare_resource(&"\u{660}".repeat(65)), Err(JidError::Forbidden(Part::Resource)));
-    // U+0387 becomes U+00B7, which is one of them.
+    // U+0387 normalizes to U+00B7, which is a contextual character.
     assert_eq!(prepare_resource("l\u{387}l").as_deref(), Ok("l\u{B7}l"));
     assert_eq!(prepare_resource(&"l\u{387}l".repeat(65)), Err(JidError::Forbidden(Part::Resource)));
 }
@@ -192,11 +192,11 @@ fn invisible_characters_outside_emoji_stay_forbidden() {
 
 #[test]
 fn text_that_never_settles_or_leaves_the_known_characters_is_refused() {
-    // U+13A0 has a lower case only since Unicode 8, which PRECIS does not know.
+    // U+13A0 has had a lowercase form only since Unicode 8, which is newer than the PRECIS tables.
     assert_eq!(prepare_local("\u{13A0}"), Err(JidError::Forbidden(Part::Local)));
 }
 
-/// Text of which much is near the edge of what the profiles treat specially.
+/// Generates text that is biased toward characters that the profiles treat specially.
 fn text() -> impl Strategy<Value = String> {
     let special = prop::sample::select(
         "aZ0.-_@/ \"'&\u{AD}\u{B7}\u{DF}\u{130}\u{300}\u{338}\u{345}\u{3A3}\u{3C2}\u{5D0}\u{627}\u{660}\u{6F0}\u{94D}\

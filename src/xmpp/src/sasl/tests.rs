@@ -1,4 +1,4 @@
-//! Client against server for every mechanism and binding, and each against messages that no honest peer sends.
+//! Tests the SASL client against the server for every mechanism and channel binding, and each side against hostile messages.
 
 use proptest::prelude::*;
 
@@ -10,7 +10,7 @@ use super::*;
 const SALT: &[u8] = b"sixteen bytes ok";
 const ITERATIONS: u32 = 4096;
 
-/// Whoever holds the verifiers: knows `juliet`, password "r0m30myr0m30".
+/// A stub holder of the verifiers, with the one account `juliet`, password "r0m30myr0m30".
 pub(crate) fn directory(question: &Question) -> Answer {
     let password = Secret::from("r0m30myr0m30");
     let denied = Answer::Denied(SaslCondition::NotAuthorized);
@@ -53,7 +53,7 @@ fn offering(mechanism: Mechanism, bindings: ChannelBindings) -> Context {
     Context { offered: vec![mechanism], ..context(bindings) }
 }
 
-/// What a client that can be bound by `ours` takes of what this server offers.
+/// The choice that a client with the channel bindings `ours` makes from this server's offer.
 fn choice(ours: &ChannelBindings, server: &Context) -> Choice {
     let mechanisms: Vec<String> = server.offered.iter().map(|it| it.name().to_owned()).collect();
     let types: Vec<String> = server.bindings.types().map(|it| it.name().to_owned()).collect();
@@ -66,7 +66,7 @@ fn run(choice: &Choice, credentials: &Credentials, ours: &ChannelBindings, conte
     run_knowing(None, choice, credentials, ours, context)
 }
 
-/// The same with a client that has derived something from its password before.
+/// Runs both sides to the end, with a client that may have a cached salted password.
 fn run_knowing(
     salted: Option<Salted>,
     choice: &Choice,
@@ -92,7 +92,7 @@ fn run_knowing(
 
 type Outcome = Result<(BareJid, Result<(), ClientError>), SaslFailure>;
 
-/// Feeds messages to a server whose questions are answered, and gives the last step.
+/// Feeds messages to a server, answers its questions, and returns its last step.
 fn feed(mechanism: Mechanism, context: Context, messages: &[&[u8]]) -> Step {
     let mut server = server::Exchange::new(mechanism, context);
     let mut last = server.respond(Some(messages[0]));
@@ -177,7 +177,7 @@ fn a_wrong_password_and_an_unknown_account_fail_alike() {
 
 #[test]
 fn a_proof_made_for_another_channel_is_refused() {
-    // Somebody between two TLS connections: each side sees other keying material.
+    // A man in the middle relays between two TLS connections, so each side sees different keying material.
     let theirs = ChannelBindings { tls_exporter: Some(vec![8; 32]), ..both() };
     let server = offering(SHA256_PLUS, both());
     let failure = run(&choice(&theirs, &server), &juliet("r0m30myr0m30"), &theirs, server);
@@ -186,7 +186,7 @@ fn a_proof_made_for_another_channel_is_refused() {
 
 #[test]
 fn a_client_that_was_shown_no_plus_where_one_was_offered_is_refused() {
-    // T13: the list of mechanisms has been edited on its way.
+    // T13: the list of mechanisms was tampered with in transit.
     let seen = choice(&both(), &offering(SHA256, both()));
     let failure = run(&seen, &juliet("r0m30myr0m30"), &both(), context(both()));
     assert_eq!(failure.expect_err("refused").condition, SaslCondition::NotAuthorized);
@@ -349,14 +349,14 @@ fn the_client_chooses_the_strongest_that_may_be_used() {
         choose(&all, Some(&end_point), &bound, Mechanism::ALL),
         chosen("SCRAM-SHA-512-PLUS", "p=tls-server-end-point")
     );
-    // XEP-0440: no type in common is no attack.
+    // XEP-0440: having no binding type in common is not an attack.
     assert_eq!(choose(&all, Some(&other), &bound, Mechanism::ALL), chosen("SCRAM-SHA-512", "n"));
     assert_eq!(choose(&all, None, &unbound, Mechanism::ALL), chosen("SCRAM-SHA-512", "n"));
-    // No -PLUS came, though we could: tell the server.
+    // The client supports channel binding but saw no -PLUS mechanism, and tells the server so.
     assert_eq!(choose(&all[4..], None, &bound, Mechanism::ALL), chosen("SCRAM-SHA-256", "y"));
     assert_eq!(choose(&all[6..], None, &bound, Mechanism::ALL), chosen("PLAIN", "\0juliet\0x"));
     assert_eq!(choose(&all[6..], None, &bound, Mechanism::WITHOUT_PASSWORD), None);
-    // What was agreed on earlier may be insisted on.
+    // The client may pin the mechanisms that it negotiated earlier.
     assert_eq!(choose(&all, None, &bound, &all_sha_256), chosen("SCRAM-SHA-256-PLUS", "p=tls-exporter"));
     assert_eq!(choose(&all[6..], None, &bound, &all_sha_256), None);
     assert_eq!(choose(&strange, None, &bound, Mechanism::ALL), None);
@@ -368,7 +368,7 @@ fn what_was_derived_from_a_password_serves_the_next_login_with_the_same_salt() {
     let unbound = ChannelBindings::default();
     let server = || offering(SHA256, unbound.clone());
     let choice = choice(&unbound, &server());
-    // Who has it needs no password; of another salt it is of no use.
+    // A cached salted password replaces the password, but is ignored if its salt differs.
     for (password, salt) in [("forgotten", SALT), ("r0m30myr0m30", &b"another salt"[..])] {
         let salted = Salted::derive(Hash::Sha256, &Secret::from("r0m30myr0m30"), salt.into(), ITERATIONS);
         let outcome = run_knowing(Some(salted), &choice, &juliet(password), &unbound, server());
@@ -427,7 +427,7 @@ proptest! {
     }
 }
 
-/// Bytes that look now and then like a message.
+/// Generates bytes that sometimes resemble a SASL message.
 fn message() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop::sample::select(vec![
         "n,",

@@ -1,9 +1,9 @@
-//! What must hold for every input of the scanner, whoever made it up: the property tests and the fuzz target share this.
+//! The invariants that hold for every scanner input, shared by the property tests and the fuzz target.
 //!
-//! - However the bytes are cut into pieces, the same items come out and the same error.
-//! - What the scanner accepts, quick-xml and rxml accept, and all three see the same trees.
-//! - Each stanza stands alone: written and read again it is the same envelope and the same tree.
-//! - Nothing that only a server may assert is left once it has been taken out.
+//! - The items and the error do not depend on how the bytes are split into chunks.
+//! - quick-xml and rxml accept everything that the scanner accepts, and all three produce the same trees.
+//! - Each stanza is self-contained: writing and rereading it gives the same envelope and the same tree.
+//! - After stripping, no child remains that only a server may assert.
 
 use rxml::{Event, Parse, WithOptions};
 use vesta_xmpp::element::Node;
@@ -11,11 +11,11 @@ use vesta_xmpp::envelope::Flags;
 use vesta_xmpp::scan::{Item, Limits, ScanError, Scanner};
 use vesta_xmpp::{Element, Envelope, ns};
 
-/// The usual header of a client, with a prefix that its stanzas may use.
+/// A typical client stream header, plus a prefix that its stanzas may use.
 pub const HEADER: &str = "<?xml version='1.0'?><stream:stream xmlns='jabber:client' \
      xmlns:stream='http://etherx.jabber.org/streams' xmlns:h='urn:xmpp:hints' to='a.example' version='1.0'>";
 
-/// Checks all of it for `bytes`, which `cuts` (offsets, in any order) cut into pieces.
+/// Checks all invariants for `bytes`, split into chunks at the offsets `cuts` (in any order).
 pub fn check(bytes: &[u8], cuts: &[usize]) {
     let limits = Limits { stanza_bytes: 2048, ..Limits::AUTHENTICATED };
     let whole = scan(limits, [bytes]);
@@ -30,12 +30,12 @@ pub fn check(bytes: &[u8], cuts: &[usize]) {
     check_trees(&whole, bytes);
 }
 
-/// Checks that other parsers agree with a scan of `bytes` as far as it came.
+/// Checks that the other parsers agree with the scan on the accepted prefix of `bytes`.
 fn check_trees(scan: &Scan, bytes: &[u8]) {
     let Some(Item::Open(_)) = scan.items.first() else { return };
     let closed = scan.items.last() == Some(&Item::Close);
     let mut accepted = bytes[..scan.accepted].to_vec();
-    // Neither gets the declaration, nor the white space before the header, which rxml refuses without one.
+    // Remove the XML declaration and the white space before the header, which rxml rejects without a declaration.
     if accepted.starts_with(b"<?xml") {
         let end = accepted.windows(2).position(|it| it == b"?>").expect("an accepted declaration has an end");
         accepted.drain(..end + 2);
@@ -68,7 +68,8 @@ fn assert_items(items: &[Item], stream: &Element, parser: &str) {
             Item::Stanza(envelope) => {
                 let tree = stanza_tree(trees.next().expect(parser));
                 let element = envelope.to_element().unwrap_or_else(|error| panic!("{error}: {envelope:?}"));
-                // On a stream between servers its children are in that namespace, and alone in that of clients.
+                // On a server-to-server stream the children are in the server namespace, but a standalone stanza's are in the client
+                // namespace.
                 if tree.starts_with("{jabber:client}") {
                     assert_eq!(stanza_tree(&element), tree, "{parser}");
                 }
@@ -78,12 +79,12 @@ fn assert_items(items: &[Item], stream: &Element, parser: &str) {
     assert!(trees.next().is_none(), "{parser} sees more elements");
 }
 
-/// Checks that a stanza stands alone, and what is left of it when others' assertions are taken out.
+/// Checks that a stanza is self-contained, and checks the result of stripping the children that only a server may assert.
 fn check_alone(envelope: &Envelope) {
     let mut alone = Vec::new();
     envelope.write_alone(&mut alone);
     let read = Envelope::read_alone(&alone).unwrap_or_else(|error| panic!("{error}: {envelope:?}"));
-    // Flags depend on the content namespace where a child spells one out.
+    // The flags depend on the content namespace if a child declares one explicitly.
     assert_eq!(Envelope { flags: envelope.flags, payload: envelope.payload.clone(), ..read }, *envelope);
     let by_quick_xml = Element::parse(&alone).expect("quick-xml reads what was accepted");
     if rxml_reads(&alone) {
@@ -98,13 +99,13 @@ fn check_alone(envelope: &Envelope) {
     assert!(!stripped.flags.has(Flags::ASSERTED), "{stripped:?}");
 }
 
-/// What a scan has yielded.
+/// The result of a scan.
 pub struct Scan {
-    /// All items.
+    /// The items, in order.
     pub items: Vec<Item>,
-    /// How it ended.
+    /// The error that ended the scan, if any.
     pub error: Option<ScanError>,
-    /// Where the last item ends, where the input was one piece.
+    /// The end offset of the last item. Valid only if the input was one chunk.
     pub accepted: usize,
 }
 
@@ -140,12 +141,12 @@ fn pieces<'a>(bytes: &'a [u8], cuts: &[usize]) -> Vec<&'a [u8]> {
     pieces
 }
 
-/// An element as text by which two can be compared: the order of attributes does not count.
+/// A canonical text form of an element, for comparisons that ignore attribute order.
 fn normal(element: &Element) -> String {
     written(element, |_, _| true)
 }
 
-/// A stanza without what the scan prepares or inherits.
+/// The canonical form of a stanza, without the attributes that the scan normalizes or inherits.
 fn stanza_tree(stanza: &Element) -> String {
     written(stanza, |namespace, name| !matches!((namespace, name), ("", "to" | "from" | "type") | (ns::XML, "lang")))
 }
@@ -169,10 +170,10 @@ fn rxml_reads(bytes: &[u8]) -> bool {
     !bytes.contains(&b'\r') && !bytes.windows(3).any(|it| it == "\u{FFFD}".as_bytes())
 }
 
-/// A tree by rxml. Not for deep ones: it takes quadratic time.
+/// Parses a tree with rxml. Avoid deep trees, which take quadratic time.
 fn parse_by_rxml(mut bytes: &[u8]) -> Result<Element, String> {
     let mut parser = rxml::Parser::with_options(rxml::Options { max_token_length: 1 << 20, ..Default::default() });
-    // Each with the character data that may go on.
+    // The open elements, each with its pending character data.
     let mut open: Vec<(Element, String)> = Vec::new();
     let flush = |(element, text): (Element, String)| if text.is_empty() { element } else { element.with_text(text) };
     loop {

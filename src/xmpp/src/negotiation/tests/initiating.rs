@@ -1,4 +1,4 @@
-//! The initiating entity against servers that are not as they should be.
+//! Tests the initiating entity against misbehaving servers.
 
 use super::bindings;
 use super::pair::{Client, config};
@@ -11,7 +11,7 @@ use crate::stanza_error::Condition;
 const OPEN: &str = "<stream:stream from='im.example.com' id='1' version='1.0' xmlns='jabber:client' \
                     xmlns:stream='http://etherx.jabber.org/streams'>";
 
-/// What a client makes of these, each heard in its turn inside TLS.
+/// Feeds these server messages in order to a client over TLS, and returns its outcome.
 fn outcome(heard: &[&str]) -> Option<Result<String, Failure>> {
     let mut client = Client::new(config());
     client.tell(Event::TlsEstablished(bindings()));
@@ -84,7 +84,7 @@ fn a_success_without_proof_stops_the_client() {
     assert_eq!(outcome(&[OPEN, &scram, garbled]), Some(Err(expected)));
 }
 
-/// A client with a stream to go on with that has authenticated, and what it sends when it hears these features.
+/// Returns an authenticated client that has a stream to resume, and its reply to these features.
 fn resuming(features: &str) -> (Client, String) {
     let config = Config { mechanisms: vec![Mechanism::Plain], ..config() };
     let resumption = Resumption { previous: "some-long-id".into(), handled: 7 };
@@ -99,7 +99,7 @@ fn resuming(features: &str) -> (Client, String) {
 const BIND: &str = "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>";
 const MANAGED: &str = "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/><sm xmlns='urn:xmpp:sm:3'/>";
 
-/// XEP-0198 §5: resumption stands in the place of resource binding.
+/// XEP-0198 §5: resumption replaces resource binding.
 #[test]
 fn an_earlier_stream_goes_on_instead_of_a_new_session() {
     let (mut client, sent) = resuming(MANAGED);

@@ -1,6 +1,6 @@
-//! Both sides of the negotiation: [`Server`] is driven by transcripts, [`Pair`] drives client and server against each other.
+//! Tests both sides of stream negotiation. Transcripts drive [`Server`], and [`Pair`] runs a client against a server.
 //!
-//! Both use the real scanner, and do what a driver does, on bytes in memory.
+//! Both use the real scanner and act as the driver, on bytes in memory.
 
 mod initiating;
 mod pair;
@@ -18,10 +18,10 @@ use crate::scan::{Limits, Scanner};
 use crate::stanza_error::Condition;
 use crate::{Envelope, IqType, StanzaError};
 
-/// What a token made of [`chance`] looks like.
+/// The token that is generated from the bytes of [`chance`].
 const TOKEN: &str = "QUFBQUFBQUFBQUFBQUFBQUFB";
 
-/// The random bytes of tests.
+/// A deterministic source of randomness for tests.
 fn chance(bytes: &mut [u8]) {
     bytes.fill(b'A');
 }
@@ -43,11 +43,11 @@ fn offer() -> Offer {
     }
 }
 
-/// A receiving entity as its driver sees it. What it sends is text; what it wants done stands in brackets.
+/// A test driver for the receiving entity. Its output is the XML that it sends, with its requests to the driver in square brackets.
 struct Server {
     machine: Receiving,
     scanner: Scanner,
-    /// What the next request to bind is answered with, instead of the resource asked for.
+    /// If set, the error that answers the next bind request.
     refusal: Option<StanzaError>,
     established: Option<String>,
 }
@@ -65,7 +65,7 @@ impl Server {
         server
     }
 
-    /// Feeds what the client sends; gives what comes back.
+    /// Feeds the client's XML to the server, and returns the server's output.
     fn hear(&mut self, xml: &str) -> String {
         let mut input = xml.as_bytes();
         let mut out = String::new();

@@ -1,4 +1,4 @@
-//! Client and server against each other.
+//! Tests the client's and the server's negotiation against each other.
 
 use super::{Server, bindings, chance, offer, scanner, text};
 use crate::Secret;
@@ -15,13 +15,13 @@ pub(super) fn config() -> Config {
     Config { resource: Some("balcony".into()), ..Config::new(account, Secret::from("r0m30myr0m30")) }
 }
 
-/// An initiating entity as its driver sees it.
+/// A test driver for the initiating entity.
 pub(super) struct Client {
     machine: Initiating,
     scanner: Scanner,
     pub(super) outcome: Option<Result<String, Failure>>,
     pub(super) wants_tls: bool,
-    /// Why an earlier stream did not go on.
+    /// The reason why resumption failed.
     pub(super) refusal: Option<Failed>,
 }
 
@@ -35,7 +35,7 @@ impl Client {
         Self { machine, scanner: scanner(), outcome: None, wants_tls: false, refusal: None }
     }
 
-    /// Feeds what the server sends; gives what is sent back.
+    /// Feeds the server's XML to the client, and returns the client's output.
     pub(super) fn hear(&mut self, xml: &str) -> String {
         let mut input = xml.as_bytes();
         let mut out = String::new();
@@ -65,13 +65,13 @@ impl Client {
     }
 }
 
-/// How the two are connected.
+/// A client, a server and the connection between them.
 struct Pair {
     server: Server,
     client: Client,
-    /// What each side sees of the TLS connection.
+    /// Each side's channel binding data.
     bindings: (ChannelBindings, ChannelBindings),
-    /// Somebody on the way who rewrites what the server sends.
+    /// A man in the middle who rewrites the server's output.
     edit: Box<dyn Fn(String) -> String>,
     direct: bool,
     /// Everything that either side sent.
@@ -100,7 +100,7 @@ impl Pair {
             let answer = (self.edit)(self.server.hear(&said));
             self.sent += &said;
             self.sent += &answer;
-            // What stands in brackets is for the server's driver.
+            // Text in square brackets is for the server's driver, not for the client.
             let heard = answer.split(['[', ']']).step_by(2).collect::<String>();
             said = self.client.hear(&heard);
             if std::mem::take(&mut self.client.wants_tls) {
@@ -155,7 +155,7 @@ fn in_clear_both_sides_must_want_it() {
 
 #[test]
 fn tls_that_is_stripped_stops_the_client() {
-    // T7: whoever sits between takes the feature out.
+    // T7: a man in the middle strips the STARTTLS feature.
     let mut pair = Pair::new(offer(), config());
     pair.edit = Box::new(|text| {
         text.replace("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls>", "").replace(
@@ -165,7 +165,7 @@ fn tls_that_is_stripped_stops_the_client() {
         )
     });
     assert_eq!(pair.run(), Err(Failure::TlsNotOffered));
-    // Nor is a password sent in clear by one that does without TLS.
+    // Even a client that does not require TLS never sends a password in plaintext.
     let mut pair = Pair {
         client: Client::new(Config { require_tls: false, mechanisms: Mechanism::ALL.to_vec(), ..config() }),
         ..pair
@@ -182,12 +182,12 @@ fn mechanisms_and_bindings_that_are_edited_on_the_way_are_found_out() {
     let Err(Failure::Authentication(failure)) = pair.run() else { panic!("it must fail") };
     assert_eq!(failure.condition.name(), "not-authorized");
 
-    // XEP-0474: only weaker ones are left of the list.
+    // XEP-0474: the list is edited to leave only weaker mechanisms.
     let mut pair = Pair::new(offer(), config());
     pair.edit = Box::new(|text| text.replace("SCRAM-SHA-512-PLUS", "X-OTHER"));
     assert_eq!(pair.run(), Err(Failure::Challenge(ClientError::Downgrade)));
 
-    // Two TLS connections with somebody between them.
+    // A man in the middle relays between two TLS connections.
     let mut pair = Pair::new(offer(), config());
     pair.bindings.1.tls_exporter = Some(vec![8; 32]);
     let Err(Failure::Authentication(failure)) = pair.run() else { panic!("it must fail") };

@@ -1,4 +1,4 @@
-//! The receiving entity by transcripts, after RFC 6120 §9.1.
+//! Tests the receiving entity with transcripts based on RFC 6120 §9.1.
 
 use proptest::prelude::*;
 
@@ -39,7 +39,7 @@ fn sasl_failure(condition: &str) -> String {
     format!("<failure {SASL}><{condition}/></failure>")
 }
 
-/// A server whose client has logged in by direct TLS and opened its last stream.
+/// A server whose client has authenticated over direct TLS and restarted the stream.
 fn authenticated(offer: Offer) -> Server {
     let mut server = Server::secured(offer, ChannelBindings::default());
     server.hear(OPEN);
@@ -52,7 +52,7 @@ fn open_with(attributes: &str) -> String {
     format!("<stream:stream {attributes} xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>")
 }
 
-/// RFC 6120 §4.9.1.1, §4.4: whoever is told of an error closes the stream, and tells of none itself.
+/// RFC 6120 §4.9.1.1, §4.4: the recipient of a stream error closes the stream without sending an error of its own.
 #[test]
 fn a_stream_error_of_the_client_is_answered_by_closing() {
     let error = format!("<stream:error><not-well-formed xmlns='{STREAMS}'/></stream:error>");
@@ -320,7 +320,7 @@ fn a_stream_that_the_client_ends_is_closed() {
 
 #[test]
 fn failed_authentications_are_answered_and_counted() {
-    // RFC 6120 §6.4.5: the third is the last.
+    // RFC 6120 §6.4.5: the third failure closes the stream.
     let mut server = Server::secured(offer(), ChannelBindings::default());
     server.hear(OPEN);
     assert_eq!(server.hear(&plain("\0juliet\0wrong")), sasl_failure("not-authorized"));
@@ -440,7 +440,7 @@ proptest! {
     }
 }
 
-/// Elements of a negotiation without a right password among them.
+/// Fragments of a negotiation. None contains a correct password.
 fn fragments() -> Vec<String> {
     let bind = "<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";
     let register = "<iq type='get' id='1'><query xmlns='jabber:iq:register'/></iq>";

@@ -1,4 +1,4 @@
-//! Each payload comes back as it was written, and what is none is refused.
+//! Tests that each MUC payload round-trips, and that malformed payloads are rejected.
 
 use super::admin;
 use super::join::{HistoryRequest, Join};

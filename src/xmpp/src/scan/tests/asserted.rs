@@ -1,4 +1,4 @@
-//! Threat T25: only a server may say what only a server can know.
+//! Tests that the children that only a server may add are stripped from other senders' stanzas (threat T25).
 
 use super::items;
 use crate::Envelope;
@@ -6,7 +6,7 @@ use crate::envelope::{Flags, Name};
 use crate::ns;
 use crate::scan::Item;
 
-/// What is left of a message with `content`, and how much was taken out.
+/// Strips a message with `content`. Returns the result and the number of children removed.
 fn stripped(content: &str) -> (Envelope, usize) {
     let found = items(&format!("<message xmlns:s='urn:xmpp:sid:0'>{content}</message>"));
     let [Item::Stanza(envelope)] = found.as_slice() else { panic!("{found:?}") };

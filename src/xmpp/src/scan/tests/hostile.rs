@@ -1,11 +1,11 @@
-//! What a peer might send to do harm: threats T1, T2, T3 and T5, and the checks that quick-xml leaves to us.
+//! Tests the scanner against hostile input: threats T1, T2, T3 and T5, and the checks that quick-xml leaves to its caller.
 
 use super::{HEADER, error, error_in_stream, error_within, items, scan};
 use crate::StreamError;
 use crate::scan::{Item, Limits, ScanError};
 use crate::stream_error::StreamCondition;
 
-/// Scanned behind a header, as one piece and byte by byte.
+/// The stream error that `text` causes after a header, scanned both in one chunk and byte by byte.
 fn condition(text: impl AsRef<[u8]>) -> StreamCondition {
     StreamError::from(error_in_stream(text)).condition
 }
@@ -201,7 +201,7 @@ fn check_13_only_xml_1_0_in_utf_8() {
 
 #[test]
 fn bytes_are_utf_8_wherever_they_stand() {
-    // A lone continuation, an overlong slash, a surrogate, beyond U+10FFFF, cut short.
+    // A lone continuation byte, an overlong slash, a surrogate, a code point above U+10FFFF, and a truncated sequence.
     for bad in [&b"\x80"[..], b"\xC0\xAF", b"\xED\xA0\x80", b"\xF4\x90\x80\x80", b"\xE2\x82"] {
         for (before, behind) in [
             ("<message>", "</message>"),
@@ -268,7 +268,7 @@ fn a_stanza_may_be_as_long_as_the_limit_and_no_byte_longer() {
         assert_eq!(items.len(), 2);
         let too_long = ScanError::Limit("bytes of a stanza");
         assert_eq!(error_within(limits, of_length(201).as_bytes()), too_long);
-        // It ends before anything that makes it worse.
+        // The scan fails as soon as the limit is reached, without waiting for the rest.
         assert_eq!(error_within(limits, &of_length(100_000).as_bytes()[..HEADER.len() + 200]), too_long);
     }
     let header = format!("<stream:stream {}", "x='y' ".repeat(10_000));

@@ -1,4 +1,4 @@
-//! What the scanner promises.
+//! Tests of the scanner, and their shared helpers.
 
 mod asserted;
 mod hostile;
@@ -6,11 +6,11 @@ mod streams;
 
 use super::{Item, Limits, ScanError, Scanner};
 
-/// The usual header of a client.
+/// A typical client stream header.
 const HEADER: &str = "<?xml version='1.0'?><stream:stream xmlns='jabber:client' \
      xmlns:stream='http://etherx.jabber.org/streams' to='capulet.example' version='1.0' xml:lang='en'>";
 
-/// Everything that a scan of `pieces` yields, and how it ended.
+/// Scans `pieces`. Returns the items, and the scanner or its error.
 fn scan<'a>(limits: Limits, pieces: impl IntoIterator<Item = &'a [u8]>) -> (Vec<Item>, Result<Scanner, ScanError>) {
     let mut scanner = Scanner::new(limits);
     let mut items = Vec::new();
@@ -27,7 +27,7 @@ fn scan<'a>(limits: Limits, pieces: impl IntoIterator<Item = &'a [u8]>) -> (Vec<
     (items, Ok(scanner))
 }
 
-/// What follows [`HEADER`] in `text`, one item after the other.
+/// The items that `text` yields when scanned after [`HEADER`].
 fn items(text: &str) -> Vec<Item> {
     let whole = format!("{HEADER}{text}");
     let (mut items, end) = scan(Limits::AUTHENTICATED, [whole.as_bytes()]);
@@ -36,7 +36,7 @@ fn items(text: &str) -> Vec<Item> {
     items
 }
 
-/// The error that `bytes` end in, as one piece and byte by byte.
+/// The error that `bytes` causes. Asserts that it is the same in one chunk and byte by byte.
 fn error(bytes: &[u8]) -> ScanError {
     error_within(Limits::AUTHENTICATED, bytes)
 }
@@ -51,7 +51,7 @@ fn error_within(limits: Limits, bytes: &[u8]) -> ScanError {
     whole
 }
 
-/// The error that `text` behind [`HEADER`] ends in.
+/// The error that `text` causes when scanned after [`HEADER`].
 fn error_in_stream(text: impl AsRef<[u8]>) -> ScanError {
     error(&[HEADER.as_bytes(), text.as_ref()].concat())
 }

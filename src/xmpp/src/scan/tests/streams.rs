@@ -1,4 +1,4 @@
-//! Whole streams, as they come over the wire (RFC 6120 §4, §9).
+//! Tests the scanner on complete streams (RFC 6120 §4, §9).
 
 use super::{HEADER, error, error_in_stream, items, scan};
 use crate::envelope::{Flags, IqType, MessageType, Name, StanzaType};
@@ -212,7 +212,7 @@ fn a_stanza_that_was_written_alone_is_read_alone() {
     }
 }
 
-/// Else one stanza would be in a log for good that nobody can read.
+/// Otherwise an accepted stanza could be stored permanently and be unreadable.
 #[test]
 fn what_is_accepted_at_the_limits_is_read_alone_with_all_that_a_server_adds() {
     let prefixes: Vec<_> = (0..30).map(|number| format!("p{number}")).collect();
