@@ -1,4 +1,4 @@
-//! Sockets for hostile bytes: no scanner, no manners.
+//! Raw sockets for sending hostile input, without a scanner or any protocol checks.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,27 +13,27 @@ use tokio_rustls::client::TlsStream;
 use crate::deployment::{Certificate, DOMAIN};
 use crate::within;
 
-/// A connection to a server, in clear or not.
+/// A plaintext or TLS connection to a server.
 pub struct Raw<T>(pub T);
 
 impl Raw<TcpStream> {
-    /// A connection in clear.
+    /// Opens a plaintext connection.
     ///
     /// # Panics
-    /// Nobody listens.
+    /// The connection is refused.
     pub async fn connect(address: SocketAddr) -> Self {
         Self(within("a TCP connection", TcpStream::connect(address)).await.expect("somebody listens"))
     }
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Raw<T> {
-    /// Sends what the server still takes; whether it has hung up is seen from what it says.
+    /// Sends bytes and ignores write errors. Read from the connection to see whether the server has closed it.
     pub async fn send(&mut self, bytes: impl AsRef<[u8]>) {
         let _ = self.0.write_all(bytes.as_ref()).await;
         let _ = self.0.flush().await;
     }
 
-    /// All that comes until `end` has come or the connection is closed.
+    /// Reads until `end` has arrived or the connection is closed.
     pub async fn read_to(&mut self, end: &str) -> String {
         let mut all = Vec::new();
         within(&format!("the server to say {end:?}"), async {
@@ -49,7 +49,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Raw<T> {
         String::from_utf8_lossy(&all).into_owned()
     }
 
-    /// All that comes until the connection is closed, by whatever means.
+    /// Reads until the connection is closed, cleanly or not.
     pub async fn rest(&mut self) -> String {
         let mut all = Vec::new();
         within("the server to close the connection", async {
@@ -67,17 +67,17 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Raw<T> {
 pub struct Offer {
     /// The version of TLS.
     pub version: &'static rustls::SupportedProtocolVersion,
-    /// ALPN: `xmpp-client`, say.
+    /// The ALPN protocol, such as `xmpp-client`.
     pub protocol: &'static [u8],
 }
 
-/// Begins with TLS.
+/// Opens a direct TLS connection.
 ///
 /// # Errors
 /// The handshake fails.
 ///
 /// # Panics
-/// Nobody listens.
+/// The connection is refused.
 pub async fn direct_tls(
     address: SocketAddr,
     certificate: &Certificate,

@@ -1,4 +1,4 @@
-//! A Redis of a test's own, that can be killed, put to sleep, and started again at the same place.
+//! A Redis server for one test, which can be killed, suspended, and restarted at the same address.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -12,11 +12,11 @@ use crate::network::Host;
 use crate::process::{Place, Process};
 use crate::until;
 
-/// See the module's documentation. It keeps nothing on disk: what it has forgotten is forgotten.
+/// A test's Redis server. It persists nothing, so a restart loses all data.
 pub struct Redis {
     /// The process.
     pub process: Process,
-    /// Where it runs, if not beside the test.
+    /// The network host that the server runs on. `None` for the test's own host.
     pub host: Option<Host>,
     address: SocketAddr,
     directory: TempDir,
@@ -48,18 +48,18 @@ impl Redis {
         redis
     }
 
-    /// Starts it again after its end. It has forgotten everything.
+    /// Restarts the server after it has exited. It comes back empty.
     pub async fn restart(&mut self) {
         self.process = launch(self.address, self.host.clone(), self.directory.path());
         self.ready().await;
     }
 
-    /// Where it is, for `redis.url`.
+    /// The server's URL, for `redis.url`.
     pub fn url(&self) -> String {
         format!("redis://{}", self.address)
     }
 
-    /// Gives it a command, and the first line of its answer.
+    /// Sends a command and returns the first line of the reply.
     async fn tell(&self, command: &str) -> Option<String> {
         let mut connection = TcpStream::connect(self.address).await.ok()?;
         connection.write_all(format!("{command}\r\n").as_bytes()).await.ok()?;
@@ -81,7 +81,7 @@ fn launch(address: SocketAddr, host: Option<Host>, directory: &Path) -> Process 
     let (ip, port) = (address.ip().to_string(), address.port().to_string());
     let place = directory.to_str().expect("a plain path");
     let kept = ["--dir", place, "--save", "", "--appendonly", "no"];
-    // Hosts of a network have no password either.
+    // Clients on other hosts of the test network have no password either.
     let reached = ["--bind", &ip, "--port", &port, "--protected-mode", "no"];
     Process::start_program(
         "Redis (Debian: redis-server)",

@@ -1,10 +1,10 @@
-//! A test in namespaces of its own: its network, its mounts and its processes are seen by nobody else and end with it, however it
-//! ends. So it may cut wires and fill disks, and leaves nothing behind.
+//! Runs a test in its own Linux namespaces. Its network, mounts and processes are invisible outside and are removed however the test ends.
+//! The test can therefore cut network links and fill disks without leaving anything behind.
 //!
-//! The test is run by a second process of the test program, which `unshare` has put there. The shared database server is out of
-//! its reach: it starts one with [`crate::postgres::Server`].
+//! `unshare` starts a second process of the test program in the namespaces, and that process runs the test. It cannot reach the shared
+//! database server, so it starts its own with [`crate::postgres::Server`].
 //!
-//! That needs root, or sudo that does not ask; `tests/run` sees to it that it does not.
+//! This requires root or sudo without a password prompt. `tests/run` makes sure that sudo does not prompt.
 
 use std::os::unix::fs::MetadataExt;
 use std::process::Stdio;
@@ -14,16 +14,16 @@ use tokio::process::Command;
 
 use crate::deployment;
 
-/// Set for the second process.
+/// The environment variable that is set for the process inside the sandbox.
 const INSIDE: &str = "VESTA_TEST_SANDBOX";
 
-/// The first process in there. It takes in orphans, and gives the names of network namespaces a place that is the test's own.
+/// The sandbox's init process. It reaps orphans and mounts a private directory for the names of network namespaces.
 const INIT: &str = "mkdir -p /run/netns && mount -t tmpfs none /run/netns && ip link set lo up && \"$@\" 2>&1; exit $?";
 
-/// Runs a test to its end.
+/// Runs a test to completion in the sandbox.
 ///
 /// # Panics
-/// The test does, or there are no namespaces for it.
+/// The test panics, or the namespaces cannot be created.
 pub fn run(test: impl Future<Output = ()>) {
     if std::env::var_os(INSIDE).is_some() {
         return crate::run(test);
@@ -46,7 +46,7 @@ pub fn run(test: impl Future<Output = ()>) {
     });
 }
 
-/// A test that could not do its work must not pass.
+/// Panics unless namespaces and nftables are available, because a test that cannot run must not pass.
 async fn prove_allowed() {
     let tried = unshare("nft").args(["list", "ruleset"]).output().await;
     let tried = tried.expect("unshare and, without root, sudo are installed");

@@ -1,4 +1,4 @@
-//! What the binary says to whoever types a command, as a process of its own. No server runs here.
+//! Tests the binary's command-line output by running it as a child process. No server is started.
 
 use std::path::Path;
 use std::process::{Command, Output};

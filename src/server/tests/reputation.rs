@@ -1,4 +1,4 @@
-//! What every memory of addresses promises: that of one connection manager, and the one that all share in a real Redis.
+//! Contract tests for both address reputation stores: one connection manager's local store, and the shared one in a real Redis.
 
 use std::net::{IpAddr, Ipv4Addr, TcpListener};
 use std::process::{Child, Command, Stdio};
@@ -12,14 +12,14 @@ use vesta_xmpp::BareJid;
 const HOME: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 7));
 const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 8));
 const HOUR: Duration = Duration::from_secs(3600);
-/// How long failures are remembered where a test waits for their end.
+/// How long failures are remembered in tests that wait for them to expire.
 const SHORT: Duration = Duration::from_millis(200);
 
 fn account(localpart: &str) -> BareJid {
     BareJid::parse(&format!("{localpart}@capulet.example")).expect("a JID")
 }
 
-/// A Redis of a test's own, gone with its value.
+/// A Redis server for one test, killed on drop.
 struct Redis {
     process: Child,
     port: String,
@@ -86,7 +86,7 @@ impl Redis {
         (primary, replica)
     }
 
-    /// The memory as a connection manager has it, once Redis answers.
+    /// Connects a connection manager's reputation store, and waits until Redis answers.
     async fn memory(&self, manager: &str, forgotten_after: Duration) -> RedisReputation {
         connect(&self.url, manager, forgotten_after).await
     }
@@ -94,7 +94,7 @@ impl Redis {
 
 impl Drop for Redis {
     fn drop(&mut self) {
-        // Nothing more can be done if it is gone already.
+        // The process may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
@@ -112,7 +112,7 @@ async fn counts_failures(memory: &dyn Reputation) {
     assert_eq!(memory.failures(HOME, &juliet).await, Ok(Failures { at_account: 0, of_address: 3 }));
 }
 
-/// `memory` has a short one.
+/// `memory` must have a short expiry time.
 async fn forgets_failures(memory: &dyn Reputation) {
     let juliet = account("juliet");
     memory.failed(ELSEWHERE, &juliet).await.expect("it answers");
@@ -161,7 +161,7 @@ async fn connection_managers_learn_from_each_other_through_redis() {
     two.exchange(&[(HOME, 2)]).await.expect("it answers");
     let news = three.exchange(&[(HOME, 500)]).await.expect("it answers");
     assert_eq!(news.connections, [(HOME, 42), (ELSEWHERE, 1)].into());
-    // What a connection manager says replaces what it has said before.
+    // A connection manager's report replaces its previous one.
     one.exchange(&[]).await.expect("it answers");
     let news = three.exchange(&[(HOME, 500)]).await.expect("it answers");
     assert_eq!(news.connections, [(HOME, 2)].into());

@@ -1,4 +1,4 @@
-//! Namespaces, each with the specification that defines it. Nothing else in the workspace spells one out.
+//! Namespace constants, each with the specification that defines it. The rest of the workspace uses these instead of literals.
 
 /// RFC 6120 §4.8.3: stanzas between client and server.
 pub const CLIENT: &str = "jabber:client";
@@ -38,29 +38,29 @@ pub const LAST_ACTIVITY: &str = "jabber:iq:last";
 pub const DISCO_INFO: &str = "http://jabber.org/protocol/disco#info";
 /// XEP-0030: service discovery, items.
 pub const DISCO_ITEMS: &str = "http://jabber.org/protocol/disco#items";
-/// XEP-0045: rooms, and who enters them.
+/// XEP-0045: multi-user chat, and requests to join a room.
 pub const MUC: &str = "http://jabber.org/protocol/muc";
 /// XEP-0045: roles and affiliations.
 pub const MUC_ADMIN: &str = "http://jabber.org/protocol/muc#admin";
-/// XEP-0045: configuration and end of rooms.
+/// XEP-0045: configuring and destroying rooms.
 pub const MUC_OWNER: &str = "http://jabber.org/protocol/muc#owner";
 /// XEP-0045: the form of a room's configuration.
 pub const MUC_CONFIGURATION_FORM: &str = "http://jabber.org/protocol/muc#roomconfig";
-/// XEP-0045: the form of what disco tells of a room.
+/// XEP-0045: the form with a room's extended disco information.
 pub const MUC_INFORMATION_FORM: &str = "http://jabber.org/protocol/muc#roominfo";
-/// XEP-0045: the form of who asks for a nick, or for membership.
+/// XEP-0045: the form for registering a nickname or requesting membership.
 pub const MUC_REGISTRATION_FORM: &str = "http://jabber.org/protocol/muc#register";
-/// XEP-0045: the form of who asks for voice.
+/// XEP-0045: the form for requesting voice.
 pub const MUC_REQUEST_FORM: &str = "http://jabber.org/protocol/muc#request";
 /// XEP-0410: the feature of rooms that answer an occupant's ping to itself.
 pub const MUC_SELF_PING: &str = "http://jabber.org/protocol/muc#self-ping-optimization";
-/// XEP-0045: the feature of rooms that keep the ids of what is said.
+/// XEP-0045: the feature of rooms that preserve a message's id when they reflect it.
 pub const MUC_STABLE_ID: &str = "http://jabber.org/protocol/muc#stable_id";
-/// XEP-0045: what rooms say to users.
+/// XEP-0045: occupant information, status codes and invitations.
 pub const MUC_USER: &str = "http://jabber.org/protocol/muc#user";
-/// XEP-0045 §17.1.1: which extensions a room passes on.
+/// XEP-0045 §17.1.1: the extensions that a room forwards.
 pub const MUC_TRAFFIC: &str = "http://jabber.org/protocol/muc#traffic";
-/// XEP-0307: names for rooms that no room has.
+/// XEP-0307: unique room names.
 pub const MUC_UNIQUE: &str = "http://jabber.org/protocol/muc#unique";
 /// XEP-0049: private XML storage.
 pub const PRIVATE: &str = "jabber:iq:private";
@@ -80,7 +80,7 @@ pub const CHAT_STATES: &str = "http://jabber.org/protocol/chatstates";
 pub const VERSION: &str = "jabber:iq:version";
 /// XEP-0115: entity capabilities.
 pub const CAPS: &str = "http://jabber.org/protocol/caps";
-/// XEP-0122: what values a form's field takes.
+/// XEP-0122: data form validation.
 pub const DATA_VALIDATION: &str = "http://jabber.org/protocol/xdata-validate";
 /// XEP-0157: contact addresses.
 pub const SERVER_INFO_FORM: &str = "http://jabber.org/network/serverinfo";
@@ -112,7 +112,7 @@ pub const CORRECTION: &str = "urn:xmpp:message-correct:0";
 pub const ARCHIVE: &str = "urn:xmpp:mam:2";
 /// XEP-0313 §4.1.4: the feature of its additional fields, flipped pages and metadata.
 pub const ARCHIVE_EXTENDED: &str = "urn:xmpp:mam:2#extended";
-/// XEP-0317: what somebody is in a room, for people to see.
+/// XEP-0317: hats, which display an occupant's titles in a room.
 pub const HATS: &str = "urn:xmpp:hats:0";
 /// XEP-0317: its commands and their forms.
 pub const HATS_COMMANDS: &str = "urn:xmpp:hats:commands";
@@ -134,7 +134,7 @@ pub const OMEMO: &str = "urn:xmpp:omemo:2";
 pub const OCCUPANT_ID: &str = "urn:xmpp:occupant-id:0";
 /// XEP-0424: retractions of messages.
 pub const RETRACTION: &str = "urn:xmpp:message-retract:1";
-/// XEP-0425: messages that a moderator takes back.
+/// XEP-0425: moderated message retraction.
 pub const MODERATION: &str = "urn:xmpp:message-moderate:1";
 /// XEP-0440: channel-binding types offered.
 pub const SASL_CHANNEL_BINDING: &str = "urn:xmpp:sasl-cb:0";

@@ -1,4 +1,4 @@
-//! Whether an element is the one that was expected.
+//! Compares a received element with the expected one.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use vesta_xmpp::{Element, ns};
 pub struct Bindings(pub BTreeMap<String, String>);
 
 impl Bindings {
-    /// Puts what they stand for into text that is to be sent.
+    /// Replaces the placeholders in outgoing text with their bound values.
     pub(super) fn fill(&self, text: &str) -> String {
         let mut filled = text.to_owned();
         for (name, value) in &self.0 {
@@ -18,7 +18,7 @@ impl Bindings {
         filled
     }
 
-    /// Whether `actual` is `expected`; a placeholder in it is bound to what stands in its place.
+    /// Whether `actual` matches `expected`. A placeholder in `expected` is bound to the matching text.
     fn value(&mut self, expected: &str, actual: &str) -> bool {
         let expected = self.fill(expected);
         let placeholder = expected.split_once('{').and_then(|(before, rest)| {
@@ -42,14 +42,14 @@ impl Bindings {
 /// How elements are compared.
 #[derive(Clone, Copy)]
 pub(super) struct Comparison<'a> {
-    /// Whether there may be more than expected.
+    /// Whether the element may contain more than expected.
     pub at_least: bool,
     /// The recipient's full JID, which need not be written out.
     pub own: Option<&'a str>,
 }
 
 impl Comparison<'_> {
-    /// Compares; binds placeholders only if all is as expected.
+    /// Whether `actual` matches `expected`. Binds placeholders only on a full match.
     pub(super) fn matches(self, expected: &Element, actual: &Element, bindings: &mut Bindings) -> bool {
         let mut tried = bindings.clone();
         let matches = self.element(expected, actual, &mut tried, true);
@@ -102,7 +102,7 @@ impl Comparison<'_> {
             && expected.children().zip(actual).all(|(wanted, child)| self.element(wanted, child, bindings, false))
     }
 
-    /// Whether this is the id that the recipient's archive gave (XEP-0359): only transcripts about that write it out.
+    /// Whether `child` is the stanza id from the recipient's archive (XEP-0359). Only transcripts that test this id spell it out.
     fn is_own_id(self, child: &Element) -> bool {
         child.is(ns::STANZA_ID, "stanza-id") && child.attribute("by").is_some_and(|by| self.is_own(by))
     }

@@ -1,5 +1,5 @@
-//! Transcripts: who sends and who receives what, as it goes over the wire. Files in `tests/transcripts`, run against every
-//! kind of deployment.
+//! Transcript tests, which script the XML that each client sends and receives. The files in `tests/transcripts` run against every kind of
+//! deployment.
 //!
 //! ```text
 //! # RFC 6121 §8.5.3.1: a message to a full JID goes to that resource alone
@@ -15,35 +15,35 @@
 //! Romeo receives nothing.
 //! ```
 //!
-//! The first line says what is shown and the section it comes from. Then come the actors with their accounts, which exist and
-//! are new; in a cluster they are dealt out over the connection managers in turn. `vesta.example` stands for a virtual host
-//! of the transcript's own. What happens is a line each:
+//! The first line states the tested behaviour and the section that specifies it. The actors follow, each with a newly created account. In
+//! a cluster, they are assigned to the connection managers round-robin. `vesta.example` stands for the transcript's own virtual host. Each
+//! step is one line:
 //!
 //! | line | meaning |
 //! |---|---|
-//! | `Romeo and Juliet are contacts.` | each is subscribed to the other's presence; before anybody logs in |
-//! | `Romeo is subscribed to Juliet.` | Romeo sees Juliet's presence; before anybody logs in |
+//! | `Romeo and Juliet are contacts.` | each is subscribed to the other's presence; must precede all logins |
+//! | `Romeo is subscribed to Juliet.` | Romeo sees Juliet's presence; must precede all logins |
 //! | `Romeo logs in.` | connects, secures, authenticates and binds |
-//! | `Romeo comes online.` | logs in if he has not, sends initial presence, and reads past everything that comes of it |
-//! | `Romeo asks for the roster.` | and receives it; from then on he is an interested resource |
-//! | `Romeo connects.` | makes a TCP connection |
+//! | `Romeo comes online.` | logs in if necessary, sends initial presence, and skips all resulting stanzas |
+//! | `Romeo asks for the roster.` | requests and receives the roster, and becomes an interested resource |
+//! | `Romeo connects.` | opens a TCP connection |
 //! | `Romeo opens a stream.` | sends a header and receives one |
 //! | `Romeo restarts the stream.` | as a client does after authentication |
 //! | `Romeo secures the connection.` | opens a stream and starts TLS |
-//! | `Romeo sends:` | the indented lines go out as they are, without line ends and indentation |
-//! | `Romeo receives:` | these elements come next, in this order, and are equal |
-//! | `Romeo receives, in any order:` | these come next |
-//! | `Romeo receives at least:` | these come next, with whatever more in them |
-//! | `Romeo receives nothing.` | nothing has come by the time that what everybody sends now has |
+//! | `Romeo sends:` | sends the indented lines verbatim, without line ends and indentation |
+//! | `Romeo receives:` | exactly these elements arrive next, in this order |
+//! | `Romeo receives, in any order:` | these elements arrive next, in any order |
+//! | `Romeo receives at least:` | these elements arrive next, and may have additional content |
+//! | `Romeo receives nothing.` | nothing arrives ahead of a marker that every actor sends now |
 //! | `Romeo receives the header of a stream.` | |
-//! | `Romeo receives the end of the stream.` | and the end of the connection behind it |
-//! | `Romeo leaves.` | ends the stream and waits for the server's end |
+//! | `Romeo receives the end of the stream.` | the connection then closes |
+//! | `Romeo leaves.` | ends the stream and waits for the server's end tag |
 //! | `Romeo vanishes.` | drops the connection |
 //!
-//! Elements are equal if names, namespaces, attributes, children and text are; the order of attributes and white space
-//! between elements do not count, `to` may be left out where it is the actor's own address, and so may `xml:lang` and the id that
-//! its own archive gave (XEP-0359). In values, `{name}` stands for whatever comes, and for the same from then on, in what is sent as well; `{_}` for anything.
-//! In what is sent, `{plain:USER:PASSWORD}` is the initial response of SASL PLAIN, and `{a*10000}` ten thousand times `a`.
+//! Elements are equal if their names, namespaces, attributes, children and text are equal. Attribute order and white space between
+//! elements are ignored. An expected element may omit `to` if it is the actor's own address, `xml:lang`, and the id from the actor's own
+//! archive (XEP-0359). In values, `{name}` matches any text and then stands for that text, in sent XML as well. `{_}` matches anything. In
+//! sent XML, `{plain:USER:PASSWORD}` is the initial response of SASL PLAIN, and `{a*10000}` is `a` repeated ten thousand times.
 
 mod compare;
 mod parse;
@@ -55,10 +55,10 @@ pub use compare::Bindings;
 pub use parse::Transcript;
 pub use perform::{continue_with, perform};
 
-/// All transcripts, in the order of their names.
+/// Loads all transcripts, sorted by name.
 ///
 /// # Panics
-/// One can't be read; the message says where and why.
+/// A transcript cannot be parsed. The message gives the location and the reason.
 pub fn all() -> Vec<Transcript> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("transcripts");
     let entries = std::fs::read_dir(&directory).expect("the directory of transcripts");

@@ -1,4 +1,4 @@
-//! P1 and P2 for messages that no log keeps: counted when two nodes have them, and known to sessions that have got them.
+//! Tests P1 and P2 for messages that are not stored: they are acked once two nodes have them, and deduplicated per receiving session.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::world::{NAMES, World, soon};
 
 const PROOF: Digest = Digest([7; 32]);
 const A_WHILE: Duration = Duration::from_secs(1);
-/// Who leads the recipient's shard at first, and who the sender's.
+/// The initial leaders of the recipient's shard and of the sender's shard.
 const RECIPIENT_S: &str = NAMES[0];
 const SENDER_S: &str = NAMES[1];
 
@@ -93,8 +93,9 @@ async fn what_is_on_its_way_from_one_manager_to_another_outlives_the_leader() {
     first.nothing_more(session).await;
 }
 
-/// The leader is cut off while the recipient has not acknowledged the first message; its manager may die meanwhile. Then the recipient begins
-/// another session, and gets a second message before the old leader is back. Returns the errors that the sender gets.
+/// Partitions the leader before the recipient has acked the first message, and optionally kills the recipient's manager. The recipient
+/// then starts another session and gets a second message before the old leader returns. Returns the ids of the errors that the sender
+/// gets.
 async fn cut_off_with_a_message(manager_dies: bool) -> Vec<String> {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) = cast().await;
     second.counts(receiving, PROOF).await;
@@ -125,7 +126,7 @@ async fn cut_off_with_a_message(manager_dies: bool) -> Vec<String> {
     errors.map(|error| error.id.as_deref().unwrap_or_default().to_owned()).collect()
 }
 
-/// P1, P3: it neither comes behind a younger one, nor is it lost in silence.
+/// P1, P3: the message is neither delivered after a newer one nor silently lost.
 #[tokio::test(start_paused = true)]
 async fn what_only_a_leader_has_that_was_cut_off_goes_back_to_its_sender() {
     assert_eq!(cut_off_with_a_message(true).await, ["1"]);

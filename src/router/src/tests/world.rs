@@ -1,4 +1,4 @@
-//! The stage: routers in one process, the store that they share, and the wires between them, which can be cut.
+//! A test cluster in one process: routers, their shared store, and a simulated network that can be partitioned.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
@@ -47,19 +47,19 @@ use crate::{Acceptor, Dialers, LogPlace, Parts, Router, RouterConfig, RouterMetr
 pub(super) const HOST: &str = "example.com";
 /// The names of the routers. Each is also its address.
 pub(super) const NAMES: [&str; 3] = ["verona", "padua", "mantua"];
-/// Those of routers that may join later.
+/// The names of routers that may join later.
 pub(super) const LATER: [&str; 2] = ["ferrara", "venice"];
-/// That of one who comes and goes.
+/// The name of a router that joins temporarily.
 pub(super) const GUEST: &str = "milan";
-/// How many shards the clusters of the tests have.
+/// The number of shards in a test cluster.
 pub(super) const SHARDS: u32 = 6;
-/// How long a manager may be away.
+/// How long a manager may be unavailable.
 pub(super) const GRACE: Duration = Duration::from_secs(5);
 
-/// Waits for something that must come.
+/// Waits for an event that must happen.
 ///
 /// # Panics
-/// It has not come after minutes.
+/// The event has not happened after five minutes.
 pub(super) async fn soon<T>(what: &str, event: impl Future<Output = T>) -> T {
     match tokio::time::timeout(Duration::from_secs(300), event).await {
         Ok(value) => value,
@@ -72,7 +72,7 @@ pub(super) async fn soon<T>(what: &str, event: impl Future<Output = T>) -> T {
 pub(super) struct Node {
     pub(super) router: Arc<Router>,
     pub(super) raft: RaftHost,
-    /// Ends when it dies: from then on it reaches nobody, whoever comes under its name.
+    /// Cancelled when the router dies. It then reaches no other node, even if a new router takes its name.
     death: CancellationToken,
 }
 
@@ -81,33 +81,33 @@ pub(super) struct Node {
 pub(super) struct Wires {
     nodes: Mutex<HashMap<String, Node>>,
     cut: Mutex<HashSet<String>>,
-    /// Who hears everybody, and is heard by nobody.
+    /// Nodes that receive everything, but whose own traffic does not arrive.
     mute: Mutex<HashSet<String>>,
     /// Ends the links of a node when it is cut off.
     links: Mutex<HashMap<String, CancellationToken>>,
-    /// A planted bug: nobody can tell old epochs from new ones.
+    /// A planted bug that makes old epochs indistinguishable from new ones.
     pub(super) epochs: OnceLock<Arc<Epochs>>,
-    /// What routers have confirmed to each other.
+    /// The Raft entries that routers have acked to each other.
     pub(super) members: Members,
-    /// Says how long a frame hesitates on its way, and all behind it. Without: not at all.
+    /// Returns the delay for a frame, which also holds up the frames after it. There is no delay if unset.
     pub(super) hesitation: OnceLock<Box<dyn Fn() -> Duration + Send + Sync>>,
     /// Two names between which a frame takes [`LATE`].
     late: Mutex<Option<[String; 2]>>,
     tasks: TaskTracker,
 }
 
-/// How long a frame takes over a link that is late.
+/// The latency of a slow link.
 const LATE: Duration = Duration::from_millis(20);
 /// A real link breaks after this much silence, because its HTTP/2 ping is not answered.
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_millis(4_500);
 
 impl Wires {
-    /// From now on frames between these two are late.
+    /// Delays all further frames between these two nodes.
     pub(super) fn set_late(&self, one: &str, other: &str) {
         *self.late.lock() = Some([one.to_owned(), other.to_owned()]);
     }
 
-    /// Cuts a node off from everybody.
+    /// Partitions a node from all others.
     pub(super) fn cut(&self, name: &str) {
         self.cut.lock().insert(name.to_owned());
         if let Some(links) = self.links.lock().remove(name) {
@@ -115,12 +115,12 @@ impl Wires {
         }
     }
 
-    /// Joins it again.
+    /// Ends a node's partition.
     pub(super) fn heal(&self, name: &str) {
         self.cut.lock().remove(name);
     }
 
-    /// Breaks the links of a node, as a connection breaks: they can be made again at once.
+    /// Breaks a node's links, like a connection reset. They can be reopened immediately.
     pub(super) fn break_links(&self, name: &str) {
         self.cut(name);
         self.heal(name);
@@ -131,7 +131,7 @@ impl Wires {
         self.mute.lock().insert(name.to_owned());
     }
 
-    /// It is heard again.
+    /// Ends the one-way partition started by `silence`.
     pub(super) fn give_voice(&self, name: &str) {
         self.mute.lock().remove(name);
     }
@@ -144,7 +144,7 @@ impl Wires {
         let cut = self.cut.lock();
         let is_through = !cut.contains(from) && !cut.contains(to) && !self.is_mute(from);
         let node = self.nodes.lock().get(to).cloned();
-        // One that ends takes no links any more.
+        // A router that is stopping accepts no more links.
         node.filter(|node| is_through && !node.router.cancel.is_cancelled())
             .ok_or_else(|| LinkError::Unreachable { address: to.to_owned(), reason: "cut".into() })
     }
@@ -204,7 +204,7 @@ impl Wires {
         Ok(near)
     }
 
-    /// A router of the test's own making links to forward.
+    /// Opens a forwarding link for a router that the test simulates.
     pub(super) fn forward(self: &Arc<Self>, from: &str, to: &str) -> Result<ForwardLink, LinkError> {
         let node = self.find(from, to)?;
         let (near, far) = self.link(from, to);
@@ -213,7 +213,7 @@ impl Wires {
     }
 }
 
-/// What one router reaches others with.
+/// One router's dialer on the simulated network.
 struct Wire {
     from: String,
     wires: Arc<Wires>,
@@ -232,7 +232,7 @@ impl Wire {
         Ok(self.find(&to.address)?.raft)
     }
 
-    /// Whether an answer comes back: what was asked for may be done without.
+    /// Checks whether a response can get back. The request may have taken effect even if it cannot.
     fn hears(&self, from: &RouterInfo) -> Result<(), LinkError> {
         self.find(&from.address)?;
         match self.wires.is_mute(&from.address) {
@@ -341,15 +341,15 @@ pub(super) struct World {
     pub(super) wires: Arc<Wires>,
     pub(super) store: Arc<MemoryStore>,
     pub(super) module: Arc<TestModule>,
-    /// What runs on its only host.
+    /// The modules of the only virtual host.
     modules: Vec<Arc<dyn Module>>,
-    /// Every router that there has been.
+    /// The names of all routers ever started.
     names: Mutex<Vec<&'static str>>,
-    /// What each of them knows of the others; nothing where one is the whole cluster.
+    /// The addresses that each router is configured to join. Empty for a single-router cluster.
     join: Vec<String>,
-    /// Their disks, by name, where they have any.
+    /// The routers' disks by name, if they have disks.
     platters: Option<HashMap<&'static str, Platter>>,
-    /// What a replica has found wrong with its own data.
+    /// The inconsistencies that replicas have found in their own data.
     pub(super) unsound: Arc<Mutex<Vec<String>>>,
 }
 
@@ -359,7 +359,7 @@ impl World {
         Self::of(&NAMES[..1], None, false).await
     }
 
-    /// The same with these modules in place of the test's own.
+    /// A cluster of one router that runs these modules instead of the test module.
     pub(super) async fn of_one_with(modules: Vec<Arc<dyn Module>>) -> Self {
         Self::of(&NAMES[..1], Some(modules), false).await
     }
@@ -374,7 +374,7 @@ impl World {
         Self::of(&NAMES, Some(modules), false).await
     }
 
-    /// The same of these routers, with disks.
+    /// A cluster of these routers, with disks and these modules.
     pub(super) async fn with_disks(names: &[&'static str], modules: Vec<Arc<dyn Module>>) -> Self {
         Self::of(names, Some(modules), true).await
     }
@@ -400,16 +400,16 @@ impl World {
         world
     }
 
-    /// Whether every shard has a leader that leads, and the routers that live have nothing left to change.
+    /// Whether every shard has an active leader, and the live routers have no changes pending.
     pub(super) fn is_settled(&self) -> bool {
         let is_led = |shard| self.leader(ShardId(shard)).is_some();
         (0..SHARDS).all(is_led) && self.living().iter().all(|router| self.is_settled_for(router))
     }
 
-    /// Waits for that.
+    /// Waits until the cluster has settled.
     pub(super) async fn settled(&self) {
         while !self.is_settled() {
-            // Time is paused: it moves on when everybody waits.
+            // Time is paused, and advances when all tasks are idle.
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
@@ -432,7 +432,7 @@ impl World {
         has_come && has_gone && plan::unsettled(&situation) == 0
     }
 
-    /// The routers that there have been, in the order of their coming, but for the guest.
+    /// The names of all routers ever started, in order, except the guest.
     pub(super) fn residents(&self) -> Vec<&'static str> {
         self.names.lock().iter().copied().filter(|name| *name != GUEST).collect()
     }
@@ -442,7 +442,7 @@ impl World {
         &self.platters.as_ref().expect("the routers have disks")[name]
     }
 
-    /// Starts a router, perhaps in the place of one that was killed: with that one's disk, or with an empty one where they have none.
+    /// Starts a router. One that replaces a killed router gets that router's disk, or starts empty if the routers have no disks.
     pub(super) async fn start(&self, name: &'static str) -> Result<(), JoinError> {
         if !self.names.lock().contains(&name) {
             self.names.lock().push(name);
@@ -495,7 +495,7 @@ impl World {
         }
     }
 
-    /// Has the leader of `meta` do something.
+    /// Has the leader of `meta` execute a command, retrying until there is a leader.
     pub(super) async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
         loop {
             for router in self.living() {
@@ -508,12 +508,12 @@ impl World {
         }
     }
 
-    /// A router, also a dead one.
+    /// Returns a router by name, even a dead one.
     pub(super) fn router(&self, name: &str) -> Arc<Router> {
         self.wires.nodes.lock()[name].router.clone()
     }
 
-    /// Kills a router: nobody hears from it any more.
+    /// Kills a router and cuts it off from all nodes.
     pub(super) fn kill(&self, name: &str) {
         self.wires.cut(name);
         let node = self.node(name);
@@ -522,7 +522,7 @@ impl World {
         self.wires.tasks.spawn(async move { node.raft.stop().await });
     }
 
-    /// Kills a router with all that it has given to the store and that is not written yet.
+    /// Kills a router and discards its uncommitted writes to the store.
     pub(super) fn crash(&self, name: &str) {
         let fences: Vec<_> = self.router(name).held_shards().iter().map(|led| led.state.fence).collect();
         self.kill(name);
@@ -543,7 +543,7 @@ impl World {
         self.wires.nodes.lock()[name].clone()
     }
 
-    /// Every router that leads a shard by its own account at this moment, and its term. There should be one at the most.
+    /// The routers that currently believe that they lead a shard, with their terms. There should be at most one.
     pub(super) fn acting(&self, shard: ShardId) -> Vec<(&'static str, Term)> {
         let leads = |name: &&'static str| {
             let node = self.node(name);
@@ -554,7 +554,7 @@ impl World {
         self.names.lock().iter().filter_map(leads).collect()
     }
 
-    /// The router that leads a shard, by its own account.
+    /// The reachable router that believes that it leads a shard.
     pub(super) fn leader(&self, shard: ShardId) -> Option<&'static str> {
         let leads =
             |name: &&&str| !self.wires.cut.lock().contains(**name) && self.router(name).leading(shard).is_some();
@@ -582,13 +582,13 @@ impl World {
         found
     }
 
-    /// Makes an account that nobody can log in to.
+    /// Creates an account without credentials.
     pub(super) async fn make_account(&self, account: &BareJid) {
         let nothing = Credentials { verifiers: BTreeMap::new() };
         self.store.create_account(FENCE, account, &nothing, Timestamp(1)).await.expect("the store works");
     }
 
-    /// Puts an entry of long ago into an account's log: so many milliseconds after 1970.
+    /// Adds an old entry to an account's message store, dated `at` milliseconds after the Unix epoch.
     pub(super) async fn log_entry(&self, account: &BareJid, at: u64) {
         let entry = LogEntry {
             id: LogId::first_of(Timestamp(at)),
@@ -614,12 +614,12 @@ impl World {
     }
 }
 
-/// The order to let a router go.
+/// The command that removes a router.
 pub(super) fn decommission(name: &str) -> ClusterCommand {
     ClusterCommand::Decommission { router: name.into() }
 }
 
-/// Of nobody in the cluster.
+/// A fence that belongs to no shard of the cluster.
 pub(super) const FENCE: Fence = Fence { shard: u32::MAX, generation: 0, term: 0 };
 
 /// The shard of an account.

@@ -1,4 +1,4 @@
-//! The whole export, against a receiver in this process, and against one that is away.
+//! Tests the OTLP export end to end, against an in-process receiver and against an unavailable one.
 
 use std::io::Write;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -79,7 +79,7 @@ impl Received {
 }
 
 impl Sink {
-    /// A receiver that ends with the guard.
+    /// Starts a receiver that stops when the guard is dropped.
     pub(super) fn start(place: Place) -> (Self, DropGuard) {
         let listener = place.0.listen(16).expect("listening");
         let (sink, stop) = (Self::default(), CancellationToken::new());
@@ -97,7 +97,7 @@ impl Sink {
     }
 }
 
-/// A free port, held, where connections are refused until somebody listens.
+/// A reserved port that refuses connections until the test listens on it.
 pub(super) struct Place(TcpSocket);
 
 impl Place {
@@ -107,7 +107,7 @@ impl Place {
         Self(socket)
     }
 
-    /// As `telemetry.otlp` has it.
+    /// The address in the form that `telemetry.otlp` takes.
     pub(super) fn address(&self) -> String {
         format!("http://{}", self.0.local_addr().expect("bound"))
     }
@@ -161,7 +161,7 @@ impl MetricsService for Sink {
     }
 }
 
-/// The defaults, with a receiver and a key to it.
+/// The default settings, plus a receiver and its API key.
 pub(super) fn settings(receiver: &str) -> Settings {
     let mut settings = Settings { name: Some("router-7".into()), ..Settings::default() };
     settings.telemetry.otlp = Some(receiver.into());
@@ -170,7 +170,7 @@ pub(super) fn settings(receiver: &str) -> Settings {
     settings
 }
 
-/// Telemetry that says nothing on stderr, with a span and some events of the server and of its libraries.
+/// Builds telemetry that writes nothing to stderr, and records a span and some events from the server and its libraries.
 fn telemetry_of_some_work(receiver: &str, metrics: &ExportMetrics) -> Telemetry {
     let settings = settings(receiver);
     let export = Export::resolve(&settings.telemetry, []).expect("a valid address");
@@ -190,7 +190,7 @@ fn attribute<'a>(attributes: &'a [KeyValue], key: &str) -> Option<&'a any_value:
     found.value.as_ref()?.value.as_ref()
 }
 
-/// The counts as they are scraped.
+/// The export metrics as a scrape returns them.
 pub(super) fn counted(metrics: &ExportMetrics) -> String {
     let (mut registry, mut scraped) = (Registry::default(), String::new());
     metrics.register(&mut registry);
@@ -247,7 +247,7 @@ async fn a_receiver_that_is_away_keeps_nobody_from_ending() {
 async fn a_receiver_that_never_answers_keeps_nobody_from_ending() {
     let place = Place::new();
     let address = place.address();
-    // The kernel accepts for it.
+    // The kernel accepts connections, but nothing answers.
     let _silent = place.0.listen(16).expect("listening");
     let telemetry = telemetry_of_some_work(&address, &ExportMetrics::default());
     let otlp = telemetry.with_metrics(Arc::new(Registry::default())).otlp.expect("a receiver is set");

@@ -1,5 +1,5 @@
-//! A database that is away: at start, in the middle, and behind a wall that swallows bytes. Shown on PostgreSQL through a
-//! relay that can be cut, so that no server has to be killed.
+//! Tests a database that is unavailable: at start-up, during operation, and behind a connection that drops all bytes. The tests reach
+//! PostgreSQL through a relay that can be cut, so no server has to be killed.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ struct Relay {
 }
 
 impl Relay {
-    /// In front of the place's server, down; and the place's URL by way of it.
+    /// Creates a relay to the database server, initially down. Also returns the database URL through the relay.
     async fn before(place: &Place) -> (Self, String) {
         let url = place.url();
         let address = url.split(['@', '/']).nth(3).expect("user@host:port").to_owned();
@@ -56,17 +56,17 @@ impl Relay {
     }
 }
 
-/// Notices quickly that the database is away, and waits for it.
+/// Options that detect an unavailable database quickly, and wait for it to return.
 fn patient() -> PostgresOptions {
     PostgresOptions { connect_timeout: Duration::from_millis(300), ..PostgresOptions::default() }
 }
 
-/// Notices it, and gives up.
+/// Options that detect an unavailable database quickly, and give up.
 fn impatient() -> PostgresOptions {
     PostgresOptions { patience: Duration::from_millis(300), ..patient() }
 }
 
-/// Asks until the database answers. Bounded by the test runner's patience, not by a time of ours.
+/// Pings until the database answers. Only the test runner's timeout bounds the wait.
 async fn until_back(store: &SqlStore) {
     while store.ping().await.is_err() {
         tokio::task::yield_now().await;
@@ -125,7 +125,7 @@ async fn a_short_absence_is_not_noticed_by_writes() {
     relay.up().await;
     let store = SqlStore::open_postgres(&url, impatient()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
-    // The writer's connection is cut; the next write finds out and makes another.
+    // Cut the writer's connection. The next write notices and reconnects.
     relay.down().await;
     relay.up().await;
     let change = Change::DataPut { key: "k".into(), value: "v".into() };
@@ -146,7 +146,7 @@ async fn what_comes_while_the_database_is_away_is_done_when_it_is_back() {
     relay.down().await;
     let change = Change::DataPut { key: "k".into(), value: "v".into() };
     let absence = async {
-        // Each of them waits for a connection as long as it may.
+        // Each ping waits the full connect timeout.
         for _ in 0..10 {
             assert!(matches!(store.ping().await, Err(StoreError::Unavailable(_))), "a ping does not wait");
         }
@@ -161,7 +161,7 @@ async fn what_comes_while_the_database_is_away_is_done_when_it_is_back() {
     place.remove().await;
 }
 
-/// F12: after a fail-over the address may lead to a standby that is not the primary yet, and has not applied all that it has got.
+/// F12: after a fail-over, the address may lead to a standby that is not yet the primary and has not applied everything that it received.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_server_that_only_reads_is_as_good_as_away() {
     let place = Place::postgres().await;

@@ -1,4 +1,4 @@
-//! The connection managers: the real ones, with connections in memory on one side and the world's wires on the other.
+//! Runs the real connection managers, with in-memory client connections and the simulated network to the routers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +16,12 @@ use crate::tests::world::{HOST, NAMES, Wires};
 /// Longer than any run.
 const NEVER: Duration = Duration::from_secs(86_400);
 
-/// See the module's documentation. No two of them have the same number.
+/// The simulation's connection managers. Their numbers are never reused.
 pub(super) struct Managers {
     wires: Arc<Wires>,
-    /// By number; `None`: it takes no connections any more.
+    /// Indexed by number. `None` once a manager no longer accepts connections.
     all: Vec<Option<Handle>>,
-    /// What comes to its end by itself.
+    /// The tasks of managers that are shutting down.
     ending: JoinSet<()>,
     certificates: TempDir,
     /// How long their sessions wait for a resumption.
@@ -29,13 +29,13 @@ pub(super) struct Managers {
 }
 
 impl Managers {
-    /// None yet.
+    /// Creates an empty set of managers.
     pub(super) fn new(wires: Arc<Wires>, resume_timeout: Duration) -> Self {
         let certificates = TempDir::new().expect("a directory");
         Self { wires, all: Vec::new(), ending: JoinSet::new(), certificates, resume_timeout }
     }
 
-    /// Starts another one.
+    /// Starts another manager.
     pub(super) fn start(&mut self) {
         let name = name(self.all.len());
         let mut config = Config {
@@ -46,14 +46,14 @@ impl Managers {
             require_tls: false,
             ..Config::new(vec![HOST.to_owned()], self.certificates.path().join("tls"))
         };
-        // Another thread would look at the files, and no seed says when that is done.
+        // A reload would read the files on another thread, whose timing the seed does not control.
         config.tls.reload_every = NEVER;
         config.resumption.within = self.resume_timeout;
         let dialer = Arc::new(Dialer { name, wires: self.wires.clone() });
         self.all.push(Some(ConnectionManager::start(config, dialer, None, Metrics::default()).expect("it starts")));
     }
 
-    /// The numbers of those that take connections.
+    /// The numbers of the managers that accept connections.
     pub(super) fn running(&self) -> Vec<usize> {
         (0..self.all.len()).filter(|number| self.all[*number].is_some()).collect()
     }
@@ -63,13 +63,13 @@ impl Managers {
         self.all[number].as_ref().expect("it runs").connect()
     }
 
-    /// One dies: no router hears of it any more. Its clients must not read on.
+    /// Kills a manager and cuts it off from all routers. Its clients must stop reading.
     pub(super) fn kill(&mut self, number: usize) {
         self.wires.cut(&name(number));
         self.ending.spawn(self.all[number].take().expect("it runs").shutdown());
     }
 
-    /// One is stopped as by an operator.
+    /// Drains and stops a manager, as an operator would.
     pub(super) fn drain(&mut self, number: usize, within: Duration) {
         let leaving = Leaving { within, settle: Duration::ZERO };
         let (manager, wires) = (self.all[number].take().expect("it runs"), self.wires.clone());

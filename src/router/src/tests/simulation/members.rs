@@ -1,5 +1,5 @@
-//! A member never forgets (P6): what a router has confirmed under its Raft id it has for as long as it has that id. Majorities mean nothing
-//! without that. It is seen on the wires, and of `meta`, since the replica of a shard may be given up and begun anew.
+//! Checks that a Raft member never forgets (P6): a router keeps every entry that it has acked for as long as it has the same Raft id.
+//! Quorums depend on that. The check watches the network traffic of `meta` only, because a shard's replica may be dropped and recreated.
 
 use std::collections::BTreeMap;
 
@@ -10,16 +10,16 @@ use vesta_wire::raft::{AppendReply, AppendRequest, GroupId, Vote};
 
 use super::runs::Breach;
 
-/// What members have told their leaders.
+/// The entries that members have acked to their leaders.
 #[derive(Default)]
 pub(in crate::tests) struct Members {
-    /// The index of the last entry that each has confirmed to each leadership.
+    /// The last index that each member has acked, per leader vote.
     confirmed: Mutex<BTreeMap<(NodeId, Vote), u64>>,
     breach: SetOnce<Breach>,
 }
 
 impl Members {
-    /// A member is asked to append. Returns what is to be told its answer.
+    /// Observes an append request. Returns a callback that must be given the member's reply.
     pub(in crate::tests) fn asked(&self, request: &AppendRequest) -> impl FnOnce(&AppendReply) + use<'_> {
         let (member, is_meta) = ((request.receiver.node, request.vote), request.receiver.group == GroupId::META);
         let previous = request.previous.map(|id| id.index);
@@ -32,14 +32,14 @@ impl Members {
             }
             (AppendReply::Conflict, _) if previous.is_some() && previous <= known => {
                 let what = format!("node {} had confirmed entry {known:?}, and lacks {previous:?}", member.0);
-                // The first one tells enough.
+                // The first violation is enough.
                 let _ = self.breach.set(Breach::new("NothingForgotten", what));
             }
             _ => {}
         }
     }
 
-    /// Waits until somebody has forgotten something. Raft does not go on after that.
+    /// Waits until a member has lost an acked entry. Raft makes no progress after that.
     pub(super) async fn breach(&self) -> Breach {
         self.breach.wait().await.clone()
     }

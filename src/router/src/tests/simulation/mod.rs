@@ -1,27 +1,30 @@
-//! A cluster under a seed: three or five routers with their Raft groups and disks, two connection managers and talking accounts in one thread, on a
-//! clock that moves only when everybody waits. Routers crash and come back, are stopped and cut off, links break, frames are late, the store
-//! hesitates, connections and managers are lost. Afterwards everything has to come right, and what everybody has seen is judged by the ledger's
-//! rules, which real processes are judged by too. The same seed gives the same run.
+//! A deterministic simulation of a cluster, driven by a seed.
+//!
+//! Three or five routers with their Raft groups and disks, two connection managers and chatting accounts run in one thread, on a clock
+//! that advances only when all tasks are idle. Routers crash, restart, stop and are partitioned. Links break, frames are delayed, the
+//! store stalls, and connections and managers are lost. Afterwards the cluster must recover, and the clients' histories are checked
+//! against the ledger's rules, which the tests with real processes also use. The same seed gives the same run.
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`runs`] | a process for each run, and what has come of it |
-//! | [`chance`], [`system`] | choices that follow from a seed: ours, and those of libraries |
-//! | [`stage`], [`managers`], [`client`] | what all plays have: the real connection managers, and clients that speak XMPP to them |
-//! | [`accounts`], [`rooms`], [`talker`] | two plays with messages, and who writes those |
-//! | [`contacts`], [`acquaintance`] | one with subscriptions, presence and IQs, and who sends those |
-//! | [`phones`] | one with sessions that hibernate, and managers that die during hand-overs |
-//! | [`nemesis`] | what goes wrong behind the managers |
-//! | [`leaders`], [`members`] | who leads, and what those who follow remember |
-//! | [`one_order`], [`occupants`], [`visits`] | what is heard in rooms, who is in them, and who comes and goes |
-//! | [`bugs`], [`epochs`] | bugs that are planted, and have to be found |
+//! | [`runs`] | one process per run, and the run's outcome |
+//! | [`chance`], [`system`] | seeded randomness, for our code and for libraries |
+//! | [`stage`], [`managers`], [`client`] | the setup of all scenarios: the real connection managers, and XMPP clients |
+//! | [`accounts`], [`rooms`], [`talker`] | two scenarios with messages, and their simulated user |
+//! | [`contacts`], [`acquaintance`] | a scenario with subscriptions, presence and IQs, and its simulated user |
+//! | [`phones`] | a scenario with sessions that hibernate, and managers that die during hand-overs |
+//! | [`nemesis`] | fault injection behind the managers |
+//! | [`leaders`], [`members`] | checks of leadership and of followers' logs |
+//! | [`one_order`], [`occupants`], [`visits`] | checks of rooms: message order, occupancy, and joins and leaves |
+//! | [`bugs`], [`epochs`] | planted bugs that the simulation must find |
 //!
-//! `VESTA_SIMULATION_SEEDS=300..400 tests/run promises_hold --no-capture` runs other seeds, with
-//! `VESTA_SIMULATION_BUG=NoFence` until they find that bug; `VESTA_SIMULATION_LOG=vesta_router=debug` shows what the routers say meanwhile.
-//! With `rooms_hold` in place of `promises_hold` rooms are played, with `contacts_are_told` contacts, with `phones_keep` phones, with `no_archive_come` accounts that have no archives.
+//! `VESTA_SIMULATION_SEEDS=300..400 tests/run promises_hold --no-capture` runs other seeds. With `VESTA_SIMULATION_BUG=NoFence`, it runs
+//! them until one finds that bug. `VESTA_SIMULATION_LOG=vesta_router=debug` shows the routers' logs. To run another scenario, replace
+//! `promises_hold` with `rooms_hold` (rooms), `contacts_are_told` (contacts), `phones_keep` (phones) or `no_archive_come` (accounts
+//! without archives).
 //!
-//! A hash map seeds itself with a count of those before it. One more in what all runs do gives every seed another run, and planted bugs have to
-//! be looked for anew.
+//! A hash map's seed depends on how many maps were created before it. Adding a map to code that every run executes therefore changes the
+//! run of every seed, and the seeds that find the planted bugs must be searched for again.
 
 mod accounts;
 mod acquaintance;
@@ -57,13 +60,13 @@ use bugs::Bug;
 use chance::Chance;
 use runs::{Outcome, run};
 
-/// Who plays a seed: the tests that do so when they are started in a process of their own.
+/// The names of the tests that run one seed when started in their own process.
 const ACCOUNTS: &str = "tests::simulation::one_seed";
 const NO_ARCHIVE: &str = "tests::simulation::one_seed_without_archives";
 const ROOMS: &str = "tests::simulation::one_seed_in_rooms";
 const CONTACTS: &str = "tests::simulation::one_seed_among_contacts";
 const PHONES: &str = "tests::simulation::one_seed_with_phones";
-/// A run with fewer stanzas that were counted shows little.
+/// The minimum number of acked stanzas for a run to be meaningful.
 const TELLING: usize = 100;
 
 /// Seed 0 by default. `tests/run --full simulation` asks for more.
@@ -78,7 +81,7 @@ fn hours(time: Duration) -> String {
     format!("{:.3} simulated hours", time.as_secs_f64() / 3_600.0)
 }
 
-/// Since the run began, in seconds.
+/// Formats log timestamps as simulated seconds since the start of the run.
 struct SimulatedTime;
 
 impl FormatTime for SimulatedTime {
@@ -88,13 +91,13 @@ impl FormatTime for SimulatedTime {
     }
 }
 
-/// Plays the seed that this process is told.
+/// Runs the scenario with the seed given to this process.
 fn perform<P: Future<Output = Outcome> + 'static>(play: impl FnOnce(u64) -> P + Send + 'static) {
     if let Ok(filter) = std::env::var("VESTA_SIMULATION_LOG") {
         tracing_subscriber::fmt().with_env_filter(filter).with_timer(SimulatedTime).with_ansi(false).init();
     }
     let seed = runs::seed();
-    // On a thread that has not asked for chance yet.
+    // Use a new thread, which has not drawn any randomness yet.
     let run = std::thread::spawn(move || {
         system::repeat(Chance::new(seed, 3));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
@@ -186,14 +189,14 @@ fn contacts_are_told_under_seeds_that_once_failed() {
     hold_again(CONTACTS, &[107, 171]);
 }
 
-/// A welcome that is lost with a second leader; an entering that comes again behind its leaving, and without it; messages that are sent after
-/// a session.
+/// Covers a join response lost with a second leader, a retransmitted join with and without a preceding leave, and messages sent after a
+/// session has ended.
 #[test]
 fn rooms_hold_under_seeds_that_once_failed() {
     hold_again(ROOMS, &[43, 259, 385, 381]);
 }
 
-/// A simulation that does not find these would find nothing else. Each is looked for first where it was found last.
+/// Shows that the simulation can detect bugs. The search for each bug starts with the seed that last found it.
 #[test]
 fn planted_bugs_are_found() {
     const ENOUGH: Range<u64> = 0..80;
@@ -212,7 +215,7 @@ fn planted_bugs_are_found() {
     }
 }
 
-/// What can't be repeated can't be understood.
+/// A failure can only be debugged if its run is reproducible.
 #[test]
 fn a_seed_gives_the_same_run_each_time() {
     for play in [ACCOUNTS, ROOMS] {

@@ -1,5 +1,5 @@
-//! What goes wrong behind the connection managers. Two rows of faults at the same time, each fault over by itself: what happens to routers,
-//! and what happens around them.
+//! Injects faults behind the connection managers. Two sequences of faults run concurrently, one for routers and one for their environment.
+//! Each fault heals by itself.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -16,70 +16,73 @@ use super::stage::{Person, Stage};
 use crate::clock;
 use crate::tests::world::{GUEST, SHARDS, World, decommission, soon};
 
-/// What can go wrong.
+/// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
     /// A router crashes, and comes back with what its disk had synced.
     Crash,
-    /// A router is stopped in order, and started again.
+    /// A router is stopped gracefully and started again.
     Restart,
-    /// A leader crashes, its successor is cut off, and the third router crashes as well: the first and the third go on without the second.
+    /// A leader crashes, its successor is partitioned, and the third router crashes too. The first and the third then continue without the
+    /// second.
     Succession,
     /// A router crashes and comes back with an empty disk, under another Raft id.
     Replace,
-    /// One more router joins, and is let go again.
+    /// An additional router joins and is removed again.
     Visit,
-    /// A router is cut off from everybody, and comes back.
+    /// A router is partitioned from all other nodes, then reconnected.
     Isolate,
-    /// Nobody hears a router, which hears everybody.
+    /// A one-way partition: a router receives everything, but nothing that it sends arrives.
     Silence,
-    /// All connections of a router break. They can be made again at once.
+    /// All connections of a router break. They can be reopened immediately.
     Break,
     /// The database writes nothing for a while.
     Hold,
-    /// The database writes, and answers late.
+    /// The database commits writes, but responds late.
     Whisper,
-    /// The wall clock jumps by up to an hour, forth or back.
+    /// The wall clock jumps forward or back by up to an hour.
     Jump,
 }
 
-/// What happens to routers, and what happens around them.
+/// The faults to choose from for each of the two sequences: routers, and their environment.
 pub(super) type Rows = [&'static [Fault]; 2];
 
-/// All of it.
+/// All faults.
 pub(super) const ANY: Rows = [
     &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::Succession, Fault::Replace, Fault::Visit],
     &[Fault::Isolate, Fault::Silence, Fault::Break, Fault::Hold, Fault::Whisper, Fault::Jump],
 ];
 
-/// Where nobody who is there misses anything in a room. What a room says waits ten seconds for the leader of a shard, then some are left out
-/// (`links/parcel`): so no second router is cut off while one is away, and none keeps its answers to itself for long.
+/// Faults under which no connected occupant misses a room's message. A room's fan-out waits ten seconds for a shard's leader and then
+/// skips some recipients (`links/parcel`). So no second router is partitioned while one is unavailable, and no router's responses are
+/// withheld for long.
 pub(super) const FOR_ROOMS: Rows = [
     &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::Succession, Fault::Replace, Fault::Visit, Fault::Isolate],
     &[Fault::Break, Fault::Hold, Fault::Whisper, Fault::Jump],
 ];
 
-/// Where all that is no message comes, too: no log keeps it, so that it outlives the loss of one node, and not of two.
+/// Faults under which stanzas other than messages are delivered too. Those are not stored, so they survive the loss of one node, but not
+/// of two.
 pub(super) const ONE_AT_A_TIME: Rows = [
     &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::Restart, Fault::Visit, Fault::Isolate, Fault::Break],
     &[Fault::Jump],
 ];
 
-/// How many faults there are at least in a row.
+/// The minimum number of faults per sequence.
 const LEAST: usize = 4;
-/// After this time it is enough that the run shows something.
+/// After this time, `TELLING` stanzas are enough to end the faults.
 const LONG: Duration = Duration::from_secs(60);
-/// It is over after this time, though hardly anybody got to say something: what comes again much later is not recognised any more (P2).
+/// After this time, the faults end however few stanzas were sent, because much later retransmissions are no longer deduplicated (P2).
 const LONGEST: Duration = Duration::from_secs(200);
-/// How long all faults together may take. Mostly it is a minute and a half.
+/// Timeout for all faults together. They usually take a minute and a half.
 const ENDLESS: Duration = Duration::from_secs(600);
-/// How long a successor is waited for.
+/// Timeout for electing a successor.
 const SUCCESSION: Duration = Duration::from_secs(5);
-/// So much is to be said meanwhile.
+/// How many stanzas should be sent during the faults.
 const ENOUGH: usize = 200;
 
-/// Lets both rows of faults happen at the same time until enough was said, and tells what they were. Meanwhile somebody `moves` after each of
-/// some `pauses`, which are milliseconds.
+/// Runs both fault sequences concurrently until enough stanzas were sent, then prints the faults. Meanwhile calls `moves` repeatedly, each
+/// time after a random pause from `pauses`, in milliseconds.
 pub(super) async fn during<P: Person>(
     rows: Rows,
     seed: u64,
@@ -103,7 +106,7 @@ pub(super) async fn during<P: Person>(
     }
 }
 
-/// Lets one thing after the other go wrong, until enough was `said` meanwhile. Returns what it was.
+/// Injects one fault after another until `said` has counted enough stanzas. Returns the injected faults.
 async fn torment(
     world: Arc<World>,
     faults: &'static [Fault],
@@ -144,7 +147,7 @@ async fn strike(world: &World, fault: Fault, router: &'static str, chance: &mut 
             world.platter(router).replace();
             sleep(chance.milliseconds(1..10_000)).await;
             world.start(router).await.expect("it is admitted in its own place");
-            // What a majority has lost nobody can know.
+            // Wait before the next fault, because data that a majority has lost cannot be recovered.
             soon("the new disk has everything", world.settled()).await;
         }
         Fault::Visit => {
@@ -197,13 +200,13 @@ async fn succession(world: &World, first: &'static str, chance: &mut Chance) {
             return name;
         }
     };
-    // Where others can't agree, because one of them is cut off, it is an ordinary crash.
+    // If the others cannot elect a leader because one of them is partitioned, this is an ordinary crash.
     let second = match led {
         Some(shard) => timeout(SUCCESSION, successor(shard)).await.ok(),
         None => None,
     };
     let Some(second) = second else { return world.start(first).await.expect("it is a member") };
-    // Until everybody could see it lead.
+    // Give all nodes time to see the new leader.
     sleep(Duration::from_millis(100)).await;
     let third = world.residents().into_iter().find(|name| ![first, second].contains(name)).expect("there are three");
     world.wires.cut(second);

@@ -1,8 +1,9 @@
-//! Occupants stay (P5): nobody is seen to enter a room or to leave it whose session goes on, and who is there may speak.
+//! Checks that occupants stay in their rooms (P5): an occupant whose session survives is never seen to join or leave, and can still send
+//! messages.
 
 use vesta_tests::ledger::history::Event;
 
-/// Somebody was said to enter a room, or to leave it.
+/// A join or leave that a room has announced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Movement {
     pub(super) room: u32,
@@ -10,13 +11,14 @@ pub(super) struct Movement {
     pub(super) enters: bool,
 }
 
-/// What must not have been seen in a room. `moving`: visitors, and those whose sessions did not go on.
+/// Returns the unexpected joins and leaves in a room. `moving` lists the users that may join or leave: visitors, and users whose session
+/// ended.
 pub(super) fn moved(seen: &[Movement], room: u32, moving: &[u32]) -> Vec<String> {
     let strange = seen.iter().filter(|it| it.room == room && !moving.contains(&it.who));
     strange.map(|it| format!("{} was seen to {}", it.who, if it.enters { "enter" } else { "leave" })).collect()
 }
 
-/// Whether the last thing that somebody has said in a room was refused, when nothing was wrong any more.
+/// Whether a user's last message to a room was refused. That message is sent after all faults have healed.
 pub(super) fn is_silenced(events: &[Event], room: u32) -> bool {
     let last = events.iter().rev().find_map(|event| match event {
         Event::Sent(line) if line.to == room => Some(*line),

@@ -1,9 +1,9 @@
-//! All in a room hear the same in one order: that in which its archive has it (P5).
+//! Checks that all occupants receive a room's messages in the order of its archive (P5).
 
 use vesta_tests::ledger::history::Row;
 use vesta_tests::ledger::line::Line;
 
-/// What was heard behind something that the archive has after it.
+/// Returns the messages that were received out of archive order.
 pub(super) fn overtaken(archive: &[Row], heard: &[Line]) -> Vec<String> {
     let place = |line: &Line| archive.iter().position(|row| row.line.as_ref() == Ok(line));
     let placed: Vec<_> = heard.iter().filter_map(|line| Some((place(line)?, line))).collect();

@@ -1,8 +1,9 @@
-//! Rooms under a seed (P5): everybody is in each of them and says things there, while their leaders and those of their occupants die.
+//! The room scenario (P5): all users send messages in every room, while the leaders of the rooms' and the occupants' shards die.
 //!
-//! Occupants hear what was counted once and in one order, and see nobody enter or leave whose session goes on. All of it comes to who never
-//! loses the connection. Who was away may have missed something, if the leader of its shard was lost as well, and finds it in the room's
-//! archive (`shard/outbox`). Visitors come and go meanwhile, also to rooms that are made for each visit. The connection managers live: the other runs are about those that die.
+//! Occupants receive acked messages once and in one order, and see no join or leave of a user whose session survives. An occupant that
+//! never loses its connection receives every message. One that was disconnected may miss messages if its shard's leader was lost as well,
+//! and finds them in the room's archive (`shard/outbox`). Meanwhile visitors join and leave, including in rooms that are created for each
+//! visit. The connection managers stay up: other scenarios cover their failure.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -28,22 +29,22 @@ use crate::tests::world::soon;
 
 const DOMAIN: &str = "rooms.example.com";
 const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
-/// The numbers of rooms begin here; those below are accounts'.
+/// The first room number. Lower numbers are accounts.
 const FIRST: u32 = 1_000;
 const ROOMS: usize = 2;
 const OCCUPANTS: usize = 6;
-/// The first ones never lose their connection.
+/// The first `STEADY` occupants never lose their connection.
 const STEADY: usize = 4;
-/// The numbers of those who come and go, and say nothing. They too keep their connections.
+/// The numbers of the users that join and leave without sending messages. They also keep their connections.
 const VISITORS: Range<usize> = OCCUPANTS..OCCUPANTS + 2;
 
-/// The address of the room with this number; `None`: it is an account's.
+/// The address of the room with this number. `None` if the number is an account's.
 pub(super) fn address(number: u32) -> Option<BareJid> {
     let room = number.checked_sub(FIRST)?;
     Some(BareJid::parse(&format!("room-{room}@{DOMAIN}")).expect("a JID"))
 }
 
-/// The number of the room that something comes from, if it does.
+/// The number of the room that `from` belongs to, if any.
 pub(super) fn number_of(from: &Jid) -> Option<u32> {
     let room = from.local().filter(|_| from.domain() == DOMAIN)?;
     Some(FIRST + room.strip_prefix("room-")?.parse::<u32>().ok()?)
@@ -53,7 +54,7 @@ fn number(room: usize) -> u32 {
     FIRST + room as u32
 }
 
-/// Plays one seed.
+/// Runs the scenario with one seed.
 pub(super) async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
     let begun = Instant::now();
     let rooms = xep0045_muc::Rooms::new(&Default::default(), &Default::default());
@@ -65,7 +66,7 @@ pub(super) async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
     })
     .await;
     stage.all_is_counted().await;
-    // Everything is in order again: whoever is still there says something in each room once more.
+    // All faults have healed. Each remaining occupant sends one more message to each room.
     for occupant in stage.people[..OCCUPANTS].iter_mut().filter(|it| !has_left(it)) {
         (0..ROOMS).for_each(|room| occupant.says(number(room)));
     }
@@ -74,7 +75,7 @@ pub(super) async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
     Outcome::of_history(seed, begun, breaches(&stage), &History(seen.collect()))
 }
 
-/// Lets everybody enter every room, and waits until all have seen that.
+/// Joins every occupant to every room, and waits until all have seen each other.
 async fn fill(stage: &mut Stage<Talker>) {
     stage.enter(OCCUPANTS as u32).await;
     for at in 0..OCCUPANTS {
@@ -87,7 +88,7 @@ async fn fill(stage: &mut Stage<Talker>) {
         }
     })
     .await;
-    // What comes from now on is news. Presence that nobody has acknowledged, a leader that was cut off has told anew.
+    // Record only joins and leaves from here on. Ack first, because a leader that was partitioned resends unacked presence.
     stage.people.iter_mut().for_each(|it| it.client.acknowledges());
     stage.passes(Duration::from_secs(5)).await;
     stage.people.iter_mut().for_each(|it| it.movements.clear());
@@ -97,7 +98,7 @@ async fn fill(stage: &mut Stage<Talker>) {
 fn enters(talker: &mut Talker, room: usize) {
     let (room, nick) = (address(number(room)).expect("a room"), format!("talker-{}", talker.number));
     talker.client.says(&format!("<presence to='{room}/{nick}'>{JOIN}</presence>"));
-    // Who comes first makes the room, and opens it for the others.
+    // The first occupant creates the room and unlocks it for the others.
     if talker.number == 0 {
         let form = "<x xmlns='jabber:x:data' type='submit'/>";
         let query = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>");
@@ -122,7 +123,7 @@ fn somebody_moves(stage: &mut Stage<Talker>) {
     }
 }
 
-/// A visitor enters a room or leaves it: one of the others', or its own.
+/// A visitor joins or leaves either a shared room or its own room.
 fn somebody_visits(stage: &mut Stage<Talker>) {
     let which = VISITORS.start + stage.chance.of(VISITORS.len());
     if !stage.is_up(which) || !stage.chance.once_in(3) {
@@ -149,7 +150,7 @@ fn somebody_visits(stage: &mut Stage<Talker>) {
     tracing::debug!(talker = which, room, ?stay);
 }
 
-/// Each visitor has been answered, and whoever is in a room and was never away knows which of them are.
+/// Checks that each visitor got a response, and that occupants who were never disconnected know which visitors are present.
 fn broken_by_visits(all: &[Talker]) -> Vec<Breach> {
     let mut broken = Vec::new();
     for visitor in &all[VISITORS] {
@@ -172,7 +173,7 @@ fn broken_by_visits(all: &[Talker]) -> Vec<Breach> {
     broken
 }
 
-/// The rules that are broken in rooms.
+/// Returns the rule violations in all rooms.
 fn breaches(stage: &Stage<Talker>) -> Vec<Breach> {
     let mut breaches = stage.broken_by_routers();
     breaches.extend(broken_by_visits(&stage.people));
@@ -191,7 +192,7 @@ fn breaches(stage: &Stage<Talker>) -> Vec<Breach> {
     breaches
 }
 
-/// The rules that a room has broken as one of its occupants sees it.
+/// Returns a room's rule violations as seen by one occupant.
 fn broken_for(all: &[Talker], occupant: &Talker, room: u32, archive: &[Row]) -> Vec<Breach> {
     let seen = seen_in(occupant, room);
     let heard: Vec<Line> =
@@ -214,7 +215,7 @@ fn broken_for(all: &[Talker], occupant: &Talker, room: u32, archive: &[Row]) -> 
     broken
 }
 
-/// Whether somebody's session did not go on: it is in no room any more.
+/// Whether an occupant's session ended, which removes it from all rooms.
 fn has_left(occupant: &Talker) -> bool {
     occupant.events.contains(&Event::NewSession)
 }
@@ -223,7 +224,7 @@ fn was_away(occupant: &Talker) -> bool {
     occupant.events.contains(&Event::Disconnected)
 }
 
-/// What somebody has heard in a room while it was in it.
+/// The messages that an occupant received from a room while it was in the room.
 fn seen_in(occupant: &Talker, room: u32) -> Vec<Event> {
     let is_from_there = |event: &&Event| match event {
         Event::Received(line) => line.to == room,

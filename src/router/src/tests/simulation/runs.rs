@@ -1,5 +1,5 @@
-//! Each run has a process of its own, so that nothing is in it but its seed: libraries count in static variables, and seed themselves with
-//! the count.
+//! Runs each simulation in its own process, so that it depends only on its seed. Libraries keep counters in static variables and seed
+//! themselves from them.
 
 use std::fmt::Debug;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -15,13 +15,13 @@ use super::bugs::Bug;
 
 const SEED: &str = "VESTA_SIMULATION_SEED";
 const BUG: &str = "VESTA_SIMULATION_BUG";
-/// Stands before what a run reports.
+/// The prefix of a run's report line.
 const REPORT: &str = "the run's report:";
 
-/// A rule that was broken.
+/// A rule violation.
 #[derive(Clone, Debug)]
 pub(super) struct Breach {
-    /// The ledger's, or one of the simulation's own.
+    /// The name of a ledger rule or of one of the simulation's own rules.
     pub(super) rule: String,
     /// How.
     pub(super) what: String,
@@ -39,23 +39,23 @@ impl From<Violation> for Breach {
     }
 }
 
-/// What has come of a run.
+/// The result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Outcome {
-    /// How much time has passed in it.
+    /// The simulated duration.
     pub(super) passed: Duration,
-    /// How many stanzas were counted.
+    /// How many stanzas were acked.
     pub(super) counted: usize,
-    /// A hash of all that was seen.
+    /// A hash of everything that the clients observed.
     pub(super) trace: u64,
-    /// The rules that were broken, each once.
+    /// The names of the violated rules, without duplicates.
     pub(super) broken: Vec<String>,
-    /// All that the run has said.
+    /// The run's complete output.
     pub(super) told: String,
 }
 
 impl Outcome {
-    /// Of a run that began then, and in which all this was `seen`. Says which rules were broken.
+    /// Builds the outcome of a run that started at `begun` and observed `seen`. Prints the violations.
     pub(super) fn of(seed: u64, begun: Instant, breaches: Vec<Breach>, counted: usize, seen: &impl Debug) -> Self {
         breaches.iter().for_each(|Breach { rule, what }| println!("seed {seed} breaks {rule}: {what}"));
         let mut trace = DefaultHasher::new();
@@ -66,21 +66,21 @@ impl Outcome {
         Self { passed: begun.elapsed(), counted, trace: trace.finish(), broken, told: String::new() }
     }
 
-    /// The same where messages were sent.
+    /// Builds the outcome of a run from its message history.
     pub(super) fn of_history(seed: u64, begun: Instant, breaches: Vec<Breach>, history: &History) -> Self {
         let seen = summary(history);
         println!("seed {seed}: {seen:?}");
         Self::of(seed, begun, breaches, seen.counted, history)
     }
 
-    /// Tells whoever has started this process.
+    /// Prints the report line for the parent process.
     pub(super) fn report(&self) {
         let Self { passed, counted, trace, broken, told: _ } = self;
         println!("{REPORT} {} {counted} {trace} {}", passed.as_millis(), broken.join(","));
     }
 
     fn read(told: String) -> Self {
-        /// A number of the report.
+        /// Parses the report's next field as a number.
         fn number<N: FromStr>(fields: &mut std::str::Split<'_, char>) -> N {
             fields.next().and_then(|field| field.parse().ok()).expect("a number in the report")
         }
@@ -95,20 +95,21 @@ impl Outcome {
     }
 }
 
-/// The bug that is asked for, if one is.
+/// The bug to plant, if the environment names one.
 pub(super) fn bug() -> Option<Bug> {
     std::env::var(BUG).ok().map(|name| Bug::named(&name))
 }
 
-/// The seed that this process is to play.
+/// The seed for this process's run.
 pub(super) fn seed() -> u64 {
     std::env::var(SEED).map_or(0, |seed| seed.parse().expect("VESTA_SIMULATION_SEED is a number"))
 }
 
-/// How many seconds of a processor a run may take. Mostly it is ten; one that goes round in circles would never end by its own clock.
+/// A run's CPU time limit in seconds. A run usually takes ten. One that is stuck in a busy loop would never time out by its simulated
+/// clock.
 const SECONDS_MAX: u32 = 180;
 
-/// Has a test play a seed in another process.
+/// Runs the test `play` with `seed` in a child process.
 pub(super) fn run(play: &str, seed: u64, bug: Option<Bug>) -> Outcome {
     let mut command = Command::new("sh");
     command.args(["-c", &format!("ulimit -t {SECONDS_MAX} && exec \"$0\" \"$@\"")]);

@@ -1,4 +1,4 @@
-//! What all plays have: routers, connection managers, and people with clients.
+//! The setup that all scenarios share: routers, connection managers, and simulated users with clients.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -23,51 +23,51 @@ use crate::tests::world::{FENCE, HOST, LATER, NAMES, World, shard};
 
 /// How many connection managers there should be.
 pub(super) const MANAGERS: usize = 2;
-/// How long it may take until all is counted when everything is in order again.
+/// Timeout for all stanzas to be acked after the faults have healed.
 const PATIENCE: Duration = Duration::from_secs(300);
-/// How often people look for news when they only wait.
+/// How often waiting users poll their clients.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// The accounts of a simulation have numbers, and are called by them.
+/// The JID of the simulated account with this number.
 pub(super) fn account(number: u32) -> BareJid {
     BareJid::parse(&format!("talker-{number}@{HOST}")).expect("a JID")
 }
 
-/// The number in such an address, or in a nick.
+/// Extracts the account number from a JID or a nickname.
 pub(super) fn number_of(name: &str) -> Option<u32> {
     name.strip_prefix("talker-")?.split('@').next()?.parse().ok()
 }
 
-/// Three routers, or five under every third seed: then each holds only some shards, and has to be told who leads the others.
+/// Starts three routers, or five for every third seed. With five, each router holds only some shards and must be told who leads the others.
 pub(super) async fn cluster(seed: u64, modules: Vec<Arc<dyn Module>>) -> World {
     let more = if seed % 3 == 1 { &LATER[..] } else { &[] };
     World::with_disks(&[&NAMES, more].concat(), modules).await
 }
 
-/// Somebody on the stage.
+/// A simulated user.
 pub(super) trait Person {
-    /// Whose account has this number.
+    /// Creates the user of the account with this number.
     fn new(number: u32) -> Self;
-    /// Their client.
+    /// The user's client.
     fn client(&mut self) -> &mut Client;
-    /// Something has happened to that.
+    /// Handles an event from the user's client.
     fn hears(&mut self, news: News);
 }
 
-/// See the module's documentation.
+/// The cluster, connection managers and users of one run.
 pub(super) struct Stage<P> {
     pub(super) world: Arc<World>,
     pub(super) managers: Managers,
-    /// By the numbers of their accounts.
+    /// Indexed by account number.
     pub(super) people: Vec<P>,
-    /// How much they have sent.
+    /// How many stanzas the users have sent.
     pub(super) said: Arc<AtomicUsize>,
     pub(super) chance: Chance,
     leaders: Leaders,
 }
 
 impl<P: Person> Stage<P> {
-    /// Nobody is there yet. From now on frames are late at times, and there is the bug that is asked for.
+    /// Creates a stage without users. Enables random frame delays and plants `bug`, if given.
     pub(super) fn set(world: World, seed: u64, bug: Option<Bug>) -> Self {
         Self::with_resume_timeout(world, seed, bug, Duration::from_secs(300))
     }
@@ -86,7 +86,7 @@ impl<P: Person> Stage<P> {
         Self { world, managers, people: Vec::new(), said: Arc::default(), chance, leaders: Leaders::default() }
     }
 
-    /// So many more people log in.
+    /// Creates and logs in `count` more users.
     pub(super) async fn enter(&mut self, count: u32) {
         for number in (self.people.len() as u32..).take(count as usize) {
             let account = account(number);
@@ -97,7 +97,7 @@ impl<P: Person> Stage<P> {
         self.all_is_counted().await;
     }
 
-    /// Time passes, and then everybody looks at what has come.
+    /// Advances time, then lets every user process its client's events.
     pub(super) async fn passes(&mut self, time: Duration) {
         sleep(time).await;
         self.leaders.look(&self.world);
@@ -111,7 +111,7 @@ impl<P: Person> Stage<P> {
         }
     }
 
-    /// Whether somebody can send. Who has no connection makes one, to whatever manager.
+    /// Whether a user can send. A disconnected user connects to a random manager.
     pub(super) fn is_up(&mut self, which: usize) -> bool {
         let client = self.people[which].client();
         if client.manager().is_none() {
@@ -122,7 +122,7 @@ impl<P: Person> Stage<P> {
         client.is_up()
     }
 
-    /// Everybody comes back, and waits until all that was sent is counted.
+    /// Reconnects all users and waits until all their stanzas are acked.
     pub(super) async fn all_is_counted(&mut self) {
         let end = Instant::now() + PATIENCE;
         loop {
@@ -134,7 +134,7 @@ impl<P: Person> Stage<P> {
         }
     }
 
-    /// The same, and what is still on its way has its time to come. The routers have to agree again that all is in its place.
+    /// Waits until all stanzas are acked, stanzas in flight have had time to arrive, and the routers have settled.
     pub(super) async fn comes_to_rest(&mut self) {
         self.all_is_counted().await;
         self.passes(Duration::from_secs(10)).await;
@@ -146,7 +146,7 @@ impl<P: Person> Stage<P> {
         self.all_is_counted().await;
     }
 
-    /// What an archive holds.
+    /// The messages in an archive.
     pub(super) fn archive(&self, of: &BareJid) -> Vec<Row> {
         let row = |entry: LogEntry| {
             let stanza = Envelope::read_alone(&entry.stanza).expect("a stanza was stored");
@@ -155,7 +155,7 @@ impl<P: Person> Stage<P> {
         self.world.store.log(of).into_iter().filter(|entry| entry.archived).map(row).collect()
     }
 
-    /// The rules that the cluster itself has broken. To be asked when all has come to rest.
+    /// Returns the cluster's own rule violations. Call it after the cluster has settled.
     pub(super) fn broken_by_routers(&self) -> Vec<Breach> {
         let mut breaches = self.leaders.breaches.clone();
         breaches.extend(self.world.unsound.lock().iter().map(|what| Breach::new("SoundLog", what)));
@@ -164,7 +164,7 @@ impl<P: Person> Stage<P> {
         breaches
     }
 
-    /// Whether somebody's session waits for its client: it would end after a while (P5).
+    /// Whether an account has a detached session, which would eventually expire (P5).
     fn is_taken_for_away(&self, account: &BareJid) -> bool {
         let shard = shard(account);
         let leading = self.world.leader(shard).and_then(|name| self.world.router(name).leading(shard));

@@ -1,5 +1,6 @@
-//! The chance that the operating system gives. Hash maps, tokio and openraft seed themselves with it, so that a run can only be repeated if
-//! it can: in this test binary `getrandom` is ours. (It is so on Linux; elsewhere runs go well or not, but differ.)
+//! Makes the operating system's randomness reproducible by overriding `getrandom` in this test binary. Hash maps, tokio and openraft seed
+//! themselves from it, so a run cannot be repeated otherwise. This works on Linux. Elsewhere runs still pass or fail, but are not
+//! reproducible.
 #![allow(unsafe_code, reason = "there is no other way to have a say in how libraries seed themselves")]
 
 use std::cell::Cell;
@@ -13,7 +14,8 @@ thread_local! {
     static REPEATED: Cell<Option<Chance>> = const { Cell::new(None) };
 }
 
-/// From now on this thread gets the same chance for the same seed. It should be a new one: what has its seed already keeps it.
+/// Makes this thread's randomness follow from `chance`. Call it on a new thread, because generators that are already seeded keep their
+/// seed.
 pub(super) fn repeat(chance: Chance) {
     REPEATED.set(Some(chance));
     vesta_connection_manager::repeat_chance(|| crate::clock::random::<1>()[0]);
@@ -24,7 +26,7 @@ extern "C" fn getrandom(buffer: *mut u8, length: usize, _flags: c_uint) -> isize
     if length == 0 {
         return 0;
     }
-    // SAFETY: whoever calls getrandom(2) hands over a buffer of that length.
+    // SAFETY: the caller of getrandom(2) passes a buffer of that length.
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer, length) };
     let is_filled = match REPEATED.take() {
         Some(mut chance) => {

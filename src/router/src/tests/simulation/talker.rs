@@ -1,4 +1,4 @@
-//! Somebody who writes and reads, and remembers what was seen. To rooms they write as to accounts.
+//! A simulated user that exchanges messages with accounts and rooms, and records what it observes.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -15,22 +15,22 @@ use super::visits::Stay;
 const READS_ARCHIVE: &str = "<iq type='set' id='missed'><query xmlns='urn:xmpp:mam:2'><set \
      xmlns='http://jabber.org/protocol/rsm'><max>500</max><before/></set></query></iq>";
 
-/// Tells the lines of the simulation from others.
+/// The run name that marks the simulation's messages.
 pub(super) const RUN: &str = "simulation";
 
-/// See the module's documentation.
+/// A simulated user with its client and its recorded history.
 pub(super) struct Talker {
     pub(super) number: u32,
     pub(super) client: Client,
-    /// How many it has had.
+    /// How many sessions the user has had.
     sessions: u32,
     sequences: HashMap<u32, u32>,
     /// Accounts that are available.
     sees: HashSet<u32>,
     pub(super) events: Vec<Event>,
-    /// Who was said to enter a room, or to leave it.
+    /// The joins and leaves that rooms have announced to this user.
     pub(super) movements: Vec<Movement>,
-    /// By the numbers of the rooms that they come to and go from.
+    /// The user's state in each room that it visits, by room number.
     pub(super) stays: BTreeMap<u32, Stay>,
 }
 
@@ -38,7 +38,7 @@ fn is_of_archive(stanza: &Envelope) -> bool {
     stanza.to_element().is_ok_and(|it| it.child(ns::ARCHIVE, "result").is_some())
 }
 
-/// What a message says; nothing where it is no line.
+/// Parses a message's body as a `Line`. Fails if the body is not one.
 pub(super) fn line(stanza: &Envelope) -> Result<Line, String> {
     let body = stanza.to_element().ok().and_then(|it| it.child(ns::CLIENT, "body").map(Element::text));
     Line::from_text(RUN, &body.unwrap_or_default())
@@ -92,9 +92,9 @@ impl Talker {
         self.events.push(event);
     }
 
-    /// What is done with a new session.
+    /// Starts a new session: sends initial presence and resends unacked messages.
     fn begins(&mut self, uncounted: Vec<Envelope>) {
-        // What its old session had not taken may be nowhere else.
+        // Messages that the old session did not receive may exist only in the archive.
         if self.sessions > 1 {
             self.client.says(READS_ARCHIVE);
         }
@@ -107,7 +107,7 @@ impl Talker {
         }
     }
 
-    /// Writes the next line to an account.
+    /// Sends the next message to an account or a room.
     pub(super) fn says(&mut self, to: u32) {
         let sequence = self.sequences.entry(to).or_insert(0);
         *sequence += 1;
@@ -137,11 +137,11 @@ impl Talker {
                 tracing::debug!(talker = self.number, ?line, from = ?stanza.from, answer = ?stanza.to_element(), "refused");
                 self.notes(Event::Refused(line));
             }
-            // An answer of the archive to the session's first question.
+            // A result of the archive query at the start of the session.
             StanzaType::Message(_) if is_of_archive(stanza) => {}
             StanzaType::Message(_) => self.notes(received(stanza)),
             StanzaType::Presence(PresenceType::Available) => self.sees.extend(from),
-            // Not so the answer to the question for somebody who has not come yet.
+            // Ignore the response to a probe for a contact that has not been online yet.
             StanzaType::Presence(PresenceType::Unavailable) => {
                 let gone = from.and_then(|from| self.sees.take(&from)).filter(|gone| *gone != self.number);
                 gone.into_iter().for_each(|gone| self.notes(Event::Unavailable(gone)));
@@ -150,7 +150,7 @@ impl Talker {
         }
     }
 
-    /// The room itself says what is its subject, and nothing else.
+    /// Handles a stanza from a room. The only message from the room's own JID is its subject.
     fn reads_in_room(&mut self, room: u32, stanza: &Envelope) {
         let who = stanza.from.as_ref().and_then(|from| number_of(from.resource()?));
         if let Some(stay) = self.stays.get_mut(&room) {
@@ -158,7 +158,7 @@ impl Talker {
         }
         let Some(who) = who.filter(|_| !stanza.kind.is_error()) else { return };
         match stanza.kind {
-            // History, for who enters.
+            // Room history, sent on joining.
             StanzaType::Message(_) if stanza.flags.has(Flags::DELAY) => {}
             StanzaType::Message(_) => self.notes(received(stanza)),
             StanzaType::Presence(kind) => {

@@ -1,26 +1,26 @@
-//! Who enters a room is let in, and who leaves it is seen to, whichever leader is lost meanwhile (P5).
+//! Checks that joining and leaving a room complete, whichever leader is lost meanwhile (P5).
 
 use vesta_xmpp::{Envelope, Flags, PresenceType, StanzaType};
 
 use super::occupants::Movement;
 
-/// How somebody stands with a room (XEP-0045 §7.1).
+/// A user's state in a room (XEP-0045 §7.1).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum Stay {
     #[default]
     Outside,
-    /// By a presence with this id.
+    /// The user has sent a join presence with this id.
     Entering(String),
-    /// That has come back: the subject is still to come.
+    /// The room has echoed the join presence, but not yet sent the subject.
     Seated,
     Inside,
     Leaving,
-    /// An error has come: nobody knows.
+    /// The room returned an error, so the state is unknown.
     Refused,
 }
 
 impl Stay {
-    /// Something has come from the room. `is_own`: from their own occupant JID.
+    /// Applies a stanza from the room. `is_own` says whether it is from the user's own occupant JID.
     pub(super) fn hear(&mut self, stanza: &Envelope, is_own: bool) {
         use PresenceType::{Available, Error, Unavailable};
         *self = match (&*self, stanza.kind) {
@@ -32,13 +32,13 @@ impl Stay {
         };
     }
 
-    /// Whether an answer of the room is waited for.
+    /// Whether the user is waiting for the room's response.
     pub(super) fn waits(&self) -> bool {
         matches!(self, Stay::Entering(_) | Stay::Seated | Stay::Leaving)
     }
 }
 
-/// Whether somebody is in a room by the last that was `seen` of them.
+/// Whether `who` is in the room, according to its last join or leave in `seen`.
 pub(super) fn is_shown(seen: &[Movement], room: u32, who: u32) -> bool {
     seen.iter().rfind(|it| (it.room, it.who) == (room, who)).is_some_and(|it| it.enters)
 }
