@@ -1,26 +1,26 @@
-//! The harness of the end-to-end tests: real `vesta` processes on loopback, real databases, and transcripts of what clients
-//! send and receive.
+//! The harness of the end-to-end tests: real `vesta` processes on loopback, real databases, and transcripts of what clients send and
+//! receive.
 //!
 //! | module | subject |
 //! |---|---|
 //! | [`deployment`] | servers to test against: one process on SQLite, or a cluster on PostgreSQL with mutual TLS |
 //! | [`kubernetes`] | a release of the Helm chart on the test cluster |
-//! | [`process`] | one process: started, watched, signalled, and gone when its value is |
+//! | [`process`] | a child process that can be watched and signalled, and is killed on drop |
 //! | [`postgres`] | databases for clusters |
-//! | [`redis`] | a Redis that can be lost |
+//! | [`redis`] | a Redis server that a test can take down |
 //! | [`prometheus`] | a Prometheus that scrapes a deployment |
-//! | [`otlp`] | an OTLP receiver that keeps what it gets |
+//! | [`otlp`] | an OTLP receiver that records its input |
 //! | [`pki`] | a CA for servers' and clients' certificates |
-//! | [`player`] | a client in a test, at any stage of its stream |
-//! | [`transcript`] | files that say who sends and who receives what |
-//! | [`network`] | a network whose wires can be cut |
+//! | [`player`] | a test client that works at any stage of its stream |
+//! | [`transcript`] | files that script each client's sent and expected stanzas |
+//! | [`network`] | a virtual network with fault injection |
 //! | [`sandbox`] | tests in namespaces of their own |
-//! | [`ledger`] | many clients under faults, and the check that nothing was lost, doubled or overtaken |
-//! | [`raw`] | sockets for hostile bytes |
-//! | [`http`] | the few lines that ask for `/readyz` and `/metrics` |
+//! | [`ledger`] | many clients under faults, and the check that nothing was lost, duplicated or reordered |
+//! | [`raw`] | raw sockets for sending malformed input |
+//! | [`http`] | a minimal HTTP client for `/readyz` and `/metrics` |
 //!
-//! Nothing sleeps to wait for something to have happened, and no test asserts a time: a test waits for an event, behind
-//! [`within`], whose only purpose is that a broken server fails a test instead of hanging it.
+//! No test sleeps to wait for a result, and none asserts a duration. A test waits for an event inside [`within`], whose timeout only makes
+//! a broken server fail the test instead of hanging it.
 
 pub mod deployment;
 pub mod http;
@@ -40,16 +40,16 @@ pub mod transcript;
 
 use std::time::Duration;
 
-/// How long anything at all may take before a test gives up: far beyond what a healthy server needs on a busy machine.
+/// The timeout for any wait in a test. It is far longer than a healthy server needs on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Between two questions to something that can only be asked again and again.
+/// The polling interval.
 const BETWEEN_QUESTIONS: Duration = Duration::from_millis(50);
 
 /// Waits for `event`, which is described by `what` ("the answer to a ping").
 ///
 /// # Panics
-/// It does not come within [`PATIENCE`].
+/// The event does not occur within [`PATIENCE`].
 pub async fn within<T>(what: &str, event: impl Future<Output = T>) -> T {
     match tokio::time::timeout(PATIENCE, event).await {
         Ok(outcome) => outcome,
@@ -57,10 +57,10 @@ pub async fn within<T>(what: &str, event: impl Future<Output = T>) -> T {
     }
 }
 
-/// Asks again and again until the answer is there. For what sends no event by itself: readiness, the end of a process.
+/// Polls `question` until it returns a value. Use it for conditions that emit no event, such as readiness or process exit.
 ///
 /// # Panics
-/// It does not come within [`PATIENCE`].
+/// There is no value within [`PATIENCE`].
 pub async fn until<T>(what: &str, mut question: impl AsyncFnMut() -> Option<T>) -> T {
     within(what, async {
         loop {
@@ -73,10 +73,10 @@ pub async fn until<T>(what: &str, mut question: impl AsyncFnMut() -> Option<T>) 
     .await
 }
 
-/// Runs a test to its end.
+/// Runs an async test to completion.
 ///
 /// # Panics
-/// The test does.
+/// The test panics.
 pub fn run(test: impl Future<Output = ()>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.expect("a runtime").block_on(test);

@@ -1,7 +1,7 @@
-//! A network whose wires can be cut: each host is a network namespace, all hang on one switch, and so does the test itself.
+//! A virtual network with fault injection. Each host is a network namespace, and all hosts and the test itself share one bridge.
 //!
-//! What is cut is dropped where it arrives, by nftables; so a wire can be cut in one direction. Connections are not closed by
-//! that, they wait: it is what a broken switch does, and what programs notice last. Only for tests in a [`crate::sandbox`].
+//! nftables drops packets at the receiver, so a link can be cut in one direction. A cut stalls connections without closing them, like a
+//! broken switch, which is the failure that programs detect last. Only for tests in a [`crate::sandbox`].
 
 use std::fs::File;
 use std::io::Write;
@@ -14,7 +14,7 @@ pub struct Network {
     hosts: Vec<Host>,
 }
 
-/// A host: processes run there by [`Host::command`].
+/// A host of the network. [`Host::command`] runs processes on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Host {
     /// Its name, of at most 15 characters.
@@ -23,16 +23,16 @@ pub struct Host {
     pub address: Ipv4Addr,
 }
 
-/// Which packets are lost wherever they arrive.
+/// Which incoming packets every host drops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// So many of a hundred, by chance.
+    /// This percentage of packets, at random.
     Percent(u8),
-    /// Those of more bytes than this: what happens where a smaller MTU is not told.
+    /// Packets larger than this many bytes, as on a path whose smaller MTU is not reported.
     Above(u16),
 }
 
-/// The names of hosts are the test's own, too.
+/// The script that creates the bridge. It also gives the test its own host names.
 const SWITCH: &str = "
 ip link add switch type bridge
 ip addr add \"$1\"/24 dev switch
@@ -50,7 +50,7 @@ ip -n \"$1\" addr add \"$2\"/24 dev wire
 ip -n \"$1\" link set wire up
 ip -n \"$1\" link set lo up";
 
-/// `silenced` are those of whom nothing arrives; `weather` loses packets of whomever.
+/// The nftables rules. `silenced` holds the senders whose packets are all dropped, and `weather` drops packets from any sender.
 const RULES: &str = "
 table inet faults {
     set silenced {
@@ -68,13 +68,13 @@ table inet faults {
 ";
 
 impl Network {
-    /// Where the test itself is.
+    /// The test's own address.
     pub const TEST: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 254);
 
-    /// Makes one without hosts.
+    /// Creates a network without hosts.
     ///
     /// # Panics
-    /// The test is in no sandbox, or has a network already.
+    /// The test is not in a sandbox, or already has a network.
     pub fn build() -> Self {
         run(Command::new("sh").args(["-ec", SWITCH, "sh", &Self::TEST.to_string()]), "");
         Self { hosts: Vec::new() }
@@ -83,7 +83,7 @@ impl Network {
     /// Adds a host.
     ///
     /// # Panics
-    /// There is one of that name.
+    /// A host with that name exists.
     pub fn host(&mut self, name: &str) -> Host {
         let number = u8::try_from(self.hosts.len() + 1).expect("a small network");
         let host = Host { name: name.to_owned(), address: Ipv4Addr::new(10, 0, 0, number) };
@@ -93,10 +93,10 @@ impl Network {
         host
     }
 
-    /// Lets a name stand for a host, beside those that it stands for already.
+    /// Makes `name` resolve to `host`, in addition to any hosts that it already resolves to.
     ///
     /// # Panics
-    /// The test is in no sandbox.
+    /// The test is not in a sandbox.
     pub fn name(&self, name: &str, host: &Host) {
         let mut names = File::options().append(true).open("/etc/hosts").expect("a file of the test's own");
         writeln!(names, "{} {name}", host.address).expect("it can be written");
@@ -107,25 +107,25 @@ impl Network {
         &self.hosts
     }
 
-    /// Cuts the wire between two hosts.
+    /// Cuts the link between two hosts in both directions.
     pub fn cut(&self, one: &Host, other: &Host) {
         self.silence(one, other);
         self.silence(other, one);
     }
 
-    /// Cuts some hosts off from all others. The test still reaches everybody.
+    /// Partitions some hosts from all others. The test still reaches every host.
     pub fn cut_off(&self, some: &[&Host]) {
         for other in self.hosts.iter().filter(|host| !some.contains(host)) {
             some.iter().for_each(|one| self.cut(one, other));
         }
     }
 
-    /// Lets nothing of one host arrive at another, which it still hears.
+    /// Drops all packets from `speaker` to `listener`. The other direction still works.
     pub fn silence(&self, speaker: &Host, listener: &Host) {
         listener.nft(&format!("add element inet faults silenced {{ {} }}", speaker.address));
     }
 
-    /// Loses packets, at every host.
+    /// Injects packet loss at every host.
     pub fn lose(&self, loss: Loss) {
         let which = match loss {
             Loss::Percent(percent) => format!("numgen random mod 100 < {percent}"),
@@ -134,13 +134,13 @@ impl Network {
         self.hosts.iter().for_each(|host| host.nft(&format!("add rule inet faults weather {which} counter drop")));
     }
 
-    /// Narrows every wire to a megabit a second: what is too much at once waits, up to 0.4 seconds.
+    /// Limits every link to 1 Mbit/s. Excess packets are queued for up to 0.4 seconds.
     pub fn narrow(&self) {
         const NARROW: [&str; 8] = ["root", "tbf", "rate", "1mbit", "burst", "4kb", "latency", "400ms"];
         self.hosts.iter().for_each(|host| drop(host.queue("add", &NARROW)));
     }
 
-    /// How many packets had to wait since then.
+    /// The number of packets that the bandwidth limit has delayed.
     pub fn waited(&self) -> u64 {
         let waited = |host: &Host| {
             let told = host.queue("show", &[]);
@@ -150,7 +150,7 @@ impl Network {
         self.hosts.iter().filter_map(waited).sum()
     }
 
-    /// Ends every fault. [`Network::lost`] counts anew.
+    /// Removes all faults and resets [`Network::lost`].
     pub fn heal(&self) {
         for host in &self.hosts {
             if host.queue("show", &[]).contains("tbf") {
@@ -160,14 +160,14 @@ impl Network {
         }
     }
 
-    /// How many packets were lost by the faults that there are now: the proof that they took hold.
+    /// The number of packets that the current faults have dropped, which proves that they took effect.
     pub fn lost(&self) -> u64 {
         self.hosts.iter().map(Host::lost).sum()
     }
 }
 
 impl Host {
-    /// A command that runs there.
+    /// A command that runs on this host.
     pub fn command(&self, program: &str) -> Command {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &self.name, program]);
@@ -178,7 +178,7 @@ impl Host {
         run(self.command("nft").args(["-f", "-"]), input);
     }
 
-    /// Does something with what waits to be sent, and gives the answer.
+    /// Runs a `tc qdisc` command on the host's interface and returns its output.
     fn queue(&self, what: &str, how: &[&str]) -> String {
         run(self.command("tc").args(["-s", "qdisc", what, "dev", "wire"]).args(how), "")
     }
@@ -191,7 +191,7 @@ impl Host {
     }
 }
 
-/// Runs a command to its end and gives its output.
+/// Runs a command to completion and returns its output.
 fn run(command: &mut Command, input: &str) -> String {
     let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = spawned.expect("ip and nft are installed (Debian: iproute2, nftables)");
@@ -210,10 +210,10 @@ mod tests {
     use crate::ledger::prove;
     use crate::{sandbox, until};
 
-    /// A process of a host that sends back what it is sent.
+    /// An echo server process on a host.
     struct Echo(std::process::Child);
 
-    /// Listens at the first argument, or says whether what it sends to the second one comes back.
+    /// A script that listens at its first argument, or reports whether the server at its second argument echoes.
     const ECHO: &str = "
 import socket, sys
 listener = socket.create_server((sys.argv[1], 7))
@@ -232,7 +232,7 @@ while True:
 
     impl Drop for Echo {
         fn drop(&mut self) {
-            // It runs until then.
+            // The echo server runs until it is killed.
             let _ = self.0.kill().and_then(|()| self.0.wait());
         }
     }

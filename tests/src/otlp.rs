@@ -43,7 +43,7 @@ pub struct Received {
 pub struct Span {
     /// The node that exported it.
     pub node: String,
-    /// Its name.
+    /// The span's name.
     pub name: String,
     /// Its trace's id.
     pub trace: Vec<u8>,

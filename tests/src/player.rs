@@ -1,4 +1,4 @@
-//! A client in a test: whoever plays a part, at any stage of a stream, well-behaved or not.
+//! A test client that can send valid or invalid input at any stage of a stream.
 
 use vesta_client::xmpp::scan::Item;
 use vesta_client::xmpp::{Element, ns};
@@ -6,27 +6,27 @@ use vesta_client::{Config, Error, Stream};
 
 use crate::within;
 
-/// A client, and what it is called in messages about failures.
+/// A test client with a name for failure messages.
 pub struct Player {
-    /// What it is called.
+    /// The name used in failure messages.
     pub name: String,
-    /// Who it is and where it goes.
+    /// The client's account and server addresses.
     pub config: Config,
     stream: Option<Stream>,
-    /// The address that was bound.
+    /// The bound full JID.
     bound: Option<String>,
-    /// Ids that no other stanza of this player has.
+    /// The counter for unique stanza ids.
     next_id: u32,
 }
 
-/// What came in.
+/// An item received from the server.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Incoming {
     /// The start tag of a stream.
     Header {
-        /// Its attribute `from`.
+        /// The `from` attribute.
         from: Option<String>,
-        /// Its attribute `version`.
+        /// The `version` attribute.
         version: Option<String>,
     },
     /// A stanza or another first-level element.
@@ -68,27 +68,27 @@ impl Player {
         self.bound.is_some()
     }
 
-    /// The full JID that was bound.
+    /// The bound full JID.
     ///
     /// # Panics
-    /// None was.
+    /// No resource is bound.
     pub fn address(&self) -> &str {
         self.bound.as_deref().unwrap_or_else(|| panic!("{} has not logged in", self.name))
     }
 
-    /// Makes a TCP connection.
+    /// Opens a TCP connection.
     ///
     /// # Panics
-    /// Nobody listens.
+    /// The connection fails.
     pub async fn connect(&mut self) {
         let stream = Stream::dial(&self.config).await;
         self.stream = Some(stream.unwrap_or_else(|error| panic!("{} can't connect: {error}", self.name)));
     }
 
-    /// Opens a stream to the account's domain and reads the header that answers.
+    /// Opens a stream to the account's domain and reads the server's stream header.
     ///
     /// # Panics
-    /// Something else answers.
+    /// The server sends something else.
     pub async fn open(&mut self) {
         let header = header(self.config.account.domain());
         self.send(&header).await;
@@ -98,7 +98,7 @@ impl Player {
         }
     }
 
-    /// Opens a stream, starts TLS and does the handshake. No stream is open then.
+    /// Opens a stream, negotiates STARTTLS and completes the handshake. No stream is open afterwards.
     ///
     /// # Panics
     /// The server refuses.
@@ -113,7 +113,7 @@ impl Player {
         secured.unwrap_or_else(|error| panic!("{} can't secure its connection: {error}", self.name));
     }
 
-    /// Connects if it is not, secures the connection, authenticates and binds.
+    /// Connects if necessary, starts TLS, authenticates and binds a resource.
     ///
     /// # Panics
     /// The server refuses.
@@ -121,7 +121,7 @@ impl Player {
         self.try_log_in().await.unwrap_or_else(|error| panic!("{} can't log in: {error}", self.name));
     }
 
-    /// As [`Player::log_in`], where it may fail.
+    /// Like [`Player::log_in`], but returns the error.
     ///
     /// # Errors
     /// The server refuses.
@@ -136,7 +136,7 @@ impl Player {
         Ok(())
     }
 
-    /// Logs in if it has not, sends initial presence and waits until the server has it.
+    /// Logs in if necessary, sends initial presence and waits for the server to echo it.
     ///
     /// # Panics
     /// The server refuses.
@@ -149,7 +149,7 @@ impl Player {
         self.wait_for("its own presence", |it| it.name() == "presence" && it.attribute("from") == Some(&own)).await;
     }
 
-    /// Reads past everything until an element is what was wanted.
+    /// Discards input until an element matches `wanted`, and returns that element.
     ///
     /// # Panics
     /// The stream ends first.
@@ -167,26 +167,26 @@ impl Player {
         .await
     }
 
-    /// Sends bytes as they are.
+    /// Sends raw bytes.
     ///
     /// # Panics
-    /// The connection is gone.
+    /// The connection is closed.
     pub async fn send(&mut self, bytes: &str) {
         let name = self.name.clone();
         let sent = within(&format!("{name} to send"), self.stream().send_raw(bytes.as_bytes())).await;
         sent.unwrap_or_else(|error| panic!("{name} can't send: {error}"));
     }
 
-    /// Sends bytes to a server that may have hung up.
+    /// Sends raw bytes, ignoring that the server may have closed the connection.
     pub async fn try_send(&mut self, bytes: &str) {
-        // What the server said before it hung up is what the test reads.
+        // The test checks what the server sent before closing, so a write error is irrelevant.
         let _ = self.stream().send_raw(bytes.as_bytes()).await;
     }
 
-    /// The next thing that comes in.
+    /// Receives the next item.
     ///
     /// # Panics
-    /// Nothing comes, or what comes is no XMPP.
+    /// The wait times out, or the input is not XMPP.
     pub async fn receive(&mut self) -> Incoming {
         let name = self.name.clone();
         let item = within(&format!("{name} to receive something"), self.stream().next()).await;
@@ -200,10 +200,10 @@ impl Player {
         }
     }
 
-    /// The next element.
+    /// Receives the next element.
     ///
     /// # Panics
-    /// Something else comes.
+    /// The next item is not an element.
     pub async fn receive_element(&mut self) -> Element {
         match self.receive().await {
             Incoming::Element(element) => element,
@@ -211,7 +211,7 @@ impl Player {
         }
     }
 
-    /// Reads past everything to the connection's end, and gives the elements on the way.
+    /// Reads until the connection closes, and returns the elements received.
     pub async fn receive_the_rest(&mut self) -> Vec<Element> {
         let mut elements = Vec::new();
         loop {
@@ -223,7 +223,7 @@ impl Player {
         }
     }
 
-    /// Sends an IQ and reads past everything to its answer. `attributes` and `payload` as they go over the wire.
+    /// Sends an IQ and discards input until its answer arrives. `attributes` and `payload` are raw XML.
     ///
     /// # Panics
     /// The stream ends first.
@@ -233,7 +233,7 @@ impl Player {
         self.wait_for("an answer", |it| it.name() == "iq" && it.attribute("id") == Some(&id)).await
     }
 
-    /// Pings its server: proof that the session lives.
+    /// Pings the server to check that the session is alive.
     ///
     /// # Panics
     /// The answer is not a result.
@@ -248,32 +248,32 @@ impl Player {
         format!("{}-{}", self.name.to_lowercase(), self.next_id)
     }
 
-    /// Ends the stream and waits until the server has ended it, too.
+    /// Closes the stream and waits for the server to close its side.
     ///
     /// # Panics
-    /// The server does not.
+    /// The server does not close it.
     pub async fn leave(&mut self) {
         self.send("</stream:stream>").await;
         self.receive_the_rest().await;
         self.vanish();
     }
 
-    /// Drops the connection without a word.
+    /// Drops the connection without closing the stream.
     pub fn vanish(&mut self) {
         self.stream = None;
         self.bound = None;
     }
 
-    /// The stream, for what is not offered here.
+    /// The underlying stream, for operations that this type does not offer.
     ///
     /// # Panics
-    /// There is none.
+    /// The client is not connected.
     pub fn stream(&mut self) -> &mut Stream {
         self.stream.as_mut().unwrap_or_else(|| panic!("{} is not connected", self.name))
     }
 }
 
-/// A stream's header as a client writes it.
+/// A client's stream header.
 pub fn header(domain: &str) -> String {
     format!(
         "<?xml version='1.0'?><stream:stream to='{domain}' version='1.0' xmlns='{}' xmlns:stream='{}'>",
@@ -282,7 +282,7 @@ pub fn header(domain: &str) -> String {
     )
 }
 
-/// Makes two accounts contacts of each other, or the first one a contact of the second. Both exist and are not logged in.
+/// Subscribes `subscriber` to `contact`'s presence, and the reverse too if `mutual` is set. Both accounts must exist and be logged out.
 ///
 /// # Panics
 /// The server refuses.
@@ -309,7 +309,7 @@ async fn one_way(subscriber: &mut Player, contact: &mut Player) {
     follow(contact, subscriber).await;
 }
 
-/// Waits until all that `sender` has sent has come to `recipient`'s account: what follows it has.
+/// Waits until all of `sender`'s stanzas have reached `recipient`'s account, by sending a marker after them.
 async fn follow(sender: &mut Player, recipient: &mut Player) {
     let id = sender.fresh_id();
     let to = recipient.address().to_owned();

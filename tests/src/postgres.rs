@@ -1,5 +1,5 @@
-//! Databases for clusters. One PostgreSQL server serves a whole run: `VESTA_TEST_POSTGRES` is its URL; without it, the script
-//! `tests/postgres` starts one, which stays for the next run until `tests/postgres stop`.
+//! Provides PostgreSQL databases for test clusters. One server, at the URL in `VESTA_TEST_POSTGRES`, serves a whole run. If the variable
+//! is unset, the script `tests/postgres` starts a server, which keeps running for later runs until `tests/postgres stop`.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -11,13 +11,13 @@ use tokio::sync::OnceCell;
 
 use crate::network::Host;
 
-/// The run's server.
+/// The URL of the run's shared server.
 static SERVER: OnceCell<String> = OnceCell::const_new();
 
-/// Makes an empty database of its own and gives its URL.
+/// Creates a new, empty database and returns its URL.
 ///
 /// # Panics
-/// There is no PostgreSQL.
+/// PostgreSQL is not available.
 pub async fn database() -> String {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let server = SERVER.get_or_init(async || match std::env::var("VESTA_TEST_POSTGRES") {
@@ -67,50 +67,49 @@ fn script_command(server: Option<&Server>) -> Command {
     command
 }
 
-/// A PostgreSQL server of a test's own, that can be stopped and started again.
+/// A dedicated PostgreSQL server for one test, which can be stopped and restarted.
 pub struct Server {
-    /// The place of its directory; readable by the user that PostgreSQL runs as.
+    /// The parent of the server's directory. The user that PostgreSQL runs as can read it.
     place: TempDir,
-    /// Where it runs, if not beside the test.
+    /// The network host that the server runs on, or `None` for the test's own.
     pub host: Option<Host>,
-    /// Whether it writes commits to the disk.
+    /// Whether the server syncs commits to disk.
     durable: bool,
-    /// Variables of its environment.
+    /// The server's environment variables.
     environment: Vec<(String, String)>,
 }
 
 impl Server {
-    /// Starts one, and gives the URL of an empty database on it.
+    /// Starts a server, and returns it with the URL of an empty database.
     ///
     /// # Panics
-    /// There is no PostgreSQL.
+    /// PostgreSQL is not available.
     pub async fn start() -> (Self, String) {
         Self::prepare(None, false).begin().await
     }
 
-    /// As [`Server::start`], on a host of a network.
+    /// Like [`Server::start`], on a host of a virtual network.
     ///
     /// # Panics
-    /// There is no PostgreSQL.
+    /// PostgreSQL is not available.
     pub async fn start_on(host: Host) -> (Self, String) {
         Self::prepare(Some(host), false).begin().await
     }
 
-    /// As [`Server::start`], with variables of its environment, and writing each commit to the disk.
+    /// Like [`Server::start`], but sets environment variables and syncs each commit to disk.
     ///
     /// # Panics
-    /// There is no PostgreSQL.
+    /// PostgreSQL is not available.
     pub async fn start_durable(environment: Vec<(String, String)>) -> (Self, String) {
         let mut server = Self::prepare(None, true);
         server.environment = environment;
         server.begin().await
     }
 
-    /// Starts one that is as durable as in production, and a standby that has each commit before it is acknowledged. Gives the URL of
-    /// an empty database on the first one.
+    /// Starts a primary with production durability and a synchronous standby. Also returns the URL of an empty database on the primary.
     ///
     /// # Panics
-    /// There is no PostgreSQL.
+    /// PostgreSQL is not available.
     pub async fn start_pair() -> (Self, Self, String) {
         let (primary, url) = Self::prepare(None, true).begin().await;
         let standby = Self::prepare(None, true);
@@ -135,16 +134,16 @@ impl Server {
         self.place.path().join("server")
     }
 
-    /// Where it listens.
+    /// The server's listening address.
     ///
     /// # Panics
-    /// It was never started.
+    /// The server was never started.
     pub async fn address(&self) -> SocketAddr {
         let url = script(&["url"], Some(self)).await;
         url.split(['@', '/']).nth(3).and_then(|address| address.parse().ok()).expect("user@address:port")
     }
 
-    /// The process that began all others of it.
+    /// The postmaster's process id.
     fn process(&self) -> String {
         let file = std::fs::read_to_string(self.process_file()).expect("it runs");
         file.lines().next().expect("its first line is the process id").to_owned()
@@ -154,10 +153,10 @@ impl Server {
         self.directory().join("data/postmaster.pid")
     }
 
-    /// Kills all of its processes at once (SIGKILL). Its data stay as they are.
+    /// Kills all of the server's processes at once (SIGKILL), leaving its data unchanged.
     ///
     /// # Panics
-    /// It does not run.
+    /// The server is not running.
     pub async fn kill(&self) {
         let first = self.process();
         let line = format!("kill -KILL {first} $(cat /proc/{first}/task/{first}/children)");
@@ -167,18 +166,18 @@ impl Server {
         crate::until("the end of PostgreSQL", async || (!process.exists()).then_some(())).await;
     }
 
-    /// Makes a primary of a standby.
+    /// Promotes a standby to primary.
     ///
     /// # Panics
-    /// It is none.
+    /// The server is not a standby.
     pub async fn promote(&self) {
         script(&["promote"], Some(self)).await;
     }
 
-    /// Stops it at once, as a crash would, and waits until it is gone. Its data stay.
+    /// Stops the server immediately, as a crash would, and waits until it has exited. Its data is kept.
     ///
     /// # Panics
-    /// It does not end.
+    /// The server does not exit.
     pub async fn crash(&self) {
         let (file, line) = (self.process_file(), format!("kill -QUIT {}", self.process()));
         let status = Command::new("sh").args(["-c", &line]).status().await.expect("sh runs");
@@ -186,8 +185,7 @@ impl Server {
         crate::until("the end of PostgreSQL", async || (!file.exists()).then_some(())).await;
     }
 
-    /// Tries to write to this server, as whoever still takes it for the primary would, and waits until the commit waits for a standby
-    /// that is not there.
+    /// Writes to this server, like a client that still considers it the primary, and waits until the commit blocks on the missing standby.
     ///
     /// # Panics
     /// The write is acknowledged.
@@ -203,10 +201,10 @@ impl Server {
         .await;
     }
 
-    /// Lets the database at `url` acknowledge what no standby has yet, in connections that are made from now on.
+    /// Makes the database at `url` acknowledge commits without waiting for a standby, on new connections.
     ///
     /// # Panics
-    /// It refuses.
+    /// The database rejects the statement.
     pub async fn wait_for_no_standby(url: &str) {
         let (_, name) = url.rsplit_once('/').expect("a URL with a database");
         let sql = format!("ALTER DATABASE {name} SET synchronous_commit = local");
@@ -214,21 +212,22 @@ impl Server {
         assert!(status.success(), "{sql} is refused");
     }
 
-    /// Has every write to the logs of the database at `url` wait until the result is dropped, for some seconds at most.
+    /// Blocks all message store writes in the database at `url` until the result is dropped, for a few seconds at most.
     ///
     /// # Panics
-    /// It can't be asked for.
+    /// `psql` cannot be started.
     pub fn slow_down(url: &str) -> Child {
         psql(url, "BEGIN; LOCK TABLE log_entries IN EXCLUSIVE MODE; SELECT pg_sleep(4)")
     }
 
-    /// Stops a process through which a router writes to the database at `url`, until the result is dropped. For two seconds all others
-    /// wait, too.
+    /// Suspends the PostgreSQL backend of a router's writer on the database at `url`, until the result is dropped. All other writers are
+    /// also blocked for two seconds.
     ///
     /// # Panics
     /// No router writes.
     pub async fn stop_writer(url: &str) -> Stopped {
-        // One that waits for a table holds nothing that every process needs for a moment: else all of PostgreSQL might stop.
+        // A backend that waits for a table lock holds none of the short-lived locks that every backend needs. Suspending any other backend
+        // might stall all of PostgreSQL.
         let _lock = psql(url, "BEGIN; LOCK TABLE fences IN EXCLUSIVE MODE; SELECT pg_sleep(2)");
         let waits =
             "SELECT pid FROM pg_stat_activity WHERE application_name = 'vesta' AND wait_event_type = 'Lock' LIMIT 1";
@@ -242,16 +241,16 @@ impl Server {
         stopped
     }
 
-    /// Starts it again, with the same data at the same port.
+    /// Restarts the server with the same data and port.
     ///
     /// # Panics
-    /// It does not start.
+    /// The server does not start.
     pub async fn restart(&self) {
         script(&["start"], Some(self)).await;
     }
 }
 
-/// A process of PostgreSQL that is stopped. Dropped, it goes on.
+/// A suspended PostgreSQL process. Dropping this value resumes it.
 pub struct Stopped(String);
 
 impl Stopped {
@@ -263,15 +262,16 @@ impl Stopped {
 
 impl Drop for Stopped {
     fn drop(&mut self) {
-        // It may have ended.
+        // The process may have exited.
         self.signal("CONT");
     }
 }
 
-/// Makes accounts `NAME-1` to `NAME-COUNT` that are as `NAME-0` is, password included: thousands would take an administrator minutes.
+/// Creates accounts `NAME-1` to `NAME-COUNT` as copies of `NAME-0`, including the password. Creating thousands through the administration
+/// interface would take minutes.
 ///
 /// # Panics
-/// The database refuses.
+/// The database rejects the statements.
 pub async fn copy_account(url: &str, name: &str, domain: &str, count: usize) {
     let (model, copies) = (format!("{name}-0@{domain}"), format!("generate_series(1, {count}) n"));
     let copy = format!("'{name}-' || n || '@{domain}'");

@@ -1,4 +1,4 @@
-//! One process of the server: started, watched, signalled, and gone when its value is.
+//! Runs a server process that a test can watch and signal, and that is killed on drop.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -14,31 +14,31 @@ use crate::within;
 /// Where a process runs.
 #[derive(Clone, Debug, Default)]
 pub struct Place {
-    /// A host of a network; `None`: beside the test.
+    /// A host of a virtual network, or `None` for the test's own.
     pub host: Option<Host>,
-    /// Variables of its environment.
+    /// The process's environment variables.
     pub environment: Vec<(String, String)>,
-    /// Another build of the server; `None`: the one that is tested.
+    /// Another build of the server, or `None` for the build under test.
     pub program: Option<PathBuf>,
 }
 
-/// A process that runs in the background. Dropped, it is killed; if the test has failed by then, the end of its log is shown.
+/// A background process that is killed on drop. If the test has failed by then, the tail of its log is printed.
 pub struct Process {
     name: String,
     child: Child,
     log: PathBuf,
 }
 
-/// How long the end of a killed process is waited for when its value is dropped.
+/// How long `drop` waits for the killed process to exit.
 const GONE_WITHIN: Duration = Duration::from_secs(5);
 
-/// Lines of a log that a failed test shows.
+/// The number of log lines that a failed test prints.
 const TAIL_LINES: usize = 60;
 
-/// Where the binary `vesta` is: `VESTA_TEST_BINARY` says so, or it stands next to the tests.
+/// The path of the `vesta` binary: `VESTA_TEST_BINARY` if set, otherwise next to the tests.
 ///
 /// # Panics
-/// It is not there; the message says how to build it.
+/// The binary is missing. The message says how to build it.
 pub fn binary() -> PathBuf {
     if let Some(path) = std::env::var_os("VESTA_TEST_BINARY") {
         return path.into();
@@ -59,7 +59,7 @@ pub fn system_program(name: &str) -> PathBuf {
     Some(Path::new("/usr/sbin").join(name)).filter(|path| path.exists()).unwrap_or_else(|| name.into())
 }
 
-/// A command that inherits no setting of the server's from the environment.
+/// A command that inherits none of the server's settings from the environment.
 fn command(program: &Path, arguments: &[&str], place: &Place) -> Command {
     let mut command = match &place.host {
         Some(host) => Command::from(host.command(program.to_str().expect("a plain path"))),
@@ -75,10 +75,10 @@ fn command(program: &Path, arguments: &[&str], place: &Place) -> Command {
 }
 
 impl Process {
-    /// Starts `vesta` with `arguments`. What it writes goes to `log`, behind what is there.
+    /// Starts `vesta` with `arguments`, appending its output to `log`.
     ///
     /// # Panics
-    /// It can't be started.
+    /// The process cannot be started.
     pub fn start(name: &str, arguments: &[&str], log: &Path, place: &Place) -> Self {
         let program = place.program.clone().unwrap_or_else(binary);
         Self::start_program(name, &program, arguments, log, place)
@@ -97,18 +97,18 @@ impl Process {
         Self { name: name.to_owned(), child, log: log.to_owned() }
     }
 
-    /// Its id.
+    /// The process id.
     ///
     /// # Panics
-    /// It has ended and was waited for.
+    /// The process has exited and been reaped.
     pub fn id(&self) -> u32 {
         self.child.id().expect("a process that runs")
     }
 
-    /// Kills it at once (SIGKILL) and waits until it is gone.
+    /// Kills the process (SIGKILL) and waits until it has exited.
     ///
     /// # Panics
-    /// The system refuses.
+    /// The signal cannot be sent.
     pub async fn kill(&mut self) {
         within("the end of a killed process", self.child.kill()).await.expect("it is ours to kill");
     }
@@ -116,27 +116,27 @@ impl Process {
     /// Sends a signal: `TERM`, `STOP`, `CONT`.
     ///
     /// # Panics
-    /// The system refuses.
+    /// The signal cannot be sent.
     pub async fn signal(&self, signal: &str) {
-        // The shell's own `kill`: not every machine has the program.
+        // Use the shell's built-in `kill`, because not every machine has the program.
         let line = format!("kill -{signal} {}", self.id());
         let status = Command::new("sh").args(["-c", &line]).status().await.expect("sh runs");
         assert!(status.success(), "{line} failed");
     }
 
-    /// Asks it to end (SIGTERM) and waits until it has.
+    /// Sends SIGTERM and waits for the process to exit.
     ///
     /// # Panics
-    /// It does not end.
+    /// The process does not exit.
     pub async fn terminate(&mut self) -> ExitStatus {
         self.signal("TERM").await;
         self.ended().await
     }
 
-    /// Waits for its end.
+    /// Waits for the process to exit.
     ///
     /// # Panics
-    /// It does not end.
+    /// The process does not exit.
     pub async fn ended(&mut self) -> ExitStatus {
         within(&format!("the end of {}", self.name), self.child.wait()).await.expect("it can be waited for")
     }
@@ -146,7 +146,7 @@ impl Process {
         matches!(self.child.try_wait(), Ok(None))
     }
 
-    /// What it has written so far.
+    /// The process's output so far.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
@@ -172,7 +172,7 @@ impl Process {
         self.memory("VmRSS")
     }
 
-    /// Resident memory that is its own, and no file's, in bytes.
+    /// Anonymous resident memory in bytes, which excludes file-backed pages.
     ///
     /// # Panics
     /// There is no `/proc`, or the process has ended.
@@ -196,7 +196,7 @@ impl Drop for Process {
             let tail = &lines[lines.len().saturating_sub(TAIL_LINES)..];
             eprintln!("--- the end of the log of {} ---\n{}", self.name, tail.join("\n"));
         }
-        // Its directory is removed next: until it is gone, it may write there.
+        // Wait for the process to exit: its directory is removed next, and it may still write there.
         let _ = self.child.start_kill();
         for _ in 0..GONE_WITHIN.as_millis() {
             if !self.runs() {
@@ -207,7 +207,7 @@ impl Drop for Process {
     }
 }
 
-/// What a command that runs to its end has said.
+/// The exit code and output of a finished command.
 #[derive(Debug)]
 pub struct Output {
     /// Its exit code; `None` if a signal ended it.
@@ -222,17 +222,17 @@ impl Output {
     /// Standard output of a command that succeeded.
     ///
     /// # Panics
-    /// It did not.
+    /// The command failed.
     pub fn success(self) -> String {
         assert_eq!(self.code, Some(0), "{self:?}");
         self.out
     }
 }
 
-/// Runs `vesta` with `arguments` to its end; `input` is its standard input.
+/// Runs `vesta` with `arguments` to completion, with `input` as its standard input.
 ///
 /// # Panics
-/// It can't be started or does not end.
+/// The process cannot be started or does not exit.
 pub async fn vesta(arguments: &[&str], input: &str) -> Output {
     vesta_with(&[], arguments, input).await
 }
@@ -247,7 +247,7 @@ pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("vesta starts");
     let mut stdin = child.stdin.take().expect("it is piped");
-    // A command that does not read its input has closed it.
+    // A command that does not read its input may already have closed the pipe.
     let _ = stdin.write_all(input.as_bytes()).await;
     drop(stdin);
     let output = within(&format!("vesta {}", arguments.join(" ")), child.wait_with_output()).await;

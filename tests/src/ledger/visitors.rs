@@ -1,4 +1,4 @@
-//! Clients that come and go: each logs in, asks something, and leaves.
+//! Short-lived clients that each log in, send one request and log out.
 
 use std::time::Duration;
 
@@ -10,27 +10,28 @@ use vesta_client::{Client, Config, Error, Event, Security};
 
 use crate::deployment::{Access, DOMAIN};
 
-/// Some accounts, each of which comes again and again.
+/// A set of accounts that each log in repeatedly.
 pub struct Visitors {
     stop: CancellationToken,
     tasks: JoinSet<Visits>,
 }
 
-/// What they have seen.
+/// The visitors' results.
 #[derive(Debug, Default)]
 pub struct Visits {
-    /// How often somebody was let in and got an answer.
+    /// The number of visits that logged in and got an answer.
     pub answered: usize,
-    /// How often somebody was told that this connection manager leaves, and went to another one.
+    /// The number of times that a draining connection manager made a visitor move to another.
     pub sent_on: usize,
-    /// The longest that somebody needed, all attempts together.
+    /// The duration of the slowest visit, including all its attempts.
     pub slowest: Duration,
-    /// What else went wrong.
+    /// All other errors.
     pub errors: Vec<String>,
 }
 
 impl Visitors {
-    /// So many begin to come, each with a pause in between. `access` names where they connect; who is not let in there tries the next place.
+    /// Starts `count` visitors, which pause between visits. `access` lists the addresses to connect to. A visitor that is turned away
+    /// tries the next address.
     pub async fn begin(count: usize, pause: Duration, administered: &Access, access: &Access) -> Self {
         let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
         for number in 0..count {
@@ -50,10 +51,10 @@ impl Visitors {
         Self { stop, tasks }
     }
 
-    /// Lets everybody end the visit, and adds up.
+    /// Lets every visitor finish its current visit, and sums the results.
     ///
     /// # Panics
-    /// One of them has.
+    /// A visitor has panicked.
     pub async fn end(mut self) -> Visits {
         self.stop.cancel();
         let mut sum = Visits::default();
@@ -68,7 +69,7 @@ impl Visitors {
     }
 }
 
-/// First one place, then the others.
+/// A client configuration that tries the address at index `place` first, then the others.
 fn config(access: &Access, account: &str, place: usize) -> Config {
     let config = access.client(account, place);
     let others = (1..access.starttls.len()).map(|other| access.starttls[(place + other) % access.starttls.len()]);
@@ -76,7 +77,7 @@ fn config(access: &Access, account: &str, place: usize) -> Config {
 }
 
 impl Visits {
-    /// One visit, at another place as often as somebody is sent on.
+    /// Makes one visit, moving to the next address each time the visitor is turned away.
     async fn pay(&mut self, configs: &[Config], first: usize) {
         let begun = Instant::now();
         for attempt in 0..configs.len() {
@@ -98,7 +99,7 @@ async fn visit(config: Config) -> Result<(), Error> {
     let (client, mut events) = Client::connect(config).await?;
     let answered = client.roster(None).await.map(drop);
     if let Err(Error::NotConnected) = answered {
-        // The events say why.
+        // The disconnect event has the cause.
         while let Some(event) = events.next().await {
             if let Event::Disconnected(reason) = event {
                 return Err(reason);

@@ -1,20 +1,20 @@
-//! Bugs that are planted to see whether the simulation finds them (`VESTA_SIMULATION_BUG=NoFence` with any seeds). Product code knows
-//! nothing of them: what misbehaves is the world around it, as it would seem if that code were wrong.
+//! Planted bugs, which check that the simulation can find them (`VESTA_SIMULATION_BUG=NoFence` with any seeds). Product code is unchanged:
+//! the simulated environment misbehaves as if that code had the bug.
 
 use vesta_engine::testing::Bug as StoreBug;
 
 use crate::tests::world::World;
 
-/// What can be wrong.
+/// A bug that can be planted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Bug {
     /// Messages are acknowledged before they are durable.
     HastyAcknowledgement,
-    /// Leaders that are deposed go on writing.
+    /// Deposed leaders keep writing.
     NoFence,
-    /// New leaders don't recognise what comes again.
+    /// New leaders do not deduplicate retransmissions.
     NoDeduplication,
-    /// What is said of a session counts in whatever epoch.
+    /// A session's frames are accepted whatever their epoch.
     EpochNotChecked,
     /// Votes are answered before they are durable.
     VoteNotSynced,

@@ -1,14 +1,14 @@
-//! Chance that follows from a seed.
+//! Seeded, deterministic randomness for the simulation.
 
 use std::ops::Range;
 use std::time::Duration;
 
-/// SplitMix64: small, and good enough to choose by.
+/// A SplitMix64 generator, which is small and random enough for the simulation's choices.
 #[derive(Clone, Debug)]
 pub(super) struct Chance(u64);
 
 impl Chance {
-    /// The same choices for the same seed, others for another `part` of the run.
+    /// Creates a generator. The same seed gives the same sequence, and each `part` of the run gets its own.
     pub(super) fn new(seed: u64, part: u64) -> Self {
         let mut chance = Self(seed ^ part.wrapping_mul(0xd1b5_4a32_d192_ed03));
         chance.number();
@@ -22,21 +22,21 @@ impl Chance {
         mixed ^ (mixed >> 31)
     }
 
-    /// One of so many, counted from 0.
+    /// A random number in `0..many`.
     pub(super) fn of(&mut self, many: usize) -> usize {
         (self.number() % many as u64) as usize
     }
 
-    /// Once in so many times.
+    /// Returns true with probability 1/`times`.
     pub(super) fn once_in(&mut self, times: usize) -> bool {
         self.of(times) == 0
     }
 
-    /// A time within a range of milliseconds.
+    /// A random duration within a range of milliseconds.
     pub(super) fn milliseconds(&mut self, range: Range<u64>) -> Duration {
         Duration::from_millis(range.start + self.number() % (range.end - range.start))
     }
-    /// How late a frame is: hardly ever, and then much.
+    /// A random frame delay: usually zero, but occasionally long.
     pub(super) fn hesitation(&mut self) -> Duration {
         if self.once_in(60) { self.milliseconds(1..1_000) } else { Duration::ZERO }
     }

@@ -1,5 +1,5 @@
-//! A client that logs in, counts stanzas and resumes its session (XEP-0198). It has no task and never waits: it does what it is told, and reads
-//! when it is asked for news.
+//! A simulated client that logs in, counts stanzas and resumes its session (XEP-0198). It has no task and never blocks: it acts when it is
+//! called, and reads when it is polled for events.
 
 use std::collections::VecDeque;
 
@@ -15,11 +15,11 @@ use vesta_xmpp::sasl::{Hash, Mechanism};
 use vesta_xmpp::scan::{Item, Limits, Scanner};
 use vesta_xmpp::{BareJid, Envelope, Secret, ns};
 
-/// Everybody's.
+/// The resource that every client binds.
 pub(super) const RESOURCE: &str = "phone";
 const PASSWORD: &str = "pencil";
 
-/// What lets a client in.
+/// The stored credentials for the password that all clients use.
 pub(super) fn credentials() -> Credentials {
     let (salt, iterations) = (b"a pinch of salt.".to_vec(), 4_096);
     let Keys { stored_key, server_key } = Keys::derive(Hash::Sha256, &Secret::from(PASSWORD), &salt, iterations);
@@ -29,50 +29,50 @@ pub(super) fn credentials() -> Credentials {
     }
 }
 
-/// What has happened to a client.
+/// An event at a client.
 #[derive(Debug)]
 pub(super) enum News {
-    /// A resource is bound: the session before, if there was one, does not go on.
+    /// A resource was bound. Any previous session has ended.
     Bound,
-    /// The new session can be used. These stanzas were not counted in the one before.
+    /// The new session is ready. The server did not ack these stanzas in the previous one.
     Begun(Vec<Envelope>),
-    /// The session goes on. What was not counted is on its way again.
+    /// The session was resumed, and the unacked stanzas were retransmitted.
     Resumed,
-    /// This has come.
+    /// The client received this stanza.
     Came(Envelope),
-    /// The server answers for this.
+    /// The server acked this stanza and is now responsible for it.
     Counted(Envelope),
     /// The connection is lost.
     Disconnected,
 }
 
-/// See the module's documentation.
+/// A simulated client's connection and stream management state.
 pub(super) struct Client {
     account: BareJid,
     connection: Option<Connection>,
-    /// An earlier connection, of whose loss the manager knows nothing.
+    /// An abandoned connection that the manager still considers open.
     forsaken: Option<Connection>,
-    /// The session's id, and how many stanzas have come in it.
+    /// The session's resumption id and its count of received stanzas.
     resumption: Option<Resumption>,
-    /// How many stanzas the server has counted in this session.
+    /// The number of stanzas that the server has acked in this session.
     counted: u32,
-    /// Those behind them, oldest first.
+    /// The unacked stanzas, oldest first.
     uncounted: VecDeque<Envelope>,
     news: VecDeque<News>,
 }
 
 struct Connection {
-    /// The number of the manager at its other end.
+    /// The index of the manager at the other end.
     manager: usize,
     stream: DuplexStream,
     input: BytesMut,
     scanner: Scanner,
-    /// Until a session is bound or resumed.
+    /// The stream negotiation, until a session is bound or resumed.
     negotiation: Option<Initiating>,
 }
 
 impl Connection {
-    /// The next item, if it has come. The end of the connection is as good as that of the stream.
+    /// The next item, if one has arrived. A closed connection is reported as the end of the stream.
     fn read(&mut self) -> Option<Item> {
         loop {
             let mut rest = &self.input[..];
@@ -89,9 +89,9 @@ impl Connection {
     }
 }
 
-/// What it does.
+/// The client's actions.
 impl Client {
-    /// Not connected yet.
+    /// Creates a disconnected client.
     pub(super) fn new(account: BareJid) -> Self {
         let (uncounted, news) = (VecDeque::new(), VecDeque::new());
         Self { account, connection: None, forsaken: None, resumption: None, counted: 0, uncounted, news }
@@ -107,7 +107,7 @@ impl Client {
         self.resumption.is_some() && self.connection.as_ref().is_some_and(|it| it.negotiation.is_none())
     }
 
-    /// Whether, moreover, all that it has sent is counted.
+    /// Whether the client can send stanzas and the server has acked all that it sent.
     pub(super) fn is_done(&self) -> bool {
         self.is_up() && self.uncounted.is_empty()
     }
@@ -126,7 +126,7 @@ impl Client {
         self.negotiates(Event::Connected);
     }
 
-    /// Sends a stanza, and asks to be told when it is counted. Without a session, with the next one.
+    /// Sends a stanza and requests an ack. Without a session, queues the stanza for the next one.
     pub(super) fn sends(&mut self, stanza: Envelope) {
         if self.is_up() {
             let mut xml = Vec::new();
@@ -137,14 +137,14 @@ impl Client {
         self.uncounted.push_back(stanza);
     }
 
-    /// The same with a stanza that is written without its namespace.
+    /// Sends a stanza given as XML without its namespace.
     pub(super) fn says(&mut self, xml: &str) {
         let (name, rest) = xml.split_at(xml.find([' ', '/', '>']).expect("a start tag"));
         let xml = format!("{name} xmlns='{}'{rest}", ns::CLIENT);
         self.sends(Envelope::read_alone(xml.as_bytes()).expect("a stanza"));
     }
 
-    /// Tells the server how much has come.
+    /// Acks the stanzas received so far.
     pub(super) fn acknowledges(&mut self) {
         if let Some(&Resumption { handled, .. }) = self.resumption.as_ref().filter(|_| self.is_up()) {
             self.commands(&Command::Answer { handled });
@@ -158,19 +158,19 @@ impl Client {
         self.loses_connection();
     }
 
-    /// Its connection breaks, and its manager notices.
+    /// Drops the connection. The manager notices immediately.
     pub(super) fn loses_connection(&mut self) {
         self.changes_network();
         self.is_missed();
     }
 
-    /// The same, and its manager notices nothing until [`Client::is_missed`].
+    /// Abandons the connection. The manager does not notice until [`Client::is_missed`].
     pub(super) fn changes_network(&mut self) {
         self.forsaken = self.connection.take();
         self.news.push_back(News::Disconnected);
     }
 
-    /// The manager of its last connection notices that nobody is there.
+    /// Closes the abandoned connection, so that its manager notices the loss.
     pub(super) fn is_missed(&mut self) {
         self.forsaken = None;
     }
@@ -181,14 +181,14 @@ impl Client {
 
     fn writes(&mut self, bytes: &[u8]) {
         let stream = &mut self.connection.as_mut().expect("it is connected").stream;
-        // That the manager has closed the connection is found out by reading.
+        // Ignore write errors: the next read detects a connection that the manager has closed.
         let _written = unconstrained(stream.write_all(bytes)).now_or_never().expect("the connection has room");
     }
 }
 
-/// What it hears.
+/// The client's handling of input.
 impl Client {
-    /// The next thing that has happened.
+    /// Polls for the next event.
     pub(super) fn news(&mut self) -> Option<News> {
         while self.news.is_empty() {
             let connection = self.connection.as_mut()?;
@@ -246,7 +246,7 @@ impl Client {
                 self.news.push_back(News::Begun(self.uncounted.drain(..).collect()));
             }
             Notice::Answer { handled } if self.is_up() => self.count_up_to(handled),
-            // It acknowledges when it is told to; and a stream that ends tells its count, also before `<enabled/>`.
+            // The client acks only when the test tells it to. A closing stream reports its count, even before `<enabled/>`.
             Notice::Request | Notice::Answer { .. } => {}
             notice => panic!("{} was told {notice:?}", self.account),
         }

@@ -1,8 +1,8 @@
-//! All but messages under a seed (P5): people subscribe to each other and end that, change their presence, ask something, log out and in,
-//! while one router after the other is lost or hands over.
+//! A seeded simulation of everything except messages (P5). Clients subscribe and unsubscribe, change presence, send IQs, and log out and
+//! in, while routers fail or hand over leadership one at a time.
 //!
-//! In the end each request has its answer, each client has the roster that follows from what was done, and shows the last presence of those whom
-//! it may see, and of nobody else.
+//! At the end, each request must have its answer, and each client must have the expected roster and show the last presence of exactly
+//! those contacts that it may see.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -23,15 +23,15 @@ use super::stage::{Stage, account, cluster};
 const PEOPLE: u32 = 8;
 const PING: &str = "<ping xmlns='urn:xmpp:ping'/>";
 
-/// Who is to see whom, when all is done that was begun.
+/// The expected subscriptions, as (subscriber, contact), once all pending changes complete.
 #[derive(Default)]
 struct Bonds(BTreeSet<(u32, u32)>);
 
-/// Plays one seed.
+/// Runs the simulation for one seed.
 pub(super) async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
     let begun = Instant::now();
     let mut stage = Stage::<Acquaintance>::set(cluster(seed, Vec::new()).await, seed, bug);
-    // So that leaderships end between a write and what is told of it.
+    // Delay the store, so that some leaderships end between a write and its notifications.
     let chance = Mutex::new(Chance::new(seed, 5));
     stage.world.store.set_distant(move || sleep(chance.lock().milliseconds(0..150)));
     stage.enter(PEOPLE).await;
@@ -54,7 +54,7 @@ impl Bonds {
         }
     }
 
-    /// Whether all that was begun between two has come to its end for the first of them.
+    /// Whether `owner` has nothing pending and has the expected subscription state for `contact`.
     fn is_known(&self, people: &[Acquaintance], owner: u32, contact: u32) -> bool {
         let person = &people[owner as usize];
         person.is_at_ease() && person.subscription(contact) == self.subscription(owner, contact)
@@ -65,7 +65,7 @@ impl Bonds {
         if !stage.is_up(one as usize) || one == other {
             return;
         }
-        // Who waits for something does nothing that would make up for it.
+        // A client that is still missing an update avoids actions that would mask its loss.
         let are_settled = self.is_known(&stage.people, one, other) && self.is_known(&stage.people, other, one);
         let misses_nothing = || self.broken_for(one, &stage.people).is_empty();
         let choice = stage.chance.of(30);
@@ -83,7 +83,7 @@ impl Bonds {
         stage.said.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// One begins a subscription to the other, or ends some.
+    /// Makes `one` subscribe to `other`, or cancels subscriptions between them if it already has.
     fn change(&mut self, person: &mut Acquaintance, (one, other): (u32, u32), chance: &mut Chance) {
         if self.0.insert((one, other)) {
             return person.tells(other, PresenceType::Subscribe);
@@ -107,7 +107,7 @@ impl Bonds {
         people[viewer as usize].sees.get(&contact) == shown
     }
 
-    /// The rules that are broken as somebody's client has it.
+    /// The invariants that one client's view violates.
     fn broken_for(&self, one: u32, people: &[Acquaintance]) -> Vec<Breach> {
         let person = &people[one as usize];
         let mut broken = person.breaches.clone();

@@ -1,4 +1,5 @@
-//! A planted bug: routers that don't check epochs. Whatever a connection manager says of a session bears its newest epoch when it arrives.
+//! A planted bug: routers that do not check epochs. Every session frame from a connection manager is restamped with the session's newest
+//! epoch.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use vesta_wire::{Epoch, SessionId};
 pub(in crate::tests) struct Epochs(Mutex<HashMap<SessionId, Epoch>>);
 
 impl Epochs {
-    /// A link in place of this one, on which epochs say nothing.
+    /// Wraps a link so that its frames always carry the newest epoch.
     pub(in crate::tests) fn confuse(self: &Arc<Self>, mut link: RouterLink, tasks: &TaskTracker) -> RouterLink {
         let (mut near, far) = link::pair();
         let epochs = self.clone();

@@ -1,4 +1,4 @@
-//! Who leads (P6): one router at a time, and in each term the same one.
+//! Checks leadership (P6): a shard has at most one leader at a time, and only one in each term.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use vesta_wire::{ShardId, Term};
 use super::runs::Breach;
 use crate::tests::world::{SHARDS, World};
 
-/// Who was seen to lead which shard in which term.
+/// The observed leader of each shard in each term.
 #[derive(Default)]
 pub(super) struct Leaders {
     seen: BTreeMap<(ShardId, Term), &'static str>,
@@ -15,7 +15,7 @@ pub(super) struct Leaders {
 }
 
 impl Leaders {
-    /// Looks at every shard.
+    /// Samples every shard's leaders and records violations.
     pub(super) fn look(&mut self, world: &World) {
         for shard in (0..SHARDS).map(ShardId) {
             let acting = world.acting(shard);
