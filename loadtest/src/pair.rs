@@ -1,5 +1,5 @@
-//! Two connections, one of which writes probes to the other: in a closed loop (as many under way as the window allows) or in an open
-//! one (by a schedule, whatever comes back).
+//! A pair of connections, one of which sends probes to the other. It runs in a closed loop (as many in flight as the window allows) or an
+//! open loop (on a schedule, regardless of responses).
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -20,77 +20,77 @@ use crate::recorder::Recorder;
 use crate::schedule::Turn;
 use crate::tally::Tally;
 
-/// How long messages under way may be silent before they count as lost.
+/// How long to wait without receiving anything before the messages in flight count as lost.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// How long after the measured stretch messages may come; later they count as lost, and what was not sent by then as unsent.
+/// How long to wait for messages after the measurement window. Later ones count as lost, and those not sent by then as unsent.
 const DRAIN_MAX: Duration = Duration::from_secs(60);
-/// Messages of a schedule that are written at once. Where more are due, what has come is read first and the other pairs have their
-/// turn: a server that can't keep up is not to be kept from answering by us.
+/// The maximum number of scheduled messages per write. If more are due, the pair first reads its input and yields to other pairs, so that
+/// the generator does not keep an overloaded server from responding.
 const BATCH_MAX: u64 = 8;
 
-/// What times from a message to its acknowledgement are called.
+/// The name of the latency from sending a message to its ack.
 pub const ACKNOWLEDGED: &str = "acknowledged";
 
 /// When the next message may be sent.
 #[derive(Clone, Copy, Debug)]
 pub enum Pace {
-    /// When fewer than so many are under way.
+    /// When fewer than this many messages are in flight.
     Window(u64),
-    /// When its time has come.
+    /// At its scheduled time.
     Schedule(Turn),
 }
 
-/// Two connections, one of which writes to the other.
+/// Two connections, one of which sends probes to the other.
 pub struct Pair {
     sender: Stream,
     incoming: Incoming,
     writer: Writer,
     pace: Pace,
-    /// The schedule's clock has moved on, or the run ends.
+    /// Notified when the schedule's clock advances or the run ends.
     wake: Arc<Notify>,
     recorder: Arc<Recorder>,
     sent: u64,
-    /// Messages that came back with an error.
+    /// The number of messages that bounced with an error.
     refused: u64,
     returned: Reader,
-    /// Where the sender's stream is managed.
+    /// Set if the sender uses stream management.
     acknowledging: Option<Acknowledging>,
 }
 
-/// A sender that asks, behind what it writes at once, how much of it the server has handled.
+/// The state of a sender that requests an ack from the server after each write.
 #[derive(Default)]
 struct Acknowledging {
     counter: Counter,
-    /// When those that are not acknowledged were meant to be sent.
+    /// The scheduled send times of the unacked messages.
     sent_us: VecDeque<u64>,
 }
 
-/// The end that receives.
+/// The receiving end of a pair.
 struct Incoming {
     stream: Stream,
     reader: Reader,
     order: Order,
-    /// Different messages that have come.
+    /// The number of distinct messages received.
     came: u64,
-    /// When those of the last piece were meant to be sent.
+    /// The scheduled send times of the messages in the last chunk read.
     sent_us: Vec<u64>,
-    /// Where its stream is managed.
+    /// Set if the receiver uses stream management.
     counter: Option<Counter>,
     recorder: Arc<Recorder>,
     progress: Arc<Progress>,
 }
 
-/// What all pairs of a process share.
+/// The state that all pairs of a process share.
 #[derive(Clone, Debug)]
 pub struct Shared {
-    /// Where they record.
+    /// Records the pairs' events and latencies.
     pub recorder: Arc<Recorder>,
-    /// Where they tell how many messages have come.
+    /// Counts the received messages for the progress display.
     pub progress: Arc<Progress>,
 }
 
 impl Pair {
-    /// Joins `sender` and `receiver`. `wake` is notified when a schedule may have something for it, and when the run ends.
+    /// Pairs `sender` and `receiver`. `wake` is notified when a scheduled message may be due, and when the run ends.
     pub fn new(
         sender: Stream,
         receiver: Stream,
@@ -108,15 +108,15 @@ impl Pair {
         Self { sender, incoming, writer, pace, wake, recorder, sent, refused, returned, acknowledging }
     }
 
-    /// The same over two managed streams (XEP-0198) on which nothing has come yet: the sender asks for acknowledgements and takes
-    /// their times, the receiver gives them.
+    /// Makes the pair use acks (XEP-0198). Both streams must be managed and must not have received any stanza yet. The sender requests
+    /// acks and measures their latency, and the receiver answers ack requests.
     pub fn acknowledging(mut self) -> Self {
         self.acknowledging = Some(Acknowledging::default());
         self.incoming.counter = Some(Counter::default());
         self
     }
 
-    /// Sends and receives until the measured stretch has ended and nothing is under way, or for too long nothing has come.
+    /// Sends and receives until the measurement window has ended and no message is in flight, or until receiving times out.
     ///
     /// # Errors
     /// A connection broke.
@@ -132,7 +132,7 @@ impl Pair {
             }
             match timeout(SILENCE_MAX, self.something(is_behind)).await {
                 Ok(happened) => happened?,
-                // By a schedule there may be nothing to send for long, and what is lost stops nothing.
+                // A schedule may have long idle gaps, and lost messages do not stop an open loop.
                 Err(_) if ended_us.is_none() && matches!(self.pace, Pace::Schedule(_)) => {}
                 Err(_) => break,
             }
@@ -152,8 +152,8 @@ impl Pair {
         self.recorder.now_us() > ended_us + DRAIN_MAX.as_micros() as u64
     }
 
-    /// How many messages should have been sent by now. In the open loop those that were meant for the measured stretch are sent even
-    /// after it.
+    /// How many messages should have been sent by now. In the open loop, messages scheduled within the measurement window are sent even
+    /// after it ends.
     fn due(&self) -> u64 {
         let now_us = self.recorder.now_us();
         match (self.pace, self.recorder.ended_us()) {
@@ -163,7 +163,7 @@ impl Pair {
         }
     }
 
-    /// Sends what is due, or a part of it. Says whether there is more.
+    /// Sends some or all of the due messages. Returns whether more are due.
     async fn send_due(&mut self) -> Result<bool, Error> {
         let (now_us, due) = (self.recorder.now_us(), self.due());
         let batch = match self.pace {
@@ -192,7 +192,7 @@ impl Pair {
         Ok(batch.end < due)
     }
 
-    /// Writes, and goes on receiving while the server does not read: it may be waiting for us to do so.
+    /// Writes `bytes`, and keeps receiving while the write blocks, because the server may be waiting for this side to read.
     async fn send(&mut self, bytes: &[u8]) -> Result<(), Error> {
         let Self { sender, incoming, .. } = self;
         let mut sending = pin!(sender.send_raw(bytes));
@@ -205,7 +205,7 @@ impl Pair {
         }
     }
 
-    /// Waits for what may change something; where there is more to send, not for long.
+    /// Waits for input or a wake-up. If more messages are due, it only yields.
     async fn something(&mut self, is_behind: bool) -> Result<(), Error> {
         let bytes = tokio::select! {
             biased;
@@ -224,7 +224,7 @@ impl Pair {
         }
     }
 
-    /// Tells a server that has asked how much has come.
+    /// Answers the server's pending ack requests.
     async fn answer(&mut self) -> Result<(), Error> {
         if let Some(answer) = self.incoming.counter.as_mut().and_then(Counter::answer) {
             self.incoming.stream.send_raw(&answer).await?;
@@ -262,7 +262,7 @@ impl Acknowledging {
 }
 
 impl Incoming {
-    /// Takes what comes next. May be dropped and asked again without loss.
+    /// Reads and processes the next chunk. Cancel-safe.
     async fn receive(&mut self) -> Result<(), Error> {
         let bytes = self.stream.read_raw().await?;
         if bytes.is_empty() {

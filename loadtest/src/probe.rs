@@ -1,5 +1,5 @@
-//! Messages and presences that carry a number and the time of their sending, and how they are found again: by a mark in the raw
-//! bytes, without reading XML, so that this side stays cheap.
+//! Probes: messages and presence stanzas that carry a sequence number and their send time. The receiver finds them by a marker in the raw
+//! bytes, without parsing XML, to keep the load generator cheap.
 
 use std::io::Write as _;
 use std::sync::LazyLock;
@@ -7,24 +7,24 @@ use std::sync::LazyLock;
 use memchr::memmem::Finder;
 use memchr::memrchr;
 
-/// What a probe's text begins with, in a message's body and in a presence's status.
+/// The marker that starts a probe's text in a message body or a presence status.
 static BODY: LazyLock<Vec<u8>> = LazyLock::new(|| mark("body"));
 static STATUS: LazyLock<Vec<u8>> = LazyLock::new(|| mark("status"));
-/// Digits of the number and of the time, each with a colon behind it.
+/// The length of the number and the time together, each followed by a colon.
 const NUMBERS: usize = 2 * (DIGITS + 1);
 const DIGITS: usize = 16;
 
-/// One probe that came in.
+/// The sequence number and send time of one probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Probe {
-    /// Its place among those of its sender, from 0.
+    /// The sequence number among its sender's probes, from 0.
     pub number: u64,
-    /// When it was sent, or should have been, in microseconds of the sender's clock.
+    /// The actual or scheduled send time, in microseconds of the sender's clock.
     pub sent_us: u64,
 }
 
-/// Nothing in it needs escaping, so a server has no reason to change it. It is of this process: messages that a server has kept from
-/// an earlier run, because somebody was gone, are no probes.
+/// The marker needs no escaping, so a server has no reason to change it. It includes the process id, so offline messages from an earlier
+/// run do not count as probes.
 fn mark(element: &str) -> Vec<u8> {
     format!("<{element}>probe:{:08x}:", std::process::id()).into_bytes()
 }
@@ -43,7 +43,7 @@ impl Writer {
         Self::of_type("chat", to, bytes)
     }
 
-    /// Messages to all in a room, likewise.
+    /// Like `messages`, but groupchat messages to a room.
     pub fn to_room(room: &str, bytes: usize) -> Self {
         Self::of_type("groupchat", room, bytes)
     }
@@ -72,12 +72,12 @@ impl Writer {
         Self { before_id: before_id.into_bytes(), mark, after }
     }
 
-    /// Presences to all contacts.
+    /// Presence broadcasts to all contacts.
     pub fn presences() -> Self {
         Self { before_id: b"<presence id='".to_vec(), mark: STATUS.clone(), after: b"</status></presence>".to_vec() }
     }
 
-    /// Appends one.
+    /// Appends one probe stanza to `out`.
     pub fn write(&self, out: &mut Vec<u8>, probe: Probe) {
         let Probe { number, sent_us } = probe;
         out.extend_from_slice(&self.before_id);
@@ -88,22 +88,22 @@ impl Writer {
     }
 }
 
-/// Finds probes of one kind in bytes that come in pieces.
+/// Finds probes of one kind in a byte stream that arrives in chunks.
 #[derive(Debug)]
 pub struct Reader {
     mark: &'static [u8],
     finder: Finder<'static>,
-    /// The end of the last piece, where that is the beginning of a probe.
+    /// The tail of the last chunk, if it is the start of a probe.
     rest: Vec<u8>,
 }
 
 impl Reader {
-    /// Of messages.
+    /// A reader for message probes.
     pub fn messages() -> Self {
         Self::of(&BODY)
     }
 
-    /// Of presences.
+    /// A reader for presence probes.
     pub fn presences() -> Self {
         Self::of(&STATUS)
     }
@@ -112,7 +112,7 @@ impl Reader {
         Self { mark, finder: Finder::new(mark), rest: Vec::new() }
     }
 
-    /// Takes a piece and hands out the probes in it.
+    /// Scans a chunk and calls `found` for each probe in it.
     pub fn take(&mut self, piece: &[u8], mut found: impl FnMut(Probe)) {
         let joined;
         let bytes = match self.rest.is_empty() {
@@ -135,7 +135,7 @@ impl Reader {
             }
             at = begin + self.mark.len();
         }
-        // A mark begins with its only angle bracket that opens.
+        // A marker's only `<` is its first byte.
         let tail = &bytes[bytes.len().saturating_sub(self.mark.len() - 1).max(at)..];
         if let Some(begin) = memrchr(b'<', tail).filter(|begin| self.mark.starts_with(&tail[*begin..])) {
             self.rest.extend_from_slice(&tail[begin..]);

@@ -1,5 +1,5 @@
-//! What processes have used, as Linux counts it in `/proc`. A process counts with its descendants: a database, say, is one that
-//! has many.
+//! Reads the resource usage of processes from Linux's `/proc`. A process's usage includes its descendants, of which a database, for
+//! example, has many.
 
 use std::collections::BTreeSet;
 use std::ops::AddAssign;
@@ -9,7 +9,7 @@ use clap::Args;
 
 use crate::error::Error;
 
-/// `utime` and `stime` are counted in these, whatever the kernel's own tick (USER_HZ).
+/// The unit of `utime` and `stime` (USER_HZ), which is independent of the kernel's own tick rate.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Whose use is measured.
@@ -21,7 +21,7 @@ pub struct Processes {
     pids: Vec<u32>,
 }
 
-/// What was used since the processes began, all together.
+/// The total resource usage of the processes since they started.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Usage {
     /// Seconds of CPU in user mode.
@@ -38,7 +38,7 @@ impl Usage {
         self.user_s + self.system_s
     }
 
-    /// What was used since `earlier`.
+    /// The usage since `earlier`.
     #[must_use]
     pub fn since(&self, earlier: &Usage) -> Usage {
         Usage {
@@ -58,24 +58,24 @@ impl AddAssign for Usage {
 }
 
 impl Processes {
-    /// This process, and those that it has started.
+    /// This process and its descendants.
     pub fn own() -> Self {
         Self { pids: vec![std::process::id()] }
     }
 
-    /// How many were named.
+    /// The number of listed processes, excluding descendants.
     pub fn count(&self) -> usize {
         self.pids.len()
     }
 
-    /// What they have used up to now.
+    /// The processes' total usage so far.
     ///
     /// # Errors
-    /// One of them is gone, or is not ours to look at.
+    /// A listed process has exited or cannot be inspected.
     pub fn usage(&self) -> Result<Usage, Error> {
         let mut sum = Usage::default();
         for pid in self.family() {
-            // A descendant may end while we look: what it has used counts as its parent's then.
+            // A descendant may exit during the scan. Its usage then counts toward its parent's.
             match usage(pid) {
                 Err(error) if self.pids.contains(&pid) => return Err(error),
                 usage => sum += usage.unwrap_or_default(),
@@ -84,7 +84,7 @@ impl Processes {
         Ok(sum)
     }
 
-    /// Their memory in bytes: what is theirs alone, and their part of what is shared (PSS).
+    /// The processes' memory in bytes: private memory plus their share of shared memory (PSS).
     ///
     /// # Errors
     /// As [`Processes::usage`].
@@ -99,7 +99,7 @@ impl Processes {
         Ok(sum)
     }
 
-    /// Those that were named and all their descendants, each once.
+    /// The listed processes and all their descendants.
     fn family(&self) -> BTreeSet<u32> {
         let (mut family, mut found) = (BTreeSet::new(), self.pids.clone());
         while let Some(pid) = found.pop() {
@@ -111,7 +111,7 @@ impl Processes {
     }
 }
 
-/// A process is the child of the thread that started it.
+/// The children of a process. Linux lists each child under the thread that started it.
 fn children(pid: u32) -> Vec<u32> {
     let Ok(tasks) = std::fs::read_dir(format!("/proc/{pid}/task")) else { return Vec::new() };
     let texts = tasks.flatten().filter_map(|task| std::fs::read_to_string(task.path().join("children")).ok());
@@ -120,18 +120,18 @@ fn children(pid: u32) -> Vec<u32> {
 
 fn usage(pid: u32) -> Result<Usage, Error> {
     let stat = read(&format!("/proc/{pid}/stat"))?;
-    // The name in parentheses may hold spaces; `state` is the first field behind it, `utime`, `stime`, `cutime` and `cstime` (those
-    // of children that have ended) the 12th to 15th.
+    // The name in parentheses may contain spaces. `state` is the first field after it. `utime`, `stime`, `cutime` and `cstime` (the last
+    // two for exited children) are the 12th to 15th.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
     let seconds = |at: usize| fields.get(at).and_then(|field| field.parse().ok()).unwrap_or(0.0) / TICKS_PER_SECOND;
     Ok(Usage { user_s: seconds(11) + seconds(13), system_s: seconds(12) + seconds(14), switches: switches(pid)? })
 }
 
-/// Of all threads that still run.
+/// The context switches of all the process's live threads.
 fn switches(pid: u32) -> Result<u64, Error> {
     let path = format!("/proc/{pid}/task");
     let tasks = std::fs::read_dir(&path).map_err(Error::file(Path::new(&path)))?;
-    // A thread may end while we look.
+    // A thread may exit during the scan.
     let texts = tasks.flatten().filter_map(|task| std::fs::read_to_string(task.path().join("status")).ok());
     Ok(texts.map(|text| value(&text, "voluntary_ctxt_switches:") + value(&text, "nonvoluntary_ctxt_switches:")).sum())
 }

@@ -1,4 +1,4 @@
-//! How far a run has come: counted by its tasks, shown to people in one line that is written anew each second.
+//! Counts the progress of a run's tasks and shows it in a status line that is redrawn every second.
 
 use std::convert::Infallible;
 use std::io::{IsTerminal as _, Write as _};
@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// How often people are told.
+/// The interval between progress updates.
 pub const INTERVAL: Duration = Duration::from_secs(1);
 
-/// How far the tasks of one process have come in what they do just now.
+/// The progress of one process's tasks in the current stage.
 #[derive(Debug, Default)]
 pub struct Progress {
     stage: Mutex<String>,
@@ -25,23 +25,23 @@ pub struct Progress {
 /// [`Progress`] at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// What is done just now.
+    /// The name of the current stage.
     pub stage: String,
-    /// How many are done.
+    /// The number of completed items.
     pub done: u64,
-    /// Of how many. 0: nobody knows.
+    /// The total number of items; 0 if unknown.
     pub of: u64,
 }
 
 impl Progress {
-    /// Something else begins, of which there are so many.
+    /// Starts a new stage with `of` items.
     pub fn begin(&self, stage: &str, of: u64) {
         stage.clone_into(&mut self.stage.lock().unwrap_or_else(PoisonError::into_inner));
         self.done.store(0, Ordering::Relaxed);
         self.of.store(of, Ordering::Relaxed);
     }
 
-    /// So many more are done.
+    /// Adds `count` completed items.
     pub fn add(&self, count: u64) {
         let done = self.done.fetch_add(count, Ordering::Relaxed) + count;
         let of = self.of.load(Ordering::Relaxed);
@@ -50,14 +50,14 @@ impl Progress {
         }
     }
 
-    /// Waits until as many are done as there are. For one waiter.
+    /// Waits until all items are complete. Supports only one waiter.
     pub async fn finished(&self) {
         while self.done.load(Ordering::Relaxed) < self.of.load(Ordering::Relaxed) {
             self.finished.notified().await;
         }
     }
 
-    /// As it is now.
+    /// The current progress.
     pub fn snapshot(&self) -> Snapshot {
         Snapshot {
             stage: self.stage.lock().unwrap_or_else(PoisonError::into_inner).clone(),
@@ -66,7 +66,7 @@ impl Progress {
         }
     }
 
-    /// Hands out a snapshot each second, for ever.
+    /// Calls `tell` with a snapshot every second, forever.
     pub async fn tell(&self, mut tell: impl FnMut(Snapshot)) -> Infallible {
         let mut interval = tokio::time::interval(INTERVAL);
         loop {
@@ -77,7 +77,7 @@ impl Progress {
 }
 
 impl Snapshot {
-    /// Several processes seen as one: what the first does, and the sums.
+    /// Combines the snapshots of several processes: the first one's stage, and the sums of the counts.
     pub fn sum(snapshots: &[Snapshot]) -> Self {
         Self {
             stage: snapshots.first().map(|first| first.stage.clone()).unwrap_or_default(),
@@ -97,7 +97,7 @@ impl Snapshot {
     }
 }
 
-/// The line on the standard error; nothing is written where that is no terminal.
+/// The status line on standard error. Nothing is written unless that is a terminal.
 #[derive(Debug)]
 pub struct Line {
     is_shown: bool,
@@ -113,20 +113,20 @@ impl Default for Line {
 }
 
 impl Line {
-    /// Writes the line anew, unless it has just been written: several processes tell one after the other.
+    /// Redraws the line, unless it was just drawn. Updates from several processes arrive in quick succession.
     pub fn show(&mut self, snapshot: Snapshot) {
         let now = Instant::now();
         let (before, last) = &self.last;
         if now - *before < INTERVAL / 2 && last.stage == snapshot.stage {
             return;
         }
-        // What is counted from the beginning of another stage has no rate yet.
+        // A stage that has just started has no rate yet.
         let is_same = last.stage == snapshot.stage && snapshot.done >= last.done;
         let since = if is_same { snapshot.done - last.done } else { 0 };
         let per_second = since as f64 / (now - *before).as_secs_f64().max(0.001);
         if self.is_shown && !snapshot.stage.is_empty() {
             let text = snapshot.text(per_second, now - self.began);
-            // Nobody depends on the line.
+            // The line is only informational, so write errors are ignored.
             let _ = write!(std::io::stderr(), "\r\x1b[K{text}");
         }
         self.last = (now, snapshot);

@@ -1,30 +1,30 @@
-//! Chance that can be repeated: SplitMix64, whose numbers depend on the seed alone.
+//! Reproducible random numbers from SplitMix64, whose output depends only on the seed.
 
-/// A row of random numbers.
+/// A sequence of random numbers.
 #[derive(Clone, Debug)]
 pub struct Random {
     state: u64,
 }
 
 impl Random {
-    /// The row with this number among those of a seed.
+    /// The sequence number `row` of those that `seed` generates.
     pub fn new(seed: u64, row: u64) -> Self {
         let mut random = Self { state: seed };
         random.state = random.next() ^ row.wrapping_mul(0xd1b5_4a32_d192_ed03);
         random
     }
 
-    /// At least 0, less than 1.
+    /// A uniform number that is at least 0 and less than 1.
     pub fn unit(&mut self) -> f64 {
         (self.next() >> 11) as f64 / (1u64 << 53) as f64
     }
 
-    /// Less than `bound`, which is not 0.
+    /// A uniform integer less than `bound`, which must not be 0.
     pub fn below(&mut self, bound: usize) -> usize {
         (self.unit() * bound as f64) as usize
     }
 
-    /// The time until something happens that happens once in a unit of time on average, whenever that was last.
+    /// An exponentially distributed number with mean 1: the interval between events of a Poisson process.
     pub fn exponential(&mut self) -> f64 {
         -(1.0 - self.unit()).ln()
     }

@@ -1,4 +1,4 @@
-//! What the tasks of a process record while it is measured: events by the second, and how long they took.
+//! Records the events per second and the latencies of a process's tasks during the measurement window.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,12 +8,12 @@ use tokio::time::Instant;
 
 use crate::tally::{Latencies, Tally};
 
-/// A clock that began with the run, and what was recorded between [`Recorder::begin`] and [`Recorder::end`]. Shared by the tasks
-/// of a process, which has one thread: its lock is never waited for.
+/// A clock that starts with the run, and the measurements taken between [`Recorder::begin`] and [`Recorder::end`]. The tasks of a process
+/// share it. The process has one thread, so the lock is never contended.
 #[derive(Debug)]
 pub struct Recorder {
     began: Instant,
-    /// The measured stretch, in microseconds of the clock; `u64::MAX` while it is not known.
+    /// The bounds of the measurement window, in microseconds of the clock; `u64::MAX` until known.
     from_us: AtomicU64,
     until_us: AtomicU64,
     recorded: Mutex<Recorded>,
@@ -39,12 +39,12 @@ impl Recorder {
         self.began.elapsed().as_micros() as u64
     }
 
-    /// When that many microseconds will have passed.
+    /// The instant `at_us` microseconds after the run began.
     pub fn instant(&self, at_us: u64) -> Instant {
         self.began + std::time::Duration::from_micros(at_us)
     }
 
-    /// The measured stretch begins.
+    /// Starts the measurement window.
     pub fn begin(&self) {
         self.from_us.store(self.now_us(), Ordering::Relaxed);
     }
@@ -54,14 +54,14 @@ impl Recorder {
         self.until_us.store(self.now_us(), Ordering::Relaxed);
     }
 
-    /// When it ended, if it has.
+    /// When the measurement window ended, if it has.
     pub fn ended_us(&self) -> Option<u64> {
         Some(self.until_us.load(Ordering::Relaxed)).filter(|until_us| *until_us != u64::MAX)
     }
 
-    /// Takes events that happened at `now_us`, each told by when it was meant to begin. Events are counted that happen in the
-    /// measured stretch; times are taken of those that were meant for it, however late they come: else what a server can't
-    /// answer in time would be missing from the figures.
+    /// Records events that completed at `now_us`, each given by its scheduled start time. An event is counted if it completes within the
+    /// measurement window. Its latency is recorded if it was scheduled within the window, however late it completes. Otherwise the figures
+    /// would omit the requests that the server answers too late.
     pub fn take(&self, now_us: u64, meant_us: impl IntoIterator<Item = u64>) {
         let stretch = self.from_us.load(Ordering::Relaxed)..self.until_us.load(Ordering::Relaxed);
         if now_us < stretch.start {
@@ -84,7 +84,7 @@ impl Recorder {
         }
     }
 
-    /// Takes times of another kind, which are no events: those of what was meant for the measured stretch.
+    /// Records latencies under `name` without counting events. Only those scheduled within the measurement window are recorded.
     pub fn take_named(&self, name: &'static str, now_us: u64, meant_us: impl IntoIterator<Item = u64>) {
         let stretch = self.from_us.load(Ordering::Relaxed)..self.until_us.load(Ordering::Relaxed);
         let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
@@ -93,7 +93,7 @@ impl Recorder {
         }
     }
 
-    /// What was recorded; nothing is left here.
+    /// Takes the recorded measurements, leaving the recorder empty.
     pub fn tally(&self) -> Tally {
         let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
         let Recorded { latencies, named, timeline } = std::mem::take(&mut *recorded);

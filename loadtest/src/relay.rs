@@ -1,7 +1,7 @@
-//! A bare relay of bytes as physical reference: what sockets alone cost. Connections come in pairs, and what one sends the other
-//! gets, unread.
+//! A plain byte relay that serves as a baseline for the cost of sockets alone. Connections come in pairs, and the relay copies bytes
+//! between them without parsing.
 //!
-//! A connection begins with a line that says whose end it is, [`Hello`]; it stands in for the login.
+//! A connection starts with a [`Hello`] line that names its pair and side. This line replaces the login.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -14,32 +14,32 @@ use tokio::time::timeout;
 
 use crate::error::Error;
 
-/// The first line of a connection: `PAIR 000000000000002a A`. All are of the same length, so that what follows is not read with it.
+/// The first line of a connection: `PAIR 000000000000002a A`. Its length is fixed, so reading it never consumes the following bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hello {
-    /// Which pair: the other end says the same.
+    /// The pair's number, which both ends send.
     pub pair: u64,
-    /// Which end of it.
+    /// This connection's end of the pair.
     pub side: Side,
 }
 
 /// One end of a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// The sender's.
+    /// The sending end.
     A,
-    /// The receiver's.
+    /// The receiving end.
     B,
 }
 
-/// How long a connection may take to say its line.
+/// The timeout for a connection's first line.
 const HELLO_MAX: Duration = Duration::from_secs(10);
 
 impl Hello {
-    /// Bytes of the line.
+    /// The length of the line in bytes.
     const BYTES: usize = "PAIR 0123456789abcdef A\n".len();
 
-    /// `None`: not such a line.
+    /// Parses the line; `None` if it is malformed.
     fn parse(line: &[u8]) -> Option<Self> {
         let line = std::str::from_utf8(line).ok()?.strip_prefix("PAIR ")?.strip_suffix('\n')?;
         let (pair, side) = line.split_once(' ')?;
@@ -61,10 +61,10 @@ impl fmt::Display for Hello {
 /// Relays until the task is dropped.
 ///
 /// # Errors
-/// No more connections can be taken.
+/// Accepting a connection failed.
 pub async fn serve(listener: TcpListener) -> Result<(), Error> {
     let (mut greetings, mut relays) = (JoinSet::new(), JoinSet::new());
-    // One end of each pair whose other end is not there yet; as many as there are connections.
+    // The connections whose other end has not connected yet. Bounded only by the number of connections.
     let mut waiting = HashMap::<u64, (Side, TcpStream)>::new();
     loop {
         tokio::select! {
@@ -78,7 +78,7 @@ pub async fn serve(listener: TcpListener) -> Result<(), Error> {
                     Some((side, other)) if side != hello.side => {
                         relays.spawn(relay(connection, other));
                     }
-                    // The same end again: the first one is of no use any more.
+                    // The same end has connected again, and replaces the earlier connection.
                     _ => {
                         waiting.insert(hello.pair, (hello.side, connection));
                     }
@@ -89,7 +89,7 @@ pub async fn serve(listener: TcpListener) -> Result<(), Error> {
     }
 }
 
-/// `None`: whoever it is does not speak to a relay.
+/// Reads a connection's first line; `None` if no valid line arrives in time.
 async fn greet(mut connection: TcpStream) -> Option<(Hello, TcpStream)> {
     connection.set_nodelay(true).ok()?;
     let mut line = [0; Hello::BYTES];
@@ -98,7 +98,7 @@ async fn greet(mut connection: TcpStream) -> Option<(Hello, TcpStream)> {
 }
 
 async fn relay(mut one: TcpStream, mut other: TcpStream) {
-    // A broken connection ends its pair: whoever measures sees that at the other end.
+    // A broken connection closes its pair, so the load generator notices it at the other end.
     let _ = copy_bidirectional(&mut one, &mut other).await;
 }
 

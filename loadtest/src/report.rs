@@ -1,4 +1,4 @@
-//! Figures for people (lines with names and numbers) and for programs (one JSON object on one line).
+//! Formats a run's figures for people (lines of names and numbers) and for programs (one JSON object on one line).
 
 use std::fmt;
 use std::time::Duration;
@@ -8,14 +8,14 @@ use serde_json::{Map, Value, json};
 use crate::process::Usage;
 use crate::tally::{Latencies, Tally};
 
-/// What a run has shown: names that end in their unit, in the order in which they are told.
+/// The results of a run, in output order. Each name ends in its unit.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
     figures: Map<String, Value>,
 }
 
 impl Report {
-    /// Of a run of `scenario`.
+    /// Starts the report for a run of `scenario`.
     pub fn new(scenario: &str) -> Self {
         Self::default().with("scenario", scenario)
     }
@@ -27,14 +27,14 @@ impl Report {
         self
     }
 
-    /// Adds a number, rounded to what can mean anything.
+    /// Adds a number, rounded to an integer from 100 up and to three decimals below that.
     #[must_use]
     pub fn with_number(self, name: &str, value: f64) -> Self {
         let digits = if value.abs() >= 100.0 { 1.0 } else { 1000.0 };
         self.with(name, (value * digits).round() / digits)
     }
 
-    /// Adds how many events there were, how fast, and what they cost the server and the load generator.
+    /// Adds the event count, the event rate, and the resource cost for the server and the load generator.
     #[must_use]
     pub fn with_cost(self, events: &'static str, count: u64, cost: &Cost) -> Self {
         let per_100_000 = |amount: f64| amount * 100_000.0 / count.max(1) as f64;
@@ -50,7 +50,7 @@ impl Report {
             .with_number("own_cpu_seconds_per_100_000", per_100_000(cost.own.cpu_s()))
     }
 
-    /// Adds percentiles, and the histogram that they are from: pairs of an upper bound in milliseconds and a count.
+    /// Adds latency percentiles and their histogram: pairs of an upper bound in milliseconds and a count.
     #[must_use]
     pub fn with_latencies(self, latencies: &Latencies) -> Self {
         let percentiles = [("p50_ms", 50.0), ("p90_ms", 90.0), ("p99_ms", 99.0), ("p99_9_ms", 99.9), ("max_ms", 100.0)];
@@ -60,7 +60,7 @@ impl Report {
             .with("latency_histogram", json!(latencies.buckets_ms()))
     }
 
-    /// Adds times of another kind under a name; nothing where none were taken.
+    /// Adds the latencies recorded under `name`, if there are any.
     #[must_use]
     pub fn with_named_latencies(self, name: &str, tally: &Tally) -> Self {
         let Some(latencies) = tally.named.get(name) else { return self };
@@ -74,21 +74,21 @@ impl Report {
             .with(&figure("latency_histogram"), json!(latencies.buckets_ms()))
     }
 
-    /// Adds how many measured events each second had: pairs of a second and a count.
+    /// Adds the number of measured events in each second: pairs of a second and a count.
     #[must_use]
     pub fn with_timeline(self, tally: &Tally) -> Self {
         let seconds: Vec<_> = tally.timeline.iter().enumerate().collect();
         self.with("timeline", json!(seconds))
     }
 
-    /// One line of JSON, without its end.
+    /// One line of JSON, without a trailing newline.
     pub fn to_json(&self) -> String {
         Value::Object(self.figures.clone()).to_string()
     }
 }
 
 impl fmt::Display for Report {
-    /// What is neither text nor number is for programs only.
+    /// Omits arrays and objects, which appear only in the JSON output.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (name, value) in self.figures.iter().filter(|(_, value)| !value.is_array() && !value.is_object()) {
             let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -98,16 +98,16 @@ impl fmt::Display for Report {
     }
 }
 
-/// What a stretch of a run has cost.
+/// The resource cost of one phase of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Cost {
-    /// How long it lasted.
+    /// The duration of the phase.
     pub elapsed: Duration,
-    /// What the server has used.
+    /// The server's usage.
     pub server: Usage,
-    /// What the load generator has used, in all its processes.
+    /// The load generator's usage, over all its processes.
     pub own: Usage,
-    /// What this machine's disks have written, for whomever.
+    /// The bytes written to this machine's disks by any process.
     pub disk_written_bytes: u64,
 }
 

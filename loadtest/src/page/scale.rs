@@ -1,13 +1,13 @@
-//! From values to places in a drawing, and where an axis has its marks.
+//! Maps values to chart coordinates and chooses the ticks of an axis.
 
-/// Maps values to places along one axis.
+/// Maps values to coordinates along one axis.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Scale {
-    /// The value at the axis' beginning; on a logarithmic one its decadic logarithm.
+    /// The value at the start of the axis; on a logarithmic axis, its base-10 logarithm.
     low: f64,
-    /// The value at its end, likewise.
+    /// The value at the end of the axis, in the same form as `low`.
     high: f64,
-    /// Where it begins and ends in the drawing.
+    /// The start and end coordinates of the axis.
     place: (f64, f64),
     kind: Kind,
 }
@@ -18,30 +18,30 @@ enum Kind {
     Logarithmic,
 }
 
-/// About how many marks a linear axis has.
+/// The approximate number of ticks on a linear axis.
 const MARKS: f64 = 5.0;
 
 impl Scale {
-    /// From 0 to at least `max`, up to a round number.
+    /// A linear scale from 0 to `max`, rounded up to a round number.
     pub fn from_zero(max: f64, place: (f64, f64)) -> Self {
         let max = if max.is_finite() && max > 0.0 { max } else { 1.0 };
         let step = round_step(max / MARKS);
         Self { low: 0.0, high: (max / step).ceil() * step, place, kind: Kind::Linear }
     }
 
-    /// From 0 to exactly `max`.
+    /// A linear scale from 0 to exactly `max`.
     pub fn to_exactly(max: f64, place: (f64, f64)) -> Self {
         Self { low: 0.0, high: max.max(f64::MIN_POSITIVE), place, kind: Kind::Linear }
     }
 
-    /// Logarithmic, over the whole decades that hold `min` and `max`; what is not above 0 stands at the beginning.
+    /// A logarithmic scale over the whole decades that contain `min` and `max`. Non-positive values map to the start.
     pub fn decades(min: f64, max: f64, place: (f64, f64)) -> Self {
         let low = if min > 0.0 { min.log10().floor() } else { 0.0 };
         let high = if max > 0.0 { max.log10().ceil() } else { 0.0 };
         Self { low, high: high.max(low + 1.0), place, kind: Kind::Logarithmic }
     }
 
-    /// Where a value stands; what is beyond an end stands there.
+    /// The coordinate of a value, clamped to the ends of the axis.
     pub fn at(&self, value: f64) -> f64 {
         let value = match self.kind {
             Kind::Linear => value,
@@ -53,7 +53,7 @@ impl Scale {
         begin + share * (end - begin)
     }
 
-    /// The values that the axis shows.
+    /// The tick values of the axis.
     pub fn marks(&self) -> Vec<f64> {
         match self.kind {
             Kind::Linear => {
@@ -64,16 +64,16 @@ impl Scale {
         }
     }
 
-    /// Its two ends in the drawing.
+    /// The start and end coordinates of the axis.
     pub fn place(&self) -> (f64, f64) {
         self.place
     }
 }
 
-/// The next of 1, 2, 5, 10, 20… that is not less.
+/// Rounds `step` up to the next of 1, 2, 5, 10, 20…
 fn round_step(step: f64) -> f64 {
     let magnitude = 10f64.powf(step.log10().floor());
-    // A hair more than the bound is still the bound.
+    // Tolerate floating-point error just above a bound.
     let factors = [1.0, 2.0, 5.0].into_iter().find(|factor| step <= factor * magnitude * (1.0 + 1e-9));
     factors.unwrap_or(10.0) * magnitude
 }

@@ -1,9 +1,9 @@
-//! The tables of a page: what ran where, the CPU of all at a glance, and each scenario's figures.
+//! Builds the tables of a report page: the test environments, a CPU overview, and each scenario's figures.
 
 use super::html::{Cell, Table};
 use crate::runs::{Group, Series, Spread, figure};
 
-/// What runs say of the machine and of the versions that ran there, by label.
+/// The machines and software versions of the runs, by label.
 pub fn circumstances(groups: &[Group]) -> Table {
     const FIELDS: [&str; 3] = ["server", "version", "machine"];
     const TITLES: [&str; 5] = ["label", "server", "load generator", "machine", "started"];
@@ -21,7 +21,7 @@ pub fn circumstances(groups: &[Group]) -> Table {
     }
 }
 
-/// CPU per 100,000 events: a row for each scenario, a column for each label. `None`: nobody has measured it.
+/// CPU per 100,000 events: a row for each scenario, a column for each label. `None` if no run measured it.
 pub fn overview(groups: &[Group]) -> Option<Table> {
     let labels = labels(groups);
     let row = |group: &Group| {
@@ -40,7 +40,7 @@ pub fn overview(groups: &[Group]) -> Option<Table> {
     })
 }
 
-/// The figures of one scenario that matter most: a row for each label.
+/// The headline figures of one scenario: a row for each label.
 pub fn headlines(group: &Group) -> Table {
     let has_any = |name: &str| group.series.iter().filter_map(|it| it.spread(name)).any(|spread| spread.max > 0.0);
     let is_shown = |name: &&str| figure::is_headline(name) || (figure::is_told_if_any(name) && has_any(name));
@@ -89,7 +89,7 @@ fn all_series<'a>(groups: &'a [Group<'a>]) -> impl Iterator<Item = &'a Series<'a
     groups.iter().flat_map(|group| &group.series)
 }
 
-/// What several series say under this name, each text once.
+/// The distinct values of the field `name` across the series.
 fn texts(series: &[&Series], name: &str) -> Vec<String> {
     let mut texts: Vec<String> = series.iter().flat_map(|series| series.texts(name)).collect();
     let mut seen = std::collections::BTreeSet::new();
@@ -97,7 +97,7 @@ fn texts(series: &[&Series], name: &str) -> Vec<String> {
     texts
 }
 
-/// Of times that sort as texts do.
+/// The range from the earliest to the latest of timestamps that sort lexicographically.
 fn first_and_last(mut times: Vec<String>) -> String {
     times.sort();
     match &times[..] {

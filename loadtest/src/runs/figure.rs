@@ -1,11 +1,11 @@
-//! What figures are called, which come first, and how their values are written.
+//! The titles, ordering and number formats of figures.
 
 use serde_json::Value;
 
-/// CPU of the server: the figure that moves least with the machine.
+/// The server's CPU time, which is the figure that varies least between machines.
 pub const CPU: &str = "server_cpu_seconds_per_100_000";
 
-/// What a reader looks for first, with what it is called in a narrow table.
+/// The headline figures, each with its short title for a narrow table.
 const HEADLINES: [(&str, &str); 14] = [
     (CPU, "CPU s per 100,000"),
     ("own_cpu_seconds_per_100_000", "of the load"),
@@ -23,7 +23,7 @@ const HEADLINES: [(&str, &str); 14] = [
     ("lost", "lost"),
 ];
 
-/// What is told only where there is any: what should not happen, and what is written.
+/// The figures that are shown only if non-zero: failures and bytes written.
 const IF_ANY: [&str; 10] = [
     "disk_written_bytes_per_event",
     "doubled",
@@ -37,18 +37,18 @@ const IF_ANY: [&str; 10] = [
     "contacts_unseen",
 ];
 
-/// Whether a figure belongs into the first table of a scenario: the others are for those who want to know more.
+/// Whether a figure belongs in a scenario's first table. The other figures are details.
 pub fn is_headline(name: &str) -> bool {
     let is_other_rate = ["own_", "server_", "idle_"].iter().any(|other| name.starts_with(other));
     HEADLINES.iter().any(|(known, _)| *known == name) || (name.ends_with("_per_second") && !is_other_rate)
 }
 
-/// Whether a figure belongs there, too, where it is not 0.
+/// Whether a figure also belongs in the first table when it is non-zero.
 pub fn is_told_if_any(name: &str) -> bool {
     IF_ANY.contains(&name)
 }
 
-/// Name and value in words; bytes of memory in a unit that people know.
+/// Formats a figure's title and value. Memory is shown in GiB.
 pub fn with_value(name: &str, value: &Value) -> String {
     const GIB: f64 = (1 << 30) as f64;
     match (name, value) {
@@ -58,13 +58,13 @@ pub fn with_value(name: &str, value: &Value) -> String {
     }
 }
 
-/// A name for people.
+/// The human-readable title of a figure.
 pub fn title(name: &str) -> String {
     let known = HEADLINES.iter().find(|(known, _)| *known == name);
     known.map_or_else(|| name.replace("100_000", "100,000").replace('_', " "), |(_, title)| (*title).to_owned())
 }
 
-/// A value with three digits that mean something, thousands set apart: `19,700`, `8.5`, `0.07`.
+/// Formats a value with three significant digits and thousands separators: `19,700`, `8.5`, `0.07`.
 pub fn format(value: f64) -> String {
     let decimals = match value.abs() {
         0.0..1.0 => 3,
@@ -82,7 +82,7 @@ pub fn format(value: f64) -> String {
     }
 }
 
-/// The same for the narrow margin of a drawing: `20 k`, `1.5 M`.
+/// Formats a value compactly for a chart's axis: `20 k`, `1.5 M`.
 pub fn short(value: f64) -> String {
     match value.abs() {
         1e6.. => format!("{} M", format(value / 1e6)),

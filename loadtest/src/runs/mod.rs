@@ -1,11 +1,11 @@
-//! Runs that were measured, as the scenarios have written them: a JSON object a line. Every field but `scenario` may be
-//! missing, so that runs of other versions, and of other programs, can be read too.
+//! Reads the results that scenarios write, one JSON object per run and line. Every field except `scenario` is optional, so that results
+//! from other versions and other programs can be read too.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `figure` | what figures are called, which come first, how they are written |
-//! | `spread` | median, least and greatest of several runs |
-//! | `series` | runs gathered by what can be compared |
+//! | `figure` | the titles, ordering and number formats of figures |
+//! | `spread` | the median, minimum and maximum of several runs |
+//! | `series` | groups of comparable runs |
 
 pub mod figure;
 mod series;
@@ -20,10 +20,10 @@ use crate::error::Error;
 pub use series::{Group, Series, gather};
 pub use spread::Spread;
 
-/// What a line says about the run itself: neither parameter nor figure.
+/// The metadata fields of a run, which are neither parameters nor figures.
 const CIRCUMSTANCES: [&str; 7] = ["scenario", "label", "server", "started", "command", "machine", "version"];
 
-/// The numbers that a scenario was given rather than found. Texts (`security`, `mechanism`) all are such.
+/// The numeric fields that are a scenario's inputs rather than its results. Text fields (`security`, `mechanism`) are always inputs.
 const PARAMETERS: [&str; 17] = [
     "pairs",
     "window",
@@ -50,10 +50,10 @@ pub struct Run {
     fields: Map<String, Value>,
 }
 
-/// Reads the runs of several files, in their order.
+/// Reads the runs of several files, in order.
 ///
 /// # Errors
-/// A file can't be read, has a line that is no run, or all are empty.
+/// A file cannot be read, a line is not a valid run, or all files are empty.
 pub fn read_all(paths: &[PathBuf]) -> Result<Vec<Run>, Error> {
     let mut runs = Vec::new();
     for path in paths {
@@ -66,7 +66,7 @@ pub fn read_all(paths: &[PathBuf]) -> Result<Vec<Run>, Error> {
     Ok(runs)
 }
 
-/// The runs of a text; lines without anything are passed over.
+/// Parses one run per line, skipping blank lines.
 fn parse_all(text: &str) -> Result<Vec<Run>, String> {
     let lines = text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty());
     lines.map(|(at, line)| Run::parse(line).map_err(|reason| format!("line {}: {reason}", at + 1))).collect()
@@ -86,12 +86,12 @@ impl Run {
         self.fields.get("scenario").and_then(Value::as_str).unwrap_or_default()
     }
 
-    /// What it ran against, or as what it was told to be known.
+    /// The run's label: the server under test, or a name that the user chose.
     pub fn label(&self) -> &str {
         self.fields.get("label").and_then(Value::as_str).unwrap_or("unnamed")
     }
 
-    /// A field as text: a string as it is, an object as its names and values. `None` where nothing is.
+    /// A field as text: a string unchanged, an object as its names and values. `None` if the field is missing or null.
     pub fn text(&self, name: &str) -> Option<String> {
         match self.fields.get(name)? {
             Value::Null => None,
@@ -104,18 +104,18 @@ impl Run {
         }
     }
 
-    /// A field that is a number.
+    /// A numeric field.
     pub fn number(&self, name: &str) -> Option<f64> {
         self.fields.get(name).and_then(Value::as_f64)
     }
 
-    /// The names of what was found, in the order in which it was told.
+    /// The names of the measured figures, in the order in which they were reported.
     pub fn figures(&self) -> impl Iterator<Item = &str> {
         let found = self.fields.iter().filter(|(name, value)| value.is_number() && !is_given(name));
         found.map(|(name, _)| name.as_str())
     }
 
-    /// What the scenario was given: two runs of the same scenario and the same parameters can be compared.
+    /// The scenario's parameters as text. Runs with the same scenario and parameters are comparable.
     pub fn parameters(&self) -> String {
         let given = self.fields.iter().filter(|(name, value)| {
             let is_text = value.is_string() || value.is_boolean();
@@ -124,7 +124,7 @@ impl Run {
         given.map(|(name, value)| figure::with_value(name, value)).collect::<Vec<_>>().join(", ")
     }
 
-    /// A field that is a list of pairs of numbers; what is no pair is left out.
+    /// A field that is a list of number pairs. Other elements are skipped.
     pub fn pairs(&self, name: &str) -> Vec<(f64, f64)> {
         let pair = |value: &Value| Some((value.get(0)?.as_f64()?, value.get(1)?.as_f64()?));
         self.fields.get(name).and_then(Value::as_array).into_iter().flatten().filter_map(pair).collect()
@@ -139,7 +139,7 @@ fn is_given(name: &str) -> bool {
 pub mod tests {
     use super::*;
 
-    /// Runs from lines of JSON.
+    /// Parses runs from lines of JSON.
     pub fn runs(lines: &[&str]) -> Vec<Run> {
         parse_all(&lines.join("\n")).expect("well-formed lines")
     }

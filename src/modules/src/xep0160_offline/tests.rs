@@ -337,7 +337,7 @@ fn what_one_session_has_read_is_not_withheld_from_another() {
     assert_eq!(bodies(&desktop), [""; 0]);
 }
 
-/// Before it sends presence a client reads its archive page by page.
+/// A client reads its archive page by page before it sends presence.
 #[test]
 fn an_archive_that_was_read_in_pages_was_read() {
     let world = with_archive();
@@ -361,7 +361,7 @@ fn an_archive_that_was_read_in_pages_was_read() {
     assert_eq!(bodies(&juliet), ["5"]);
 }
 
-/// F11: what needs no store does not wait for one that is away.
+/// F11: a message that needs no storage is delivered while the store is unavailable.
 #[test]
 fn who_is_there_gets_what_is_not_stored_though_what_waits_can_not_be_read() {
     let world = world(500);
@@ -377,7 +377,7 @@ fn who_is_there_gets_what_is_not_stored_though_what_waits_can_not_be_read() {
     romeo.receives_nothing();
 }
 
-/// F11: the store is away just when somebody comes, and can't tell a new leader whether anything waits.
+/// F11: the store is unavailable at login, so a new leader cannot find out whether there are offline messages.
 #[test]
 fn what_waits_comes_when_the_store_is_back() {
     let world = world(500);
@@ -393,7 +393,8 @@ fn what_waits_comes_when_the_store_is_back() {
     assert_eq!(bodies(&juliet), ["1"]);
 }
 
-/// F11: a new leader does not even ask a store that is away whether something waits. All that comes to the account would wait for the answer.
+/// F11: a new leader does not query an unavailable store for offline messages, because all stanzas to the account would wait for the
+/// answer.
 #[test]
 fn who_is_there_gets_what_is_not_stored_from_a_new_leader_while_the_store_is_away() {
     let world = world(500);
@@ -411,7 +412,7 @@ fn who_is_there_gets_what_is_not_stored_from_a_new_leader_while_the_store_is_awa
     romeo.receives_nothing();
 }
 
-/// P2, P3: the leader is lost while messages are handed on, and their sender goes on talking. The next leader has yet to hear that some wait.
+/// P2, P3: the leader fails during a flush, and the sender keeps sending. The new leader does not know yet that offline messages remain.
 #[test]
 fn what_waits_is_neither_overtaken_nor_doubled_when_another_leader_hands_it_on() {
     let world = world(500);
@@ -423,7 +424,7 @@ fn what_waits_is_neither_overtaken_nor_doubled_when_another_leader_hands_it_on()
     world.forget_caches();
     let second = message("juliet@example.com", "<body>2</body>");
     romeo.sends(&second);
-    // Nor does its sender's router know what has become of it.
+    // The sender's router does not know the outcome either, so it retransmits.
     romeo.sends_again(&second);
     world.forget_caches();
     romeo.sends_again(&second);

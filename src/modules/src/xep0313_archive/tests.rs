@@ -1,4 +1,4 @@
-//! Transcripts of archives. The ids in them are those of the logs: the time in milliseconds, shifted, as hexadecimal digits.
+//! Transcript tests of the message archive. Their archive ids are message store ids: the time in milliseconds, shifted, in hexadecimal.
 
 use vesta_engine::engine::AdminCommand;
 use vesta_engine::roster::RosterItem;
@@ -17,7 +17,7 @@ fn world(config: Config) -> World {
     World::new(vec![Arc::new(Archive::new(&config)), Arc::new(offline)])
 }
 
-/// The id of the only entry of its millisecond.
+/// The id of the first entry in the given millisecond.
 fn id(milliseconds: u64) -> String {
     format!("{:x}", milliseconds << 20)
 }
@@ -30,7 +30,7 @@ fn stanza_id(by: &str, id: &str) -> String {
     format!("<stanza-id xmlns='urn:xmpp:sid:0' by='{by}' id='{id}'/>")
 }
 
-/// Romeo says five things to Juliet, at 1, 2, 3, 4 and 5 seconds, and both have read them.
+/// Romeo sends Juliet five messages, at 1, 2, 3, 4 and 5 seconds. All received stanzas are discarded.
 fn five_messages(world: &World) -> (Actor<'_>, Actor<'_>) {
     let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
     for number in 1..=5 {
@@ -65,7 +65,7 @@ fn asks(actor: &Actor<'_>, content: &str) {
     actor.sends(&format!("<iq type='set' id='q'>{}</iq>", query(content)));
 }
 
-/// The message that Romeo sent at this second comes as a result.
+/// Expects the message that Romeo sent at this second as a query result.
 fn result(actor: &Actor<'_>, second: u64) {
     let id = id(second * 1_000);
     actor.receives(&format!(
@@ -77,7 +77,7 @@ fn result(actor: &Actor<'_>, second: u64) {
     ));
 }
 
-/// The answer behind the results.
+/// Expects the `<fin/>` response that follows the results.
 fn fin(actor: &Actor<'_>, complete: bool, page: &[u64]) {
     let complete = if complete { " complete='true'" } else { "" };
     let ends = match (page.first(), page.last()) {
@@ -102,7 +102,7 @@ fn is_refused(actor: &Actor<'_>, content: &str, kind: &str, condition: &str) {
     actor.receives(&iq_error("id='q'", &query(content), kind, condition));
 }
 
-/// XEP-0313 §3.2, XEP-0359: the recipient's copy bears its id in the recipient's archive, and nobody else's.
+/// XEP-0313 §3.2, XEP-0359: the recipient's copy carries only its id in the recipient's archive.
 #[test]
 fn a_message_bears_its_id_in_the_archive_of_whoever_gets_it() {
     let world = world(Config::default());
@@ -122,7 +122,7 @@ fn a_message_bears_its_id_in_the_archive_of_whoever_gets_it() {
     world.nobody_receives_anything();
 }
 
-/// With the archive on, the hot path asks the store for the two entries and nothing else.
+/// With archiving enabled, the hot path makes no store calls except to write the two entries.
 #[test]
 fn a_message_between_users_who_are_online_asks_the_store_for_two_entries() {
     let world = world(Config::default());
@@ -132,7 +132,7 @@ fn a_message_between_users_who_are_online_asks_the_store_for_two_entries() {
     assert_eq!(world.store().take_asked(), ["submit", "submit"]);
 }
 
-/// §4.3: pages forwards and backwards, whole and in parts, each in the order of time.
+/// §4.3: paging works forwards and backwards, with full and partial pages, each in chronological order.
 #[test]
 fn an_archive_is_read_page_by_page_in_both_directions() {
     let world = world(Config::default());
@@ -148,7 +148,7 @@ fn an_archive_is_read_page_by_page_in_both_directions() {
     page(&juliet, &set("<max>5</max><before/>"), true, &[1, 2, 3, 4, 5]);
 }
 
-/// §4.1: by time, by ids and by correspondent; all conditions hold together.
+/// §4.1: a query filters by time, ids and correspondent, and a result must match all filters.
 #[test]
 fn a_query_narrows_what_it_finds() {
     let world = world(Config::default());
@@ -167,7 +167,7 @@ fn a_query_narrows_what_it_finds() {
     page(&juliet, &both, false, &[5]);
 }
 
-/// §4.3.4: the same page, newest first; what its ends are does not change.
+/// §4.3.4: a flipped page has the same results, newest first. Its `first` and `last` are unchanged.
 #[test]
 fn a_flipped_page_comes_newest_first() {
     let world = world(Config::default());
@@ -177,7 +177,7 @@ fn a_flipped_page_comes_newest_first() {
     fin(&juliet, false, &[3, 4, 5]);
 }
 
-/// XEP-0059 §2.6
+/// XEP-0059 §2.6: a query with a `max` of 0 returns only the count.
 #[test]
 fn the_count_is_told_to_whoever_asks_for_nothing_else() {
     let world = world(Config::default());
@@ -189,7 +189,7 @@ fn the_count_is_told_to_whoever_asks_for_nothing_else() {
     ));
 }
 
-/// A page has a limit whatever is asked for, in messages and in bytes.
+/// A page is limited in messages and in bytes, whatever the client requests.
 #[test]
 fn a_page_is_no_larger_than_the_server_allows() {
     let world = world(Config { page_default: 2, page_max: 3, ..Config::default() });
@@ -237,7 +237,7 @@ fn what_makes_no_sense_is_refused_with_the_reason() {
     juliet.receives_nothing();
 }
 
-/// T14: there is no way to somebody else's archive, and nothing to learn from trying.
+/// T14: another user's archive is inaccessible, and the errors reveal nothing.
 #[test]
 fn nobody_reads_somebody_elses_archive() {
     let world = world(Config::default());
@@ -294,7 +294,7 @@ fn the_metadata_tell_where_an_archive_begins_and_ends() {
     );
 }
 
-/// §5.1.1: one entry for each owner, however many resources have it, and one only for what one says to oneself.
+/// §5.1.1: each owner gets one entry, however many resources receive the message. A message to oneself is stored once.
 #[test]
 fn each_owner_has_a_message_once() {
     let world = world(Config::default());
@@ -308,7 +308,7 @@ fn each_owner_has_a_message_once() {
     assert_eq!((count("romeo@example.net"), count("juliet@example.com")), (2, 1));
 }
 
-/// The sender's archive has what was sent, under an id of its own, though it never came anywhere.
+/// The sender's archive stores a sent message under its own id, even if the message was never delivered.
 #[test]
 fn the_sender_finds_what_was_sent() {
     let world = world(Config::default());
@@ -331,7 +331,7 @@ fn the_sender_finds_what_was_sent() {
     ));
 }
 
-/// XEP-0441: unsaid, said, kept, and limited.
+/// XEP-0441: preferences have a default, can be set, are stored, and are limited in size.
 #[test]
 fn an_owner_says_what_is_archived() {
     let world = world(Config { preferences_max: 2, ..Config::default() });
@@ -384,7 +384,7 @@ fn an_owner_says_what_is_archived() {
     get(&prefs("roster", "", ""));
 }
 
-/// While the store is away, nobody knows what the owner wants: what was not asked before can't be archived or passed on.
+/// While the store is unavailable, uncached archiving preferences are unknown, so messages can be neither archived nor delivered.
 #[test]
 fn while_the_store_is_away_messages_are_refused_and_the_rest_goes_on() {
     let world = world(Config::default());
@@ -397,7 +397,7 @@ fn while_the_store_is_away_messages_are_refused_and_the_rest_goes_on() {
              <resource-constraint xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>"
         )
     };
-    // The sender's own entry, then the recipient's.
+    // One error for the sender's entry, then one for the recipient's.
     romeo.receives(&error("juliet@example.com"));
     romeo.receives(&error("juliet@example.com"));
     romeo.sends("<message type='chat' to='juliet@example.com'><active xmlns='http://jabber.org/protocol/chatstates'/></message>");
@@ -407,7 +407,7 @@ fn while_the_store_is_away_messages_are_refused_and_the_rest_goes_on() {
     world.nobody_receives_anything();
 }
 
-/// §5.1.1, XEP-0160: one entry waits and is archived; a client that has read the archive is spared it.
+/// §5.1.1, XEP-0160: one entry is both archived and offline. It is not flushed to a client that has read the archive.
 #[test]
 fn offline_messages_are_archived_once_and_handed_on_to_clients_that_do_not_read_the_archive() {
     let world = world(Config::default());
@@ -422,7 +422,7 @@ fn offline_messages_are_archived_once_and_handed_on_to_clients_that_do_not_read_
     assert_eq!(world.store().log(&account).len(), 2, "one entry each");
 
     let reader = world.connect("juliet@example.com/reader");
-    // Who has asked for something else has not read it.
+    // A query for another correspondent does not count as reading the archive.
     let narrow = "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field>\
                   <field var='with'><value>nurse@example.com</value></field></x>";
     asks(&reader, narrow);
@@ -459,7 +459,7 @@ fn offline_messages_are_archived_once_and_handed_on_to_clients_that_do_not_read_
     page(&juliet, "", true, &[1, 2]);
 }
 
-/// P1: what a session did not take waits again, as the entry that it is.
+/// P1: an unacked message becomes an offline message again, under the same entry.
 #[test]
 fn an_archived_message_that_did_not_arrive_waits_as_the_same_entry() {
     let world = world(Config::default());
@@ -481,7 +481,7 @@ fn an_archived_message_that_did_not_arrive_waits_as_the_same_entry() {
     page(&juliet, "", true, &[1]);
 }
 
-/// The next session is there before the store knows that a message waits again: it gets it once.
+/// The next session starts before the store has marked the message as offline again. It gets the message once.
 #[test]
 fn a_message_that_did_not_arrive_comes_to_a_session_that_was_there_before_it_waited() {
     let world = world(Config::default());
@@ -499,7 +499,7 @@ fn a_message_that_did_not_arrive_comes_to_a_session_that_was_there_before_it_wai
     let waiting = || world.store().log(&account).iter().map(|entry| entry.waiting).collect::<Vec<_>>();
     assert_eq!(waiting(), [false, true]);
 
-    // The second one waits; the first one is about to.
+    // The second message is offline, and the first is about to become so.
     let lost = world.online("juliet@example.com/chamber");
     says(&romeo, "juliet@example.com/chamber", "3");
     world.hold_store();
@@ -516,7 +516,7 @@ fn a_message_that_did_not_arrive_comes_to_a_session_that_was_there_before_it_wai
     world.online(JULIET).receives_nothing();
 }
 
-/// P3: there it is in its place.
+/// P3: the archive has the undelivered message in its correct position.
 #[test]
 fn a_message_that_did_not_arrive_is_in_the_archive_for_those_who_have_read_that_since() {
     let world = world(Config::default());
@@ -533,7 +533,7 @@ fn a_message_that_did_not_arrive_is_in_the_archive_for_those_who_have_read_that_
     laptop.receives_nothing();
 }
 
-/// P3: as before, and a younger one waits already.
+/// P3: an undelivered message is flushed before a newer one that is already offline.
 #[test]
 fn a_message_that_did_not_arrive_comes_before_a_younger_one_that_waits() {
     let world = world(Config::default());
@@ -557,7 +557,7 @@ fn a_message_that_did_not_arrive_comes_before_a_younger_one_that_waits() {
     world.online(JULIET).receives_nothing();
 }
 
-/// P1, P2: a leader that dies may have stored a message and not delivered it to everybody; the next one makes up for that, once.
+/// P1, P2: a failed leader may have stored a message without delivering it to every session. The new leader completes the delivery, once.
 #[test]
 fn a_message_that_an_earlier_leader_has_stored_goes_to_those_who_have_not_got_it() {
     let world = world(Config::default());
@@ -607,7 +607,7 @@ fn an_empty_filter_field_filters_nothing() {
     (1..=5).for_each(|second| result(&juliet, second));
 }
 
-/// A page of the archive that did not arrive is asked for again: nobody keeps it.
+/// Undelivered query results are not stored, because the client repeats the query.
 #[test]
 fn results_that_did_not_arrive_are_kept_nowhere() {
     let world = world(Config::default());
@@ -618,7 +618,7 @@ fn results_that_did_not_arrive_are_kept_nowhere() {
     page(&juliet, "", true, &[1, 2, 3, 4, 5]);
 }
 
-/// Nor does another device get it, which has not asked.
+/// Undelivered query results are not rerouted to another device.
 #[test]
 fn results_that_did_not_arrive_go_to_nobody_else() {
     let world = world(Config::default());
@@ -630,7 +630,7 @@ fn results_that_did_not_arrive_go_to_nobody_else() {
     laptop.receives_nothing();
 }
 
-/// P2: recognised for each owner, by the new leader of a shard too.
+/// P2: a retransmission is deduplicated for each owner, also by a shard's new leader.
 #[test]
 fn a_message_that_is_sent_again_is_stored_and_delivered_once() {
     let world = world(Config::default());
@@ -658,13 +658,13 @@ fn a_message_that_is_sent_again_is_stored_and_delivered_once() {
     assert_eq!(counts(), [2, 2]);
     world.nobody_receives_anything();
 
-    // Somebody else's id is somebody else's.
+    // The same origin id from another sender is a different message.
     world.online("nurse@example.com/garden").sends(message);
     juliet.takes().expect("another message");
     assert_eq!(counts(), [2, 3]);
 }
 
-/// Retention: older messages go in small steps, what waits stays.
+/// Retention: expired messages are deleted in small batches, and offline messages are kept.
 #[test]
 fn what_is_older_than_the_host_keeps_is_taken_away() {
     let world = world(Config { retention_days: 1, ..Config::default() });
@@ -677,7 +677,7 @@ fn what_is_older_than_the_host_keeps_is_taken_away() {
     is_refused(&juliet, &set(&format!("<after>{}</after>", id(1_000))), "cancel", "item-not-found");
 }
 
-/// An account that was removed leaves nothing to the next one of its name.
+/// A new account does not inherit the archive of a removed account with the same name.
 #[test]
 fn a_removed_account_leaves_no_archive() {
     let world = world(Config::default());
@@ -687,7 +687,7 @@ fn a_removed_account_leaves_no_archive() {
     page(&juliet, "", true, &[]);
 }
 
-/// T25: the edge takes ids in our name out; this is what it is asked for.
+/// T25: the edge strips stanza ids that are forged in the server's name. This tests the call that it uses.
 #[test]
 fn a_clients_stanza_id_in_our_name_is_taken_out_at_the_edge() {
     let forged = "<message xmlns='jabber:client'><body>Hi</body>\

@@ -56,7 +56,7 @@ fn who_is_invited_may_enter_and_knows_how() {
     hecate.receives(&present("hecate", item, &[110, 170]));
 }
 
-/// §7.8.2, §9.3: members may invite to a members-only room if its owner allows it. A banned domain gains no members this way.
+/// §7.8.2, §9.3: members may invite to a members-only room if its owner allows it. A domain cannot be made an admin.
 #[test]
 fn members_invite_into_a_room_for_members_where_they_may() {
     let ask = |who: &Actor<'_>, affiliation: &str, jid: &str| {
