@@ -213,7 +213,7 @@ mod tests {
     /// An echo server process on a host.
     struct Echo(std::process::Child);
 
-    /// A script that listens at its first argument, or reports whether the server at its second argument echoes.
+    /// A script that runs an echo server on port 7 of the address in its first argument.
     const ECHO: &str = "
 import socket, sys
 listener = socket.create_server((sys.argv[1], 7))
