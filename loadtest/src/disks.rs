@@ -1,22 +1,21 @@
-//! What this machine's disks have been given to write, as they count it (`/sys/block`).
+//! Reads the bytes written to this machine's disks from their own counters (`/sys/block`).
 //!
-//! The kernel counts writes by process, too (`write_bytes` in `/proc/PID/io`), but there a write counts with the whole folio that it
-//! makes dirty: up to 2 MiB for the 8 KiB of a page in PostgreSQL's log.
+//! The kernel also counts writes per process (`write_bytes` in `/proc/PID/io`), but that counter charges the whole folio that a write
+//! dirties: up to 2 MiB for one 8 KiB page of PostgreSQL's write-ahead log.
 
 use std::fs;
 use std::path::Path;
 
-/// Of the disk's own counts.
+/// The unit of the disks' counters.
 const SECTOR_BYTES: u64 = 512;
 
-/// Bytes since the machine was started, of all disks together; 0 where the system tells nothing of them. What is written but not
-/// synced is in it later or never.
+/// Bytes written to all disks since boot, or 0 if the system does not report them. Unsynced writes are counted later or never.
 pub fn written_bytes() -> u64 {
     let Ok(disks) = fs::read_dir("/sys/block") else { return 0 };
     disks.flatten().filter_map(|disk| written_to(&disk.path())).sum()
 }
 
-/// `None` for what is no disk of its own: partitions joined by software, memory, files.
+/// Bytes written to a disk. Returns `None` for virtual devices: software-joined partitions, RAM disks and loop files.
 fn written_to(disk: &Path) -> Option<u64> {
     disk.join("device").exists().then_some(())?;
     Some(sectors_written(&fs::read_to_string(disk.join("stat")).ok()?)? * SECTOR_BYTES)

@@ -1,47 +1,47 @@
-//! Why a run gave no figures.
+//! The load generator's error type.
 
 use std::path::{Path, PathBuf};
 
 use vesta_client::xmpp::scan::Item;
 
-/// Why a run gave no figures.
+/// Why a run produced no results.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The connection, or what came over it.
+    /// The connection failed, or its data was invalid.
     #[error(transparent)]
     Client(#[from] vesta_client::Error),
-    /// The server did something else than it should.
+    /// The server sent an unexpected response.
     #[error("expected {expected}, the server sent {got}")]
     Unexpected {
-        /// What should have come.
+        /// The expected response.
         expected: &'static str,
-        /// What came.
+        /// The actual response.
         got: String,
     },
     /// The server took too long.
     #[error("{0} took too long")]
     TimedOut(&'static str),
-    /// A process that does a part of the load has ended without figures.
+    /// A worker process exited without results.
     #[error("a worker process has failed; why stands above")]
     WorkerFailed,
     /// The process that started this one has ended.
     #[error("the coordinator is gone")]
     CoordinatorGone,
-    /// The request makes no sense.
+    /// The arguments are invalid.
     #[error("{0}")]
     Usage(String),
     /// A file can't be read or written.
     #[error("{path}: {reason}")]
     File {
-        /// Which one.
+        /// The file.
         path: PathBuf,
         /// Why not.
         reason: std::io::Error,
     },
-    /// The system refuses.
+    /// A system operation failed.
     #[error("{what}: {reason}")]
     System {
-        /// What was tried.
+        /// The operation.
         what: &'static str,
         /// Why not.
         reason: std::io::Error,
@@ -49,23 +49,23 @@ pub enum Error {
 }
 
 impl Error {
-    /// Something came that should not have come there.
+    /// The error for an unexpected item from the server.
     pub fn unexpected(expected: &'static str, got: &Item) -> Self {
         Error::Unexpected { expected, got: format!("{got:?}") }
     }
 
-    /// A task of ours has panicked, or was stopped.
+    /// The error for a task that panicked or was cancelled.
     pub fn task(error: tokio::task::JoinError) -> Self {
         Error::System { what: "a task", reason: error.into() }
     }
 
-    /// Why `path` can't be read or written.
+    /// Returns a function that wraps an I/O error on `path`.
     pub fn file(path: &Path) -> impl FnOnce(std::io::Error) -> Self {
         let path = path.to_owned();
         move |reason| Error::File { path, reason }
     }
 
-    /// Why the system refused `what`.
+    /// Returns a function that wraps an I/O error of the operation `what`.
     pub fn system(what: &'static str) -> impl FnOnce(std::io::Error) -> Self {
         move |reason| Error::System { what, reason }
     }

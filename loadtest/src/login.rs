@@ -1,5 +1,5 @@
-//! A stream brought up with little work on this side (RFC 6120 §4–7): the client library's own negotiation derives the keys of
-//! SCRAM at each account's first login, and takes TLS wherever it is offered.
+//! Stream negotiation that is cheap for the load generator (RFC 6120 §4–7). The client library's own negotiation derives SCRAM keys at
+//! each account's first login, and uses TLS whenever it is offered.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -22,7 +22,7 @@ const LOGIN_MAX: Duration = Duration::from_secs(60);
 /// Connects and logs in.
 ///
 /// # Errors
-/// The server can't be reached or does not let us in.
+/// The server is unreachable or refuses the login.
 pub async fn log_in(
     target: &Target,
     account: &Account,
@@ -35,7 +35,7 @@ pub async fn log_in(
     Ok((stream, jid))
 }
 
-/// Connects and authenticates, up to where a resource is bound or an earlier stream resumed.
+/// Connects and authenticates, stopping before resource binding or resumption.
 ///
 /// # Errors
 /// As [`log_in`].
@@ -50,10 +50,10 @@ pub async fn enter(target: &Target, account: &Account, mechanism: Mechanism) -> 
     timeout(LOGIN_MAX, entering).await.map_err(|_| Error::TimedOut("a login"))?
 }
 
-/// Connects, and opens the stream up to the features that lead to authentication.
+/// Connects, and opens the stream up to the pre-authentication features.
 ///
 /// # Errors
-/// The server can't be reached, or has no TLS where it should.
+/// The server is unreachable, or does not offer the expected TLS.
 pub async fn connect(target: &Target) -> Result<Stream, Error> {
     let mut stream = secure(target).await?;
     open(&mut stream, target).await?;
@@ -79,10 +79,10 @@ pub async fn secure(target: &Target) -> Result<Stream, Error> {
     Ok(stream)
 }
 
-/// Authenticates. Returns the keys, where SCRAM derived or used some.
+/// Authenticates. Returns the SCRAM keys, if any were derived or used.
 ///
 /// # Errors
-/// The server does not let us in, or could not prove that it knows the account.
+/// The server refuses the login, or fails to prove that it knows the account.
 pub async fn authenticate(
     stream: &mut Stream,
     account: &Account,
@@ -144,7 +144,8 @@ async fn scram(stream: &mut Stream, account: &Account, hash: Hash) -> Result<Sal
     Ok(salted)
 }
 
-/// The account's keys, derived only where it has none: in the middle of a measurement that would be load of our own.
+/// The account's SCRAM keys. They are derived only if the account has none, because deriving them during a measurement adds load on the
+/// generator.
 fn salted(account: &Account, hash: Hash, salt: Vec<u8>, iterations: u32) -> Result<Salted, Error> {
     match &account.salted {
         None => Ok(Salted::derive(hash, &account.password.as_str().into(), salt, iterations)),
@@ -156,7 +157,7 @@ fn salted(account: &Account, hash: Hash, salt: Vec<u8>, iterations: u32) -> Resu
     }
 }
 
-/// Unique is enough: nobody attacks these streams.
+/// The nonce only needs to be unique, because load test streams need no protection from attackers.
 fn nonce() -> String {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     format!("loadtest{}x{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
@@ -168,7 +169,7 @@ async fn send_auth(stream: &mut Stream, mechanism: &str, message: &str) -> Resul
     Ok(stream.send_raw(auth.as_bytes()).await?)
 }
 
-/// The text of SASL's next element, which must have this name.
+/// The decoded text of the next SASL element, which must be named `name`.
 async fn sasl(stream: &mut Stream, name: &'static str) -> Result<String, Error> {
     let item = stream.next().await?;
     match &item {

@@ -1,26 +1,26 @@
-//! The binary `vesta-loadtest`: puts load on an XMPP server and says what it cost.
+//! The binary `vesta-loadtest`: puts load on an XMPP server and reports its resource usage.
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`command`] | the command line, one scenario a file |
-//! | [`crew`] | a scenario in this process or in several, and what is read while they wait for each other |
-//! | [`target`] | where the server is, and connections to it from many addresses |
-//! | [`login`] | a stream brought up with little work on this side |
-//! | [`account`] | the file of accounts, with keys derived beforehand |
+//! | [`command`] | the command line, with one file per scenario |
+//! | [`crew`] | runs a scenario in one or more processes, and takes readings at barriers |
+//! | [`target`] | the server's address, and connections to it from many source addresses |
+//! | [`login`] | cheap stream negotiation |
+//! | [`account`] | the file of accounts, with precomputed keys |
 //! | [`contacts`] | users with rosters |
-//! | [`management`] | streams on which both sides count (XEP-0198) |
-//! | [`probe`] | messages that carry a number and a time, found again in raw bytes |
+//! | [`management`] | stream management (XEP-0198) |
+//! | [`probe`] | messages that carry a number and a timestamp, detected in raw bytes |
 //! | [`pair`] | two connections, one of which writes probes to the other |
-//! | [`schedule`], [`ticker`] | the open loop: when what is to be sent, and a clock that is fine enough |
-//! | [`order`] | what was lost, doubled or overtaken |
-//! | [`recorder`], [`tally`] | what is counted and timed in one process, and of all together |
-//! | [`random`] | chance that can be repeated |
-//! | [`process`], [`disks`] | what processes have used: CPU, memory, context switches; what disks have written |
-//! | [`report`], [`circumstances`] | figures for people and for programs, and where they are from |
-//! | [`progress`] | how far a run has come |
-//! | [`for_each`] | many things at once, but not too many |
-//! | [`runs`], [`page`], [`compare`] | what runs have shown: read, drawn, side by side |
-//! | [`relay`] | bytes from socket to socket: the physical reference |
+//! | [`schedule`], [`ticker`] | open-loop load: the send schedule, and a high-resolution timer |
+//! | [`order`] | lost, duplicated and reordered messages |
+//! | [`recorder`], [`tally`] | counts and timings, per process and combined |
+//! | [`random`] | reproducible randomness |
+//! | [`process`], [`disks`] | resource usage: CPU, memory, context switches and disk writes |
+//! | [`report`], [`circumstances`] | human- and machine-readable results, and the conditions of the run |
+//! | [`progress`] | a run's progress |
+//! | [`for_each`] | bounded concurrency |
+//! | [`runs`], [`page`], [`compare`] | reads, plots and compares the results of runs |
+//! | [`relay`] | a plain socket-to-socket relay, as a baseline |
 
 mod account;
 mod circumstances;

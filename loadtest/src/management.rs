@@ -1,5 +1,5 @@
-//! XEP-0198 as a client has it, at little cost: on a stream that is up, stanzas are counted and the server's questions and answers are
-//! found in the raw bytes, by what they begin or end with.
+//! A cheap client side of XEP-0198. On an established stream, it counts stanzas and finds the server's ack requests and acks by matching
+//! their start or end in the raw bytes.
 
 use std::time::Duration;
 
@@ -11,16 +11,16 @@ use vesta_xmpp::scan::Item;
 
 use crate::error::Error;
 
-/// Asks how many stanzas are handled.
+/// An ack request.
 pub const REQUEST: &[u8] = b"<r xmlns='urn:xmpp:sm:3'/>";
 
-/// How long the server may take to answer what leads to a managed stream.
+/// Timeout for the server's answer to `<enable/>` or `<resume/>`.
 const ANSWER_MAX: Duration = Duration::from_secs(60);
 
-/// Has the server count, from here on. Returns the stream's id for resumption: `None` where none is wanted or given.
+/// Enables stream management. Returns the resumption id, or `None` if resumption was not requested or not granted.
 ///
 /// # Errors
-/// The server does not do it, or the connection broke.
+/// The server refused, or the connection broke.
 pub async fn enable(stream: &mut Stream, resume: bool) -> Result<Option<String>, Error> {
     match ask(stream, &Command::Enable { resume, max: None }).await? {
         Notice::Enabled { id, .. } => Ok(id),
@@ -28,11 +28,11 @@ pub async fn enable(stream: &mut Stream, resume: bool) -> Result<Option<String>,
     }
 }
 
-/// Goes on with the stream of this id, of which so many stanzas came here. Returns how many of ours the server has handled, or why
-/// it does not go on.
+/// Resumes the stream `id`, on which we received `handled` stanzas. Returns the number of our stanzas that the server handled, or its
+/// refusal.
 ///
 /// # Errors
-/// The server answers with something else, or the connection broke.
+/// The server sent another response, or the connection broke.
 pub async fn resume(stream: &mut Stream, id: &str, handled: u32) -> Result<Result<u32, Failed>, Error> {
     match ask(stream, &Command::Resume { previous: id.to_owned(), handled }).await? {
         Notice::Resumed { handled } => Ok(Ok(handled)),
@@ -41,7 +41,7 @@ pub async fn resume(stream: &mut Stream, id: &str, handled: u32) -> Result<Resul
     }
 }
 
-/// Sends a command and waits for the server's word on it. Stanzas that come before are not counted yet.
+/// Sends a command and waits for the server's response. Stanzas that arrive before it are not counted.
 async fn ask(stream: &mut Stream, command: &Command) -> Result<Notice, Error> {
     let asking = async {
         stream.send_element(&command.to_element()).await?;
@@ -60,18 +60,18 @@ async fn ask(stream: &mut Stream, command: &Command) -> Result<Notice, Error> {
     timeout(ANSWER_MAX, asking).await.map_err(|_| Error::TimedOut("an answer of stream management"))?
 }
 
-/// What both sides have got on a managed stream, told by its raw bytes from `<enabled/>` on. Of stanzas, messages are counted: it is
-/// for streams where nothing else comes, and no message within another one.
+/// Tracks both sides' counts on a managed stream from its raw bytes, starting at `<enabled/>`. It counts only messages, so the stream must
+/// carry no other stanzas and no nested messages.
 #[derive(Debug, Default)]
 pub struct Counter {
     handled: u32,
     acknowledged: u32,
     is_asked: bool,
-    /// The end of the last piece, where that is the beginning of something.
+    /// The end of the previous chunk, if it may be the start of a match.
     rest: Vec<u8>,
 }
 
-/// Where something of interest begins.
+/// The result of matching at a `<`.
 enum Found {
     /// A message's end.
     Message,
@@ -79,14 +79,14 @@ enum Found {
     Request,
     /// `<a/>`, with its count.
     Answer(Option<u32>),
-    /// It may be one of them: more bytes are needed.
+    /// A possible match that needs more bytes.
     Incomplete,
-    /// It is none of them.
+    /// No match.
     Other,
 }
 
 impl Counter {
-    /// Takes a piece. Returns how many more stanzas of ours are acknowledged, modulo 2³².
+    /// Scans a chunk. Returns the number of our stanzas that it newly acknowledges, modulo 2³².
     pub fn take(&mut self, piece: &[u8]) -> u32 {
         let joined;
         let bytes = match self.rest.is_empty() {
@@ -112,14 +112,14 @@ impl Counter {
         self.acknowledged.wrapping_sub(before)
     }
 
-    /// What is to be sent because the server has asked since the last time: how much has come.
+    /// The ack to send, if the server has requested one since the last call.
     pub fn answer(&mut self) -> Option<Vec<u8>> {
         let is_asked = std::mem::take(&mut self.is_asked);
         is_asked.then(|| format!("<a xmlns='urn:xmpp:sm:3' h='{}'/>", self.handled).into_bytes())
     }
 }
 
-/// What begins here, with an angle bracket.
+/// Classifies `bytes`, which start with `<`.
 fn look(bytes: &[u8]) -> Found {
     const MESSAGE_END: &[u8] = b"</message>";
     const QUESTION: &[u8] = b"<r ";
@@ -150,7 +150,7 @@ mod tests {
 
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-    /// What a client that asks makes of a server that says this on a stream that is up.
+    /// Runs `ask` on an established stream whose server sends `says`.
     async fn told<T>(says: &str, ask: impl AsyncFnOnce(&mut Stream) -> Result<T, Error>) -> (Result<T, Error>, String) {
         let config = vesta_client::Config::new("juliet@localhost", "").expect("a JID");
         let (client, mut server) = tokio::io::duplex(4096);

@@ -1,22 +1,22 @@
-//! What became of the messages of one sender, told by their numbers.
+//! Detects lost, duplicated and reordered messages of one sender by their numbers.
 
 use std::collections::BTreeSet;
 
-/// Counts what came out of order or twice, and knows what has not come.
+/// Counts reordered and duplicate messages, and tracks the missing ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Order {
-    /// The number after the greatest that has come.
+    /// One more than the highest number received.
     next: u64,
-    /// Smaller ones that have not.
+    /// Lower numbers that have not been received.
     missing: BTreeSet<u64>,
-    /// Came after a later one.
+    /// The number of messages that arrived after a later one.
     pub overtaken: u64,
-    /// Came again.
+    /// The number of duplicates.
     pub doubled: u64,
 }
 
 impl Order {
-    /// Takes the number of a message that came. Returns whether it is new.
+    /// Records the number of a received message. Returns whether it is new.
     pub fn take(&mut self, number: u64) -> bool {
         if number >= self.next {
             self.missing.extend(self.next..number);
@@ -31,7 +31,7 @@ impl Order {
         is_new
     }
 
-    /// How many of the first `sent` have not come.
+    /// How many of the first `sent` messages have not arrived.
     pub fn lost(&self, sent: u64) -> u64 {
         self.missing.len() as u64 + sent.saturating_sub(self.next)
     }

@@ -1,4 +1,4 @@
-//! The process that starts the others, reads the figures when all of them are at a gate, and adds up what they have counted.
+//! The coordinator process. It starts the workers, takes a reading when all of them reach a gate, and sums their tallies.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -13,16 +13,16 @@ use crate::process::Processes;
 use crate::progress::{self, Snapshot};
 use crate::tally::Tally;
 
-/// Lines of all workers that are read and not worked at yet; then theirs wait in pipes.
+/// Maximum unprocessed lines from all workers. Further lines wait in the pipes.
 const LINES_MAX: usize = 64;
 
-/// Runs what this process was asked for in `count` copies of it, and measures `processes`.
+/// Runs this process's command in `count` worker processes, and measures `processes`.
 pub(super) fn run(count: usize, processes: &Processes) -> Result<Run, Error> {
     let mut crew = Crew::start(count)?;
     let mut state = State::new(count);
     let mut line = progress::Line::default();
     loop {
-        // A worker that ends tells so by the end of its lines: somebody always does.
+        // A worker's exit always shows as the end of its output, so this cannot block forever.
         let (worker, said) = crew.lines.recv().map_err(|_| Error::WorkerFailed)?;
         match state.take(worker, said.ok_or(Error::WorkerFailed)?)? {
             Step::Wait => line.show(Snapshot::sum(&state.snapshots)),
@@ -35,23 +35,23 @@ pub(super) fn run(count: usize, processes: &Processes) -> Result<Run, Error> {
     }
 }
 
-/// How far all workers are.
+/// The progress of all workers.
 struct State {
     snapshots: Vec<Snapshot>,
-    /// Who waits at a gate.
+    /// The gate that each worker waits at, if any.
     waiting: Vec<Option<Gate>>,
     tallies: Vec<Option<Tally>>,
     run: Run,
 }
 
-/// What follows from a line.
+/// The coordinator's action after a line from a worker.
 #[derive(Debug, PartialEq, Eq)]
 enum Step {
-    /// Nothing yet.
+    /// Keep waiting.
     Wait,
-    /// All are at this gate.
+    /// All workers are at this gate.
     Open(Gate),
-    /// All are done.
+    /// All workers are done.
     Finish,
 }
 
@@ -84,7 +84,7 @@ impl State {
         Ok(if is_done { Step::Finish } else { Step::Wait })
     }
 
-    /// Adds up, in the order of the workers' shares.
+    /// Sums the tallies in the order of the workers' shares.
     fn finish(mut self) -> Run {
         for tally in self.tallies.into_iter().flatten() {
             self.run.tally.merge(tally);
@@ -93,10 +93,10 @@ impl State {
     }
 }
 
-/// The processes that this one has started. They end with it.
+/// The worker processes. They are killed when this is dropped.
 struct Crew {
     workers: Vec<(Child, ChildStdin)>,
-    /// Which worker said what; `None` at the end of what it says.
+    /// Output lines with their worker's index. `None` marks the end of a worker's output.
     lines: mpsc::Receiver<(usize, Option<Line>)>,
 }
 
@@ -109,7 +109,7 @@ impl Crew {
             let (input, output) = (child.stdin.take(), child.stdout.take());
             let (input, output) = (input.expect("it is a pipe"), output.expect("it is a pipe"));
             let sender = sender.clone();
-            // Ends with the worker's output, or when nobody listens any more.
+            // The thread ends with the worker's output, or when the receiver is dropped.
             thread::spawn(move || read(index, output, &sender));
             crew.workers.push((child, input));
         }
@@ -127,14 +127,14 @@ impl Crew {
 impl Drop for Crew {
     fn drop(&mut self) {
         for (child, _) in &mut self.workers {
-            // Whether it has ended already or not: afterwards it has.
+            // Errors are ignored, because the child may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }
     }
 }
 
-/// This program with the same arguments, as one of several.
+/// Spawns this program with the same arguments, as worker `index` of `count`.
 fn start(index: usize, count: usize) -> Result<Child, Error> {
     let program = std::env::current_exe().map_err(Error::system("this program's own file"))?;
     let mut command = Command::new(program);
@@ -151,7 +151,7 @@ fn read(worker: usize, output: ChildStdout, sender: &mpsc::SyncSender<(usize, Op
             return;
         }
     }
-    // Nobody listening is as well: then the run is over.
+    // A dropped receiver means that the run is over.
     let _ = sender.send((worker, None));
 }
 

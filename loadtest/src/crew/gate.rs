@@ -1,4 +1,4 @@
-//! Where all processes wait for each other, and what is read there.
+//! Gates: barriers at which all processes wait while resource usage is read.
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -9,22 +9,22 @@ use crate::process::{Processes, Usage};
 use crate::report::Cost;
 use crate::tally::Tally;
 
-/// A place in a run. A scenario passes those that it needs, in this order.
+/// A barrier in a run. A scenario passes the gates that it needs, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Gate {
     /// Nothing has been done yet. Memory is read.
     Start,
-    /// All sessions are there.
+    /// All sessions are connected.
     Connected,
-    /// What their coming has stirred up has settled. Memory is read.
+    /// The activity caused by the logins has subsided. Memory is read.
     Settled,
-    /// The measured stretch begins.
+    /// The measurement begins.
     Begin,
     /// It ends.
     End,
 }
 
-/// What the server, and all processes of the load generator, had used when all were at a gate, and what disks had written.
+/// The cumulative resource usage of the server and of all load generator processes at a gate, and the bytes written to disks.
 #[derive(Clone, Copy, Debug)]
 pub struct Reading {
     at: Instant,
@@ -35,10 +35,10 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Reads. Memory only where it is asked for: that stops a large process for a while.
+    /// Takes a reading. Memory is read only at the gates that need it, because reading it briefly stalls a large process.
     ///
     /// # Errors
-    /// A process is gone.
+    /// A measured process has exited.
     pub fn take(gate: Gate, processes: &Processes) -> Result<Self, Error> {
         let memory_bytes = match gate {
             Gate::Start | Gate::Settled => processes.memory_bytes()?,
@@ -49,21 +49,21 @@ impl Reading {
     }
 }
 
-/// A whole run: what was read at the gates, and what all processes have counted.
+/// A whole run: the readings at the gates, and the combined tally.
 #[derive(Debug, Default)]
 pub struct Run {
     pub(super) readings: Vec<(Gate, Reading)>,
-    /// What all processes have counted and timed.
+    /// The counts and timings of all processes.
     pub tally: Tally,
 }
 
 impl Run {
-    /// What the measured stretch has cost.
+    /// The resources used during the measurement.
     pub fn cost(&self) -> Cost {
         self.cost_between(Gate::Begin, Gate::End)
     }
 
-    /// What it has cost to come from one gate to another.
+    /// The resources used between two gates.
     pub fn cost_between(&self, from: Gate, to: Gate) -> Cost {
         let (from, to) = (self.at(from), self.at(to));
         Cost {

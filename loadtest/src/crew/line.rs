@@ -1,5 +1,5 @@
-//! What workers say to their coordinator: a line of JSON each, on the standard output. The coordinator's only answer is an empty
-//! line, which opens a gate.
+//! The protocol between workers and their coordinator. Workers write one line of JSON per message to standard output. The coordinator's
+//! only reply is an empty line, which opens a gate.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,25 +7,25 @@ use super::Gate;
 use crate::progress::Snapshot;
 use crate::tally::Tally;
 
-/// One line of a worker.
+/// One message from a worker.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Line {
-    /// How far it has come.
+    /// The worker's progress.
     Progress(Snapshot),
-    /// It waits at a gate.
+    /// The worker waits at a gate.
     Gate(Gate),
-    /// It is done.
+    /// The worker has finished with this tally.
     Tally(Tally),
 }
 
 impl Line {
-    /// Without its end.
+    /// Serializes the line, without a trailing newline.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("numbers and texts can be written")
     }
 
-    /// `None`: not such a line.
+    /// Parses a line. Returns `None` if it is not a worker's message.
     pub fn parse(text: &str) -> Option<Self> {
         serde_json::from_str(text).ok()
     }

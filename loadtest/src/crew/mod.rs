@@ -1,16 +1,16 @@
-//! How a scenario runs: in this process alone, or in several that a coordinator starts, because one process may open only so many
-//! files and use only so much of a machine.
+//! Runs a scenario in this process, or in several that a coordinator starts. One process is limited in open files and in how much of a
+//! machine it can use.
 //!
-//! Each process is a [`Worker`] and does its [`Share`] of the scenario. At each [`Gate`] all wait for each other while the figures
-//! of the server are read, once for all. At the end their [tallies](Tally) are added up. A process that is alone reads them itself.
+//! Each process is a [`Worker`] and runs its [`Share`] of the scenario. At each [`Gate`] all workers wait while the coordinator reads the
+//! server's resource usage once. At the end their [tallies](Tally) are summed. A single process takes the readings itself.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `share` | which part of everything is a process's |
-//! | `gate` | where all wait for each other, and what is read there |
-//! | `worker` | what a scenario sees of all this |
-//! | `coordinator` | starting processes, waiting for them, adding up |
-//! | `line` | what coordinator and workers say to each other |
+//! | `share` | a process's part of the load |
+//! | `gate` | barriers, and the readings taken at them |
+//! | `worker` | the interface that a scenario uses |
+//! | `coordinator` | starts the workers, waits for them and sums their tallies |
+//! | `line` | the protocol between coordinator and workers |
 
 mod coordinator;
 mod gate;
@@ -31,21 +31,21 @@ use crate::process::Processes;
 use crate::report::Report;
 use crate::tally::Tally;
 
-/// Something that puts load on a server.
+/// A workload to run against a server.
 pub trait Scenario {
-    /// What reports call it.
+    /// The scenario's name in reports.
     const NAME: &'static str;
 
-    /// Whose use is measured.
+    /// The processes whose resource usage is measured.
     fn processes(&self) -> &Processes;
 
-    /// Does one process's share. Every worker passes the same gates in the same order.
+    /// Runs one process's share. Every worker passes the same gates in the same order.
     ///
     /// # Errors
-    /// There will be no figures.
+    /// The run failed and produces no results.
     async fn work(&self, worker: &mut Worker) -> Result<Tally, Error>;
 
-    /// What all workers together have shown.
+    /// Builds the report from the combined results of all workers.
     ///
     /// # Errors
     /// A result can't be written.
@@ -64,7 +64,7 @@ pub struct CrewArguments {
 }
 
 impl CrewArguments {
-    /// Runs a scenario. `None`: this process was one of several, and another one reports.
+    /// Runs a scenario. Returns `None` in a worker process, because the coordinator reports.
     ///
     /// # Errors
     /// See [`Error`].

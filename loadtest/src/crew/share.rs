@@ -1,4 +1,4 @@
-//! Which part of everything is a process's.
+//! Divides the load among processes.
 
 use std::ops::Range;
 use std::str::FromStr;
@@ -11,10 +11,10 @@ pub struct Share {
 }
 
 impl Share {
-    /// All of it.
+    /// The whole load.
     pub const WHOLE: Share = Share { index: 0, of: 1 };
 
-    /// This part of `total` things that are numbered from 0. The parts of all processes are adjacent and differ by one at most.
+    /// This share's range of `total` items numbered from 0. The ranges of all shares are adjacent, and their sizes differ by at most one.
     pub fn range(self, total: usize) -> Range<usize> {
         let until = |index: usize| (total as u128 * index as u128 / self.of as u128) as usize;
         until(self.index)..until(self.index + 1)

@@ -1,4 +1,4 @@
-//! What a scenario sees of the process that it runs in.
+//! A scenario's interface to the process that runs it.
 
 use std::io::BufRead as _;
 use std::sync::Arc;
@@ -13,24 +13,24 @@ use crate::process::Processes;
 use crate::progress::{self, Progress};
 use crate::tally::Tally;
 
-/// One process that does its share.
+/// A process that runs one share of the load.
 #[derive(Debug)]
 pub struct Worker {
-    /// Which part of everything is its own.
+    /// This worker's part of the load.
     pub share: Share,
-    /// Where it says how far it has come.
+    /// The counters through which the scenario reports progress.
     pub progress: Arc<Progress>,
     tie: Tie,
-    /// What it has read itself.
+    /// The readings that this process took itself.
     readings: Vec<(Gate, Reading)>,
 }
 
-/// Who reads the figures at a gate.
+/// Which process takes the readings at a gate.
 #[derive(Debug)]
 enum Tie {
-    /// The process itself: those of these.
+    /// This process, which measures the given processes.
     Alone(Processes),
-    /// The coordinator, which answers here when all others are there, too.
+    /// The coordinator, which signals on this channel when all workers have reached the gate.
     Coordinated(mpsc::Receiver<()>),
 }
 
@@ -39,15 +39,15 @@ impl Worker {
         Self { share, progress: Arc::default(), tie, readings: Vec::new() }
     }
 
-    /// Waits at a gate until all processes are there and the figures are read.
+    /// Waits at a gate until all processes have reached it and the reading is taken.
     ///
     /// # Errors
-    /// A process of the server is gone, or the coordinator is.
+    /// A server process or the coordinator has exited.
     pub async fn meet(&mut self, gate: Gate) -> Result<(), Error> {
         match &mut self.tie {
             Tie::Alone(processes) => {
                 let processes = processes.clone();
-                // On another thread: traffic may go on meanwhile.
+                // Read on another thread, so that traffic can continue.
                 let reading = tokio::task::spawn_blocking(move || Reading::take(gate, &processes));
                 self.readings.push((gate, reading.await.map_err(Error::task)??));
                 Ok(())
@@ -60,7 +60,7 @@ impl Worker {
     }
 }
 
-/// Does everything in this process.
+/// Runs the whole scenario in this process.
 pub(super) fn run_alone(scenario: &impl Scenario) -> Result<Run, Error> {
     let mut worker = Worker::new(Share::WHOLE, Tie::Alone(scenario.processes().clone()));
     let mut line = progress::Line::default();
@@ -68,7 +68,7 @@ pub(super) fn run_alone(scenario: &impl Scenario) -> Result<Run, Error> {
     Ok(Run { readings: worker.readings, tally })
 }
 
-/// Does a share, and tells the coordinator what came of it.
+/// Runs one share, and sends the result to the coordinator.
 pub(super) fn run_coordinated(scenario: &impl Scenario, share: Share) -> Result<(), Error> {
     let mut worker = Worker::new(share, Tie::Coordinated(listen()));
     let tell = |snapshot| println!("{}", Line::Progress(snapshot).to_json());
@@ -78,7 +78,7 @@ pub(super) fn run_coordinated(scenario: &impl Scenario, share: Share) -> Result<
 }
 
 fn work(scenario: &impl Scenario, worker: &mut Worker, tell: impl FnMut(progress::Snapshot)) -> Result<Tally, Error> {
-    // One thread: cheaper than many, and the machine's other cores stay the server's.
+    // A single thread costs less than several, and leaves the other cores to the server.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let progress = worker.progress.clone();
     runtime.map_err(Error::system("a runtime"))?.block_on(async {
@@ -89,7 +89,7 @@ fn work(scenario: &impl Scenario, worker: &mut Worker, tell: impl FnMut(progress
     })
 }
 
-/// The coordinator's answers. When it ends, so does this process: nobody wants to know any more.
+/// Receives the coordinator's replies. Exits this process when the coordinator exits, because its results are no longer needed.
 fn listen() -> mpsc::Receiver<()> {
     // A worker waits at one gate at a time.
     let (sender, receiver) = mpsc::channel(1);

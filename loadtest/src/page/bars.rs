@@ -1,4 +1,4 @@
-//! Bars, one below the other, each with a whisker from the least to the greatest, as SVG.
+//! Horizontal bar charts as SVG, with a whisker from minimum to maximum on each bar.
 
 use std::fmt::{self, Display};
 
@@ -9,24 +9,24 @@ use crate::runs::{Spread, figure};
 
 /// Height of a bar with its label above.
 const ROW: f64 = 46.0;
-/// Where bars begin and how far they may go: the value stands behind.
+/// The horizontal range of the bars. Each value is printed to the right of its bar.
 const PLACE: (f64, f64) = (2.0, 332.0);
 
-/// A drawing of bars.
+/// A bar chart.
 pub struct Bars {
-    /// What it shows, and in which unit.
+    /// The chart's subject and unit.
     pub caption: String,
-    /// The bars, from above.
+    /// The bars, from top to bottom.
     pub bars: Vec<Bar>,
 }
 
 /// A bar.
 pub struct Bar {
-    /// Whose it is.
+    /// The label of the series.
     pub label: String,
-    /// The place of the label among all of the page.
+    /// The label's index among all labels of the page.
     pub colour: usize,
-    /// How long it is.
+    /// The bar's value, with its minimum and maximum.
     pub value: Spread,
 }
 
@@ -50,7 +50,7 @@ impl Bar {
     fn write(&self, out: &mut fmt::Formatter<'_>, scale: &Scale, top: f64) -> fmt::Result {
         let [begin, end, min, max] = [0.0, self.value.median, self.value.min, self.value.max].map(|it| scale.at(it));
         let (text, bar, middle) = (top + 14.0, top + 20.0, top + 29.0);
-        // A bar of nothing still shows where it would be.
+        // A zero-length bar stays visible.
         let width = (end - begin).max(1.0);
         writeln!(out, "<text x=\"{begin}\" y=\"{text}\">{}</text>", Escaped(&self.label))?;
         let class = class(self.colour);
@@ -78,7 +78,7 @@ mod tests {
         };
         let bars = vec![bar("vesta", &[1.0]), bar("R&D", &[3.0, 4.0, 5.0])];
         let svg = Bars { caption: "CPU".into(), bars }.to_string();
-        // 5 is the whole length of 330.
+        // The value 5 corresponds to the full length of 330.
         assert!(svg.contains(r#"width="66.0""#) && svg.contains(r#"width="264.0""#), "{svg}");
         assert_eq!(svg.matches("whisker").count(), 1, "one run has no spread: {svg}");
         assert!(svg.contains("<title>CPU. vesta: 1, R&amp;D: 4</title>"), "{svg}");

@@ -1,25 +1,25 @@
-//! Lines over two axes, as SVG.
+//! Line charts as SVG.
 
 use std::fmt::{self, Display};
 
 use super::html::Escaped;
 use super::scale::Scale;
 
-/// How wide drawings are, in their own units: about as many as a narrow screen has pixels, so that text stays legible there.
+/// The width of charts in SVG units. It is about the pixel width of a narrow screen, so that text stays legible there.
 pub const WIDTH: f64 = 400.0;
 const HEIGHT: f64 = 230.0;
-/// Where the horizontal axis begins and ends: marks stand to its left, half of the last mark to its right.
+/// The range of the horizontal axis. It leaves space for tick labels on the left, and for half of the last label on the right.
 pub const ACROSS: (f64, f64) = (44.0, 376.0);
-/// Where the vertical axis begins and ends: heights grow upwards, SVG counts downwards.
+/// The range of the vertical axis. Values grow upwards, while SVG coordinates grow downwards.
 pub const UPWARDS: (f64, f64) = (204.0, 10.0);
-/// As many colours as the style sheet has.
+/// The number of colours in the style sheet.
 const COLOURS: usize = 8;
 
-/// A drawing with axes.
+/// A line chart.
 pub struct Chart {
-    /// What it shows, and in which units.
+    /// The chart's subject and units.
     pub caption: String,
-    /// The same for those who don't see it.
+    /// A text alternative for screen readers.
     pub description: String,
     /// The horizontal axis.
     pub x: Axis,
@@ -31,23 +31,23 @@ pub struct Chart {
 
 /// An axis.
 pub struct Axis {
-    /// Where values stand.
+    /// Maps values to coordinates.
     pub scale: Scale,
-    /// Values with what is written there.
+    /// The ticks: values with their labels.
     pub marks: Vec<(f64, String)>,
 }
 
 /// A line.
 pub struct Line {
-    /// Whose it is.
+    /// The label of the series.
     pub label: String,
-    /// The place of the label among all of the page: it has the same colour everywhere.
+    /// The label's index among all labels of the page, so that it has the same colour in every chart.
     pub colour: usize,
-    /// Where it goes through.
+    /// The data points.
     pub points: Vec<(f64, f64)>,
 }
 
-/// The class that gives a colour, and to lines a pattern of dashes.
+/// The CSS class that sets a colour and, for lines, a dash pattern.
 pub fn class(colour: usize) -> String {
     format!("c{}", colour % COLOURS)
 }

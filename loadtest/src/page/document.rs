@@ -1,4 +1,4 @@
-//! The page as a whole: one file that needs no other.
+//! The results page, as one self-contained HTML file.
 
 use std::fmt::{self, Display};
 
@@ -16,7 +16,7 @@ pub struct Document<'a> {
 }
 
 impl<'a> Document<'a> {
-    /// Of all these runs.
+    /// Creates the page for `runs`.
     pub fn new(title: &'a str, runs: &'a [Run]) -> Self {
         Self { title, groups: gather(runs), count: runs.len() }
     }

@@ -1,8 +1,8 @@
-//! The little of HTML that the page needs. Text comes only through [`Escaped`].
+//! Minimal HTML helpers for the page. All text passes through [`Escaped`].
 
 use std::fmt::{self, Display, Write as _};
 
-/// A text as it may stand in HTML and SVG, between tags and in quoted attributes.
+/// Text escaped for HTML and SVG, both between tags and in quoted attributes.
 pub struct Escaped<T>(pub T);
 
 impl<T: Display> Display for Escaped<T> {
@@ -24,14 +24,14 @@ impl<T: Display> Display for Escaped<T> {
 /// A cell of a table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cell {
-    /// What it says.
+    /// The main text.
     pub text: String,
-    /// What it adds, smaller.
+    /// An optional note in smaller type.
     pub note: Option<String>,
 }
 
 impl Cell {
-    /// One that says this and no more.
+    /// Creates a cell without a note.
     pub fn new(text: impl Into<String>) -> Self {
         Self { text: text.into(), note: None }
     }
@@ -47,16 +47,16 @@ impl Display for Cell {
     }
 }
 
-/// A table: each row has a header of its own, and as many cells as there are columns but the first.
+/// A table. Each row has a header, and one cell for every column after the first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Table {
-    /// What it shows.
+    /// The table's caption.
     pub caption: String,
-    /// The columns' headers; the first is that of the rows' headers.
+    /// The column headers. The first one belongs to the column of row headers.
     pub columns: Vec<String>,
     /// The rows: header and cells.
     pub rows: Vec<(Cell, Vec<Cell>)>,
-    /// Whether the cells are numbers, to be set to the right.
+    /// Whether the cells are numbers, which are right-aligned.
     pub is_numeric: bool,
 }
 
@@ -64,7 +64,7 @@ impl Display for Table {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let class = if self.is_numeric { "numbers" } else { "words" };
         let caption = Escaped(&self.caption);
-        // What can be scrolled must be reached by the keyboard.
+        // A scrollable region must be reachable by keyboard.
         writeln!(out, "<div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"{caption}\">")?;
         writeln!(out, "<table class=\"{class}\"><caption>{caption}</caption>\n<thead><tr>")?;
         for column in &self.columns {

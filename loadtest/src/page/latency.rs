@@ -1,22 +1,22 @@
-//! From histograms of latencies to the points of a curve over percentiles.
+//! Converts latency histograms to percentile curves.
 
-/// A point: how many powers of ten of the runs' events it leaves above it (1: a tenth, the 90th percentile; 2: a hundredth, the
-/// 99th), and the latency there.
+/// A percentile and its latency. The percentile is the negative decimal logarithm of the fraction of events above it: 1 is the 90th
+/// percentile, and 2 is the 99th.
 pub type Point = (f64, f64);
 
-/// The percentiles that the axis shows, with their places on it.
+/// The percentiles that the axis shows, with their positions.
 pub const PERCENTILES: [(f64, &str); 5] =
     [(0.301, "50 %"), (1.0, "90 %"), (2.0, "99 %"), (3.0, "99.9 %"), (4.0, "99.99 %")];
 
-/// Points nearer to each other than this along the axis become one.
+/// Points closer than this along the axis are merged.
 const NEAR: f64 = 0.01;
 
-/// The curve of several histograms together: pairs of a bucket's upper bound and what it counts, in any order.
+/// The combined curve of several histograms. Each consists of pairs of a bucket's upper bound and its count, in any order.
 pub fn curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -> Vec<Point> {
     let mut buckets: Vec<(f64, f64)> = histograms.into_iter().flatten().filter(|(_, count)| *count > 0.0).collect();
     buckets.sort_by(|one, other| one.0.total_cmp(&other.0));
     let total: f64 = buckets.iter().map(|(_, count)| count).sum();
-    // One event of all is the rarest that can be told.
+    // The curve cannot resolve a fraction smaller than one event.
     let end = total.max(1.0).log10();
     let mut points: Vec<Point> = Vec::new();
     let mut counted = 0.0;
@@ -24,7 +24,7 @@ pub fn curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -> Vec<Point
         let place = powers_of_ten(counted, total);
         counted += count;
         let next = powers_of_ten(counted, total).min(end);
-        // A bucket reaches from the share below it to the share that it completes.
+        // A bucket spans from the cumulative fraction before it to the cumulative fraction that includes it.
         for x in [place, next] {
             match points.last_mut() {
                 Some(last) if x - last.0 < NEAR => *last = (last.0, upper.max(last.1)),

@@ -1,4 +1,4 @@
-//! The same tables as Markdown, for a file that is read where it lies.
+//! Renders the page's tables as Markdown, for reading in a repository.
 
 use std::fmt::{self, Display, Write as _};
 
@@ -12,7 +12,7 @@ pub struct Markdown<'a> {
 }
 
 impl<'a> Markdown<'a> {
-    /// Of all these runs.
+    /// Creates the tables for `runs`.
     pub fn new(runs: &'a [Run]) -> Self {
         Self { groups: gather(runs) }
     }
@@ -60,7 +60,7 @@ fn whole(cell: &Cell) -> String {
     }
 }
 
-/// The first command of each label: those of other runs differ in ports and process ids.
+/// Writes the first command of each label. The other runs' commands differ in ports and process ids.
 fn write_commands(out: &mut fmt::Formatter<'_>, group: &Group) -> fmt::Result {
     let commands = group.series.iter().filter_map(|series| series.texts("command").into_iter().next());
     let commands: Vec<String> = commands.map(|command| command.replace(['\n', '\r'], " ")).collect();
@@ -73,7 +73,7 @@ fn write_commands(out: &mut fmt::Formatter<'_>, group: &Group) -> fmt::Result {
     }
 }
 
-/// A text as it may stand within a line and within a table.
+/// Text escaped for use within a Markdown line or table cell.
 struct Inline<'a>(&'a str);
 
 impl Display for Inline<'_> {

@@ -1,15 +1,15 @@
-//! `page`: runs as one self-contained HTML page, or as tables in Markdown.
+//! `page`: renders runs as one self-contained HTML page, or as Markdown tables.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `document` | the page as a whole |
-//! | `tables` | what its tables say |
-//! | `plots` | what its drawings show |
-//! | `chart`, `bars` | drawings as SVG |
-//! | `scale` | from values to places |
-//! | `latency` | from histograms to curves |
+//! | `document` | the whole page |
+//! | `tables` | the content of the tables |
+//! | `plots` | the content of the charts |
+//! | `chart`, `bars` | line and bar charts as SVG |
+//! | `scale` | maps values to coordinates |
+//! | `latency` | converts histograms to curves |
 //! | `html` | escaped text, tables |
-//! | `markdown` | the tables for a file that is read where it lies |
+//! | `markdown` | the tables as Markdown |
 
 mod bars;
 mod chart;
@@ -47,7 +47,7 @@ pub struct Page {
 }
 
 impl Page {
-    /// Writes it.
+    /// Writes the page.
     ///
     /// # Errors
     /// A file can't be read or written, or there are no runs.

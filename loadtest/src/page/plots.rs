@@ -1,4 +1,4 @@
-//! The drawings of one scenario.
+//! The charts of one scenario.
 
 use super::bars::{Bar, Bars};
 use super::chart::{ACROSS, Axis, Chart, Line, UPWARDS};
@@ -9,7 +9,7 @@ use crate::runs::{Group, Series, figure};
 /// Rates that differ by more than this factor are drawn on a logarithmic axis.
 const FAR_APART: f64 = 20.0;
 
-/// Bars of what an event or a session costs the server, by label. `None`: nobody has measured it.
+/// A bar chart of the server's cost per event or session, by label. Returns `None` if no run measured it.
 pub fn costs(group: &Group, labels: &[&str]) -> Option<Bars> {
     const COSTS: [(&str, &str); 2] = [
         (figure::CPU, "CPU seconds of the server per 100,000 events"),
@@ -33,12 +33,12 @@ pub fn latencies(group: &Group, labels: &[&str]) -> Option<Chart> {
     by_percentile(group, labels, "", "Latency")
 }
 
-/// The same of acknowledgements.
+/// Acknowledgement latencies over percentiles.
 pub fn acknowledgements(group: &Group, labels: &[&str]) -> Option<Chart> {
     by_percentile(group, labels, "acknowledged_", "Time to the acknowledgement")
 }
 
-/// Of times whose figures begin with `prefix`.
+/// A percentile chart of the latencies whose figure names begin with `prefix`.
 fn by_percentile(group: &Group, labels: &[&str], prefix: &str, what: &str) -> Option<Chart> {
     let histogram = format!("{prefix}latency_histogram");
     let line = |series: &Series| {
@@ -76,7 +76,7 @@ pub fn timeline(group: &Group, labels: &[&str]) -> Option<Chart> {
     let (seconds, rate) = greatest(&lines)?;
     let peaks = lines.iter().filter_map(|line| greatest(std::slice::from_ref(line)));
     let lowest_peak = peaks.map(|(_, peak)| peak).fold(rate, f64::min);
-    // Of what differs too much, the lesser would be lines on the ground.
+    // On a linear axis, much lower rates would be flat lines near zero.
     let y = match lowest_peak * FAR_APART < rate {
         true => Scale::decades(lowest_peak, rate, UPWARDS),
         false => Scale::from_zero(rate, UPWARDS),
@@ -91,7 +91,7 @@ pub fn timeline(group: &Group, labels: &[&str]) -> Option<Chart> {
     })
 }
 
-/// Without the last one, in which the run has ended.
+/// Drops the last second, which is incomplete because the run ended in it.
 fn whole_seconds(mut timeline: Vec<(f64, f64)>) -> Vec<(f64, f64)> {
     timeline.pop();
     timeline
@@ -105,13 +105,13 @@ fn marks(scale: Scale) -> Vec<(f64, String)> {
     scale.marks().into_iter().map(|value| (value, figure::short(value))).collect()
 }
 
-/// The greatest of both coordinates. `None`: there is no point.
+/// The maximum of each coordinate, or `None` if there are no points.
 fn greatest(lines: &[Line]) -> Option<(f64, f64)> {
     let points = lines.iter().flat_map(|line| line.points.iter().copied());
     points.reduce(|(x, y), (other_x, other_y)| (x.max(other_x), y.max(other_y)))
 }
 
-/// A median of each label in words.
+/// Describes each label's median in words.
 fn describe(group: &Group, name: &str, before: &str, unit: &str) -> String {
     let say = |series: &Series| {
         let median = figure::format(series.spread(name)?.median);

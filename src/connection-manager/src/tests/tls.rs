@@ -45,7 +45,7 @@ fn the_server_name_chooses_the_certificate_and_an_unknown_one_gets_the_default()
     });
 }
 
-/// RFC 8446 §2.2; and a ticket is no good at another virtual host.
+/// RFC 8446 §2.2. A ticket is also not valid at another virtual host.
 #[test]
 fn a_client_that_comes_back_resumes_its_tls_session_at_the_same_host() {
     run(async {
@@ -164,7 +164,7 @@ fn rfc5929_the_end_point_binding_is_the_hash_of_the_certificate() {
     });
 }
 
-/// RFC 5802 with RFC 9266: the router is shown what both ends exported from the very connection.
+/// RFC 5802 with RFC 9266: the proof reaches the router when both ends export the same binding from the connection.
 #[test]
 fn rfc9266_the_exporter_of_client_and_server_agree() {
     run(async {
@@ -196,7 +196,7 @@ fn rfc9266_the_exporter_of_client_and_server_agree() {
         let nonce = challenge.split(',').next().expect("a nonce").to_owned();
         let last = base64(format!("c={binding},{nonce},p={}", base64(&[0; 32])).as_bytes());
         client.send(&format!("<response xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>{last}</response>")).await;
-        // With another binding than the server's own the proof would not even be asked about.
+        // If the binding differed from the server's, the manager would not forward the proof.
         let ToRouter::Ask { question: Question::Proof { .. }, .. } = router.next().await else {
             panic!("the binding was refused")
         };

@@ -179,7 +179,7 @@ impl Uplink {
 /// A stanza for one or more sessions. It is serialized only once if there are several and it has its own `to`.
 struct Shared<'a> {
     stanza: &'a Arc<Envelope>,
-    /// The stanza's entry in its room's broadcast sequence.
+    /// The stanza's entry in its room's message store, if it has one.
     entry: Option<BroadcastEntry>,
     sessions: usize,
     xml: Vec<u8>,

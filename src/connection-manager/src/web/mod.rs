@@ -1,10 +1,10 @@
-//! The web listener: everything that clients do over HTTP.
+//! The web listener, which serves all HTTP requests from clients.
 //!
 //! | file | subject |
 //! |---|---|
 //! | `config` | the settings |
 //! | `server` | connections: admission, TLS, HTTP/1.1 and 2, timeouts |
-//! | `routes` | which handler a path has |
+//! | `routes` | maps paths to handlers |
 //! | `caller` | the client's address and origin |
 //! | `websocket`, `bosh` | XMPP streams: RFC 7395; XEP-0124 and XEP-0206 |
 //! | `host_meta` | their discovery: XEP-0156 and XEP-0487 |

@@ -1,4 +1,5 @@
-//! An account as its shard's leader holds it: caches of durable data. The leader is the only writer, so nothing is ever stale.
+//! An account's in-memory state at its shard's leader: caches of durable data. The leader is the only writer, so the caches are never
+//! stale.
 
 use std::any::Any;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -21,7 +22,7 @@ pub struct Account {
     pub jid: BareJid,
     exists: Option<bool>,
     roster: Option<Roster>,
-    /// A write of the roster has failed, and may have been done all the same: it is to be loaded again.
+    /// A roster write failed but may still have been applied, so the roster must be reloaded.
     roster_in_doubt: bool,
     pub(crate) log: AccountLog,
     /// The filters' rules, once they are loaded.
@@ -34,12 +35,12 @@ pub struct Account {
     keys: Option<AtomicU64>,
     lingers: bool,
     pub(crate) timers: Timers,
-    /// What modules keep, one value of each type.
+    /// Values cached by modules, one per type.
     modules: Vec<Box<dyn Any + Send + Sync>>,
 }
 
 impl Account {
-    /// Nothing cached.
+    /// Creates an account with empty caches.
     pub fn new(jid: BareJid) -> Self {
         Self {
             jid,
@@ -57,7 +58,8 @@ impl Account {
         }
     }
 
-    /// What is left when a handler has panicked: all but the log may be in disorder, and is loaded again.
+    /// Resets the account after a handler panic. Only the message store state and the timers are kept. The rest may be inconsistent and is
+    /// reloaded.
     #[must_use]
     pub fn after_panic(self) -> Self {
         Self { log: self.log, timers: self.timers, ..Self::new(self.jid) }
@@ -102,38 +104,38 @@ impl Account {
         self.rules.as_ref().is_none_or(|rules| rules.passes(&self.jid, direction, stanza))
     }
 
-    /// What a module has cached of the account, by its type.
+    /// Returns the module value of type `T` cached for this account.
     pub fn cached<T: Send + Sync + 'static>(&self) -> Option<&T> {
         self.modules.iter().find_map(|value| value.downcast_ref())
     }
 
-    /// Caches a module's value, in place of the one of the same type. Forgotten when the account is removed or its caches are
+    /// Caches a module's value, replacing any of the same type. The value is discarded when the account is removed or its caches are
     /// dropped.
     pub fn cache<T: Send + Sync + 'static>(&mut self, value: T) {
         self.forget_cached::<T>();
         self.modules.push(Box::new(value));
     }
 
-    /// Forgets a module's value: a write has failed, and may have been done all the same.
+    /// Discards a module's cached value, for example after a failed write that may still have been applied.
     pub fn forget_cached<T: Send + Sync + 'static>(&mut self) {
         self.modules.retain(|value| !value.is::<T>());
     }
 
-    /// Takes a module's value out, to change it or to forget it.
+    /// Removes and returns a module's cached value.
     pub fn take_cached<T: Send + Sync + 'static>(&mut self) -> Option<T> {
         let at = self.modules.iter().position(|value| value.is::<T>())?;
         self.modules.swap_remove(at).downcast().ok().map(|value| *value)
     }
 
-    /// Forgets what all modules have cached.
+    /// Discards the cached values of all modules.
     pub(crate) fn forget_modules(&mut self) {
         self.modules.clear();
     }
 
-    /// Whether the account exists. Asks the store the first time.
+    /// Whether the account exists. The first call queries the store.
     ///
     /// # Errors
-    /// The store's.
+    /// The store query failed.
     pub(crate) async fn exists(&mut self, ports: &dyn Ports) -> Result<bool, StoreError> {
         match self.exists {
             Some(exists) => Ok(exists),
@@ -150,10 +152,10 @@ impl Account {
         self.exists == Some(false)
     }
 
-    /// The account's roster, empty where there is no account. Asks the store the first time.
+    /// The account's roster, which is empty if the account does not exist. The first call loads it from the store.
     ///
     /// # Errors
-    /// The store's.
+    /// The store query failed.
     pub(crate) async fn roster(&mut self, ports: &dyn Ports) -> Result<&mut Roster, StoreError> {
         if self.roster.is_none() || self.roster_in_doubt {
             ports.heed(ports.fence_off(&self.jid).await)?;
@@ -163,17 +165,17 @@ impl Account {
         Ok(self.roster.as_mut().expect("just loaded"))
     }
 
-    /// The roster as it was last known, for what has to be told even while the store is away.
+    /// The last known roster, for notifications that must be sent even while the store is unavailable.
     pub(crate) fn last_known_roster(&self) -> Option<&Roster> {
         self.roster.as_ref()
     }
 
-    /// A write of the roster has failed: nobody knows whether it was done.
+    /// Marks the roster for reloading after a failed write whose outcome is unknown.
     pub(crate) fn doubt_roster(&mut self) {
         self.roster_in_doubt = true;
     }
 
-    /// The account has been made or removed (`None`: nobody knows): what was cached is no longer so.
+    /// Clears the caches after the account was created or removed. `exists` is `None` if the outcome is unknown.
     pub(crate) fn reset(&mut self, exists: Option<bool>) {
         self.exists = exists;
         self.roster = None;

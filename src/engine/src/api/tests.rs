@@ -1,4 +1,4 @@
-//! The extension points, with a module that notes what it is asked.
+//! Tests the extension points with a module that records its calls.
 
 use std::sync::{Arc, Mutex};
 
@@ -10,7 +10,7 @@ use super::hooks::*;
 use super::module::{Module, Spec};
 use crate::testing::World;
 
-/// Notes its name at every point, and does what the first word of a message's id says.
+/// A module that records its name at every hook, and acts as the first word of a message's id instructs.
 struct Spy {
     name: &'static str,
     order: Order,
@@ -131,7 +131,7 @@ impl Hook<AccountRemoved> for Spy {
     }
 }
 
-/// A world with spies of these names and orders, and what they have noted since last asked.
+/// Returns a world with spies of these names and orders, and a function that takes the calls recorded so far.
 fn spied(spies: &[(&'static str, Order)]) -> (World, impl Fn() -> Vec<String>) {
     let notes: Arc<Mutex<Vec<String>>> = Arc::default();
     let spy = |&(name, order): &_| Arc::new(Spy { name, order, notes: notes.clone() }) as Arc<dyn Module>;

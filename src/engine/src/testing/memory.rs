@@ -1,4 +1,4 @@
-//! The store, in memory. It can be made to fail, and tells what it was asked.
+//! An in-memory store for tests. It supports fault injection and records its calls.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ops::RangeInclusive;
@@ -26,7 +26,7 @@ pub struct MemoryStore {
     way: OnceLock<Box<Way>>,
 }
 
-/// The time that something takes to the store, or back.
+/// Simulates the one-way latency to or from the store.
 type Way = dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync;
 
 #[derive(Default)]
@@ -45,24 +45,24 @@ struct Data {
     asked: Vec<&'static str>,
 }
 
-/// What a store may get wrong. A test that is worth something notices.
+/// A bug that can be planted in the store, to prove that a test detects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
-    /// Says that a write is durable before it is.
+    /// Reports a write as durable before it is.
     Hasty,
-    /// Takes writes of leaders that are deposed.
+    /// Accepts writes from deposed leaders.
     Unfenced,
-    /// Does not know what the newest entries of a log were recognised by.
+    /// Omits the deduplication keys of an account's newest stored messages.
     Markless,
 }
 
-/// A write that is not done yet, and who is told.
+/// A pending write with its completion callback.
 struct Held {
     fence: Fence,
     account: BareJid,
     changes: Vec<Change>,
     done: Box<dyn FnOnce(Result<(), StoreError>) + Send>,
-    /// Once it is done: what came of it. Nobody knows yet.
+    /// The result, once the write is committed but not yet reported.
     outcome: Option<Result<(), StoreError>>,
 }
 
@@ -80,25 +80,25 @@ struct Row {
 }
 
 impl MemoryStore {
-    /// From now on every call fails with [`StoreError::Unavailable`], or works again.
+    /// While `away` is set, every call fails with [`StoreError::Unavailable`].
     pub fn set_away(&self, away: bool) {
         self.lock().away = away;
     }
 
-    /// The names of the calls since this was last asked.
+    /// Takes the names of the calls recorded so far.
     pub fn take_asked(&self) -> Vec<&'static str> {
         std::mem::take(&mut self.lock().asked)
     }
 
-    /// From now on what is submitted fails at once, whatever waits, or waits for its turn again.
+    /// While `full` is set, submitted writes fail immediately instead of queueing behind the held ones.
     pub fn set_full(&self, full: bool) {
         self.lock().is_full = full;
     }
 
-    /// From now on a [write](Store::write) waits for `way` before it is done, and again before its caller knows.
+    /// Makes each [write](Store::write) wait for `way` before it is applied, and again before it returns.
     ///
     /// # Panics
-    /// It was said before.
+    /// If called twice.
     pub fn set_distant<F: Future<Output = ()> + Send + 'static>(&self, way: impl Fn() -> F + Send + Sync + 'static) {
         assert!(self.way.set(Box::new(move || Box::pin(way()))).is_ok(), "the store is distant already");
     }
@@ -109,31 +109,31 @@ impl MemoryStore {
         }
     }
 
-    /// From now on the store has a bug.
+    /// Plants `bug` in the store.
     pub fn plant(&self, bug: Bug) {
         self.lock().bug = Some(bug);
     }
 
-    /// Of what is held, these writes never come, as when their writer has died. Nobody is told.
+    /// Discards the matching held writes without reporting a result, as if their writer had died.
     pub fn lose(&self, is_lost: impl Fn(Fence) -> bool) {
         let (lost, held) = std::mem::take(&mut self.lock().held).into_iter().partition(|it: &Held| is_lost(it.fence));
         self.lock().held = held;
-        // Outside the lock: whoever waited may have something to say when it is dropped.
+        // Drop them outside the lock, because dropping a callback may run the waiter's code.
         drop::<VecDeque<_>>(lost);
     }
 
-    /// From now on what is submitted waits.
+    /// Holds all writes submitted from now on.
     pub fn hold(&self) {
         self.lock().is_held = true;
     }
 
-    /// What was held is done, in order.
+    /// Stops holding writes, and completes the held ones in order.
     pub fn release(&self) {
         self.lock().is_held = false;
         while self.tell_next() {}
     }
 
-    /// Of what is held, the next write is done. Who waits for it does not know yet. `false`: all are done.
+    /// Commits the next held write without reporting its result. Returns `false` if all are committed.
     pub fn commit_next(&self) -> bool {
         let next = {
             let mut data = self.lock();
@@ -149,7 +149,7 @@ impl MemoryStore {
         true
     }
 
-    /// Who waits for the oldest write that is held is told; it is done first if it was not yet. `false`: nobody waits.
+    /// Reports the result of the oldest held write, committing it first if necessary. Returns `false` if none is held.
     pub fn tell_next(&self) -> bool {
         if self.lock().held.front().is_some_and(|held| held.outcome.is_none()) {
             self.commit_next();
@@ -160,7 +160,7 @@ impl MemoryStore {
         true
     }
 
-    /// An account's log, in the order of its entries.
+    /// An account's stored messages, in order.
     pub fn log(&self, account: &BareJid) -> Vec<LogEntry> {
         self.lock().accounts.get(account).map(|row| row.log.values().cloned().collect()).unwrap_or_default()
     }
@@ -200,7 +200,7 @@ impl MemoryStore {
 }
 
 impl Data {
-    /// Only the newest leader of a shard writes.
+    /// Checks the fence: only the newest leader of a shard may write.
     fn pass(&mut self, fence: Fence) -> Result<(), StoreError> {
         let newest = self.fences.entry(fence.shard).or_default();
         let own = (fence.generation, fence.term);
@@ -558,7 +558,7 @@ impl Store for MemoryStore {
         Ok(found.take(limit as usize).collect())
     }
 
-    /// Behind what is held: by the time that this is done, all of that is.
+    /// Commits all held writes before this one.
     async fn write(&self, fence: Fence, account: &BareJid, changes: Vec<Change>) -> Result<(), StoreError> {
         self.travel().await;
         while self.commit_next() {}

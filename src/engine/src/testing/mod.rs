@@ -1,5 +1,4 @@
-//! A world of accounts in memory, in which decisions are tested as transcripts: who sends what, who receives what, and who
-//! receives nothing.
+//! An in-memory world of accounts for transcript tests, which state who sends what, who receives what, and who receives nothing.
 //!
 //! ```
 //! use vesta_engine::testing::World;
@@ -12,8 +11,8 @@
 //! world.nobody_receives_anything();
 //! ```
 //!
-//! Everything happens at once and in order: when `sends` returns, all that follows from the stanza has happened, on every
-//! account. There is no clock but [`World::advance`], no chance, no thread.
+//! Everything runs synchronously and in order. When `sends` returns, all effects of the stanza have happened, on every account. Time moves
+//! only with [`World::advance`], and there is no randomness and no threading.
 
 mod memory;
 mod transcript;

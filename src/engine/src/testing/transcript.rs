@@ -1,15 +1,15 @@
-//! Reading and comparing the XML of transcripts.
+//! Parses and compares the XML of transcripts.
 //!
-//! A stanza is written as on the wire, without its namespace. In what is expected, `*` stands for any attribute value, a `to`
-//! that is left out is not compared, nor is the text of an error, nor white space between elements.
+//! A stanza is written as on the wire, without its namespace. In an expected stanza, `*` matches any attribute value. An omitted `to`, the
+//! text of an error and whitespace between elements are not compared.
 
 use vesta_xmpp::element::{Element, Node};
 use vesta_xmpp::{Envelope, ns};
 
-/// Reads a stanza.
+/// Parses a stanza.
 ///
 /// # Panics
-/// The test's XML is wrong.
+/// If the test's XML is invalid.
 pub(super) fn stanza(xml: &str) -> Envelope {
     match Envelope::read_alone(with_namespace(xml).as_bytes()) {
         Ok(stanza) => stanza,
@@ -29,7 +29,7 @@ pub(super) fn matches(stanza: &Envelope, expected: &str) -> bool {
     same(&actual, &expected)
 }
 
-/// The stanza as a person wants to read it.
+/// Formats a stanza for a failure message.
 pub(super) fn printed(stanza: &Envelope) -> String {
     let mut out = Vec::new();
     stanza.write(&mut out, None);

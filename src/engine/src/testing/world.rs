@@ -1,4 +1,4 @@
-//! The world, and the actors in it.
+//! The test world and its actors.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -26,7 +26,7 @@ use crate::{Account, DomainKind, Engine, Host, Session, SessionKey};
 
 /// The virtual hosts of every world.
 const HOSTS: [&str; 2] = ["example.com", "example.net"];
-/// More events than this follow from no single stanza.
+/// An upper bound on the events that one stanza can cause.
 const EVENTS_MAX: usize = 10_000;
 
 /// Accounts of `example.com` and `example.net`, with the stanzas between them.
@@ -42,12 +42,12 @@ pub struct Actor<'w> {
 }
 
 impl World {
-    /// A world in which these modules are switched on for both hosts.
+    /// Creates a world with these modules enabled on both hosts.
     pub fn new(modules: Vec<Arc<dyn Module>>) -> Self {
         Self::with_settings(Settings::default(), modules)
     }
 
-    /// A world with other settings.
+    /// Creates a world with custom settings.
     pub fn with_settings(settings: Settings, modules: Vec<Arc<dyn Module>>) -> Self {
         let host = |domain: &str| Host { domain: domain.to_owned() };
         let engine = Engine::new(settings, HOSTS.map(|domain| (host(domain), modules.clone())));
@@ -67,12 +67,12 @@ impl World {
         self.ports.state().counts.get(name).copied().unwrap_or_default()
     }
 
-    /// The store behind it.
+    /// The world's store.
     pub fn store(&self) -> &MemoryStore {
         &self.ports.store
     }
 
-    /// Makes an account, if there is none. Nobody can log in to it: with a password it is made by [`World::administer`].
+    /// Creates an account if it does not exist. It has no credentials: use [`World::administer`] to create one with a password.
     pub fn account(&self, jid: &str) -> BareJid {
         let jid = BareJid::parse(jid).expect("the test's JID");
         let nothing = Credentials { verifiers: BTreeMap::new() };
@@ -82,7 +82,7 @@ impl World {
         jid
     }
 
-    /// Binds a session. Its account is made where there is none.
+    /// Binds a session, and creates its account if necessary.
     pub fn connect(&self, jid: &str) -> Actor<'_> {
         let jid = FullJid::parse(jid).expect("the test's JID");
         self.account(jid.bare_str());
@@ -101,7 +101,7 @@ impl World {
         Actor { world: self, key }
     }
 
-    /// Binds a session that asks for its roster and sends presence, and forgets all that anybody received meanwhile.
+    /// Binds a session that requests its roster and sends presence, then discards all stanzas received by anyone.
     pub fn online(&self, jid: &str) -> Actor<'_> {
         let actor = self.connect(jid);
         actor.sends("<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>");
@@ -110,7 +110,7 @@ impl World {
         actor
     }
 
-    /// Lets each of two accounts see the other's presence.
+    /// Gives two accounts a mutual presence subscription.
     pub fn befriend(&self, one: &str, other: &str) {
         for (owner, contact) in [(one, other), (other, one)] {
             let contact = BareJid::parse(contact).expect("the test's JID");
@@ -119,7 +119,7 @@ impl World {
         }
     }
 
-    /// Puts an item into an account's stored roster, as if it had been there all along.
+    /// Writes an item directly to an account's stored roster, without notifications.
     pub fn put_roster_item(&self, account: &str, item: RosterItem) {
         let account = self.account(account);
         let version = ready(self.ports.store.roster(&account)).expect("the store works").version + 1;
@@ -154,12 +154,12 @@ impl World {
         self.ports.accounts().remove(&account);
     }
 
-    /// Makes a domain reachable that is served elsewhere.
+    /// Makes a remote domain reachable.
     pub fn remote_domain(&self, domain: &str) {
         self.ports.state().routes.add(domain, DomainKind::Remote);
     }
 
-    /// A stanza comes from elsewhere.
+    /// Injects a stanza from a remote domain.
     pub fn remote_sends(&self, xml: &str) {
         self.ports.state().events.push_back(Event::Inbound(Arc::new(stanza(xml)), None));
         self.settle();
@@ -170,20 +170,20 @@ impl World {
         self.ports.state().remote.pop_front().map(|stanza| Envelope::clone(&stanza))
     }
 
-    /// The next stanza that went elsewhere is this one.
+    /// Asserts that the next stanza sent to a remote domain matches `expected`.
     ///
     /// # Panics
-    /// It is not.
+    /// If it does not match.
     #[track_caller]
     pub fn remote_receives(&self, expected: &str) {
         let received = self.ports.state().remote.pop_front();
         assert_received("elsewhere", received, expected);
     }
 
-    /// Nobody has received anything that no `receives` has named.
+    /// Asserts that no actor or remote domain has an unchecked stanza.
     ///
     /// # Panics
-    /// Somebody has.
+    /// If one has.
     #[track_caller]
     pub fn nobody_receives_anything(&self) {
         let state = self.ports.state();
@@ -197,41 +197,41 @@ impl World {
         }
     }
 
-    /// Forgets what has been received so far.
+    /// Discards all stanzas received so far.
     pub fn forget_received(&self) {
         let mut state = self.ports.state();
         state.bound.iter_mut().for_each(|bound| bound.inbox.clear());
         state.remote.clear();
     }
 
-    /// Forgets what the engine has cached of every account, as if their shards had got another leader.
+    /// Drops the engine's caches of every account, as after a leader change on all shards.
     pub fn forget_caches(&self) {
         self.ports.accounts().clear();
-        // Nothing is remembered for longer than two of them.
+        // Two rotations empty the deduplication window.
         self.ports.recent.turn();
         self.ports.recent.turn();
         self.ports.state().bound.iter_mut().for_each(|bound| bound.announced = bound.logged);
     }
 
-    /// From now on nothing becomes durable.
+    /// Holds all store writes from now on, so that none becomes durable.
     pub fn hold_store(&self) {
         self.store().hold();
     }
 
-    /// What was held becomes durable, in order, and all that follows happens.
+    /// Makes the held writes durable in order, and processes the resulting events.
     pub fn release_store(&self) {
         self.store().release();
         self.settle();
     }
 
-    /// Of what was held, the oldest becomes durable, and what follows happens. `false`: nothing is held.
+    /// Makes the oldest held write durable, and processes the resulting events. Returns `false` if none is held.
     pub fn release_next(&self) -> bool {
         let was_held = self.store().tell_next();
         self.settle();
         was_held
     }
 
-    /// Time goes by.
+    /// Advances the clock and fires the timers that are due.
     pub fn advance(&self, milliseconds: u64) {
         self.ports.state().now.0 += milliseconds;
         let now = self.ports.now();
@@ -242,7 +242,7 @@ impl World {
         }
     }
 
-    /// From now on clients are handed what has waited only when they have read everything.
+    /// From now on, offline messages are flushed to clients only when they have read everything else.
     pub fn set_slow(&self) {
         self.ports.state().slow = true;
     }
@@ -265,28 +265,29 @@ impl World {
             .expect("the store works")
     }
 
-    /// From now on the shard can't agree on changes to sessions, or can again.
+    /// While `undecided` is set, the shard cannot commit changes to sessions.
     pub fn set_undecided(&self, undecided: bool) {
         self.ports.state().undecided = undecided;
     }
 
-    /// [`Engine::prune`] on this host: how many messages it took.
+    /// Runs [`Engine::prune`] on `host`, and returns the number of messages removed.
     pub fn prune(&self, host: &str, limit: u32) -> u64 {
         ready(self.ports.engine.prune(host, self.store(), self.ports.now(), limit)).expect("the store works")
     }
 
-    /// An administrator's command.
+    /// Runs an administrator's command.
     ///
     /// # Errors
-    /// The engine's.
+    /// The engine refused the command or failed to run it.
     pub fn administer(&self, account: &str, command: AdminCommand) -> Result<(), AdminError> {
         self.answer_administrator(account, command).map(drop)
     }
 
-    /// Asks something that a service keeps, in the service's name. `payload` is the XML of an IQ's child; so is the answer.
+    /// Sends an administrator's IQ, in the service's name, to one of the service's entities. `payload` and the result are the IQ's child
+    /// element.
     ///
     /// # Errors
-    /// The engine's.
+    /// The engine refused the request or failed to run it.
     pub fn ask(&self, address: &str, is_set: bool, payload: &str) -> Result<Option<Element>, AdminError> {
         let payload = Element::parse(payload.as_bytes()).expect("the test's XML");
         self.answer_administrator(address, AdminCommand::Ask { is_set, payload })
@@ -300,12 +301,12 @@ impl World {
         outcome
     }
 
-    /// A step of SASL.
+    /// Runs one SASL step.
     pub fn authenticate(&self, question: Question) -> Answer {
         ready(self.ports.engine.authenticate(question, &self.ports))
     }
 
-    /// Registration before authentication; `account` is the one that the request names.
+    /// Runs a registration before authentication. `account` is the account that the request names.
     pub fn register(&self, account: &str, host: &str, request: &str) -> Envelope {
         let account = BareJid::parse(account).expect("the test's JID");
         let host = BareJid::parse(host).expect("the test's JID");
@@ -316,7 +317,7 @@ impl World {
         response
     }
 
-    /// How often keys were derived off the threads that serve events, since the world began.
+    /// The total number of key derivations offloaded from the event threads.
     pub fn derivations(&self) -> u64 {
         self.ports.state().derivations
     }
@@ -333,12 +334,12 @@ impl World {
         result
     }
 
-    /// Lets everything happen that follows from what has happened.
+    /// Processes events until none is left.
     fn settle(&self) {
         for _ in 0..EVENTS_MAX {
             let Some(event) = self.ports.state().events.pop_front() else {
                 let Some(account) = self.ports.state().next_with_room() else { return };
-                // Where the store is away nobody tries again here.
+                // The test world does not retry if the store is unavailable.
                 let _ =
                     self.with_account(&account, |engine, account, ports| ready(engine.flush_offline(account, ports)));
                 continue;
@@ -390,10 +391,10 @@ impl Actor<'_> {
         self.sends_frame(stanza(xml));
     }
 
-    /// A stanza comes again that came last, because its frame was not accepted.
+    /// Retransmits the last stanza, as if its frame had not been accepted.
     ///
     /// # Panics
-    /// The session has ended.
+    /// If the session has ended.
     #[track_caller]
     pub fn sends_again(&self, xml: &str) {
         let mut stanza = stanza(xml);
@@ -415,20 +416,20 @@ impl Actor<'_> {
         self.world.settle();
     }
 
-    /// The next stanza that it received is this one.
+    /// Asserts that the actor's next received stanza matches `expected`.
     ///
     /// # Panics
-    /// It is not.
+    /// If it does not match.
     #[track_caller]
     pub fn receives(&self, expected: &str) {
         let received = self.with_bound(|bound| bound.inbox.pop_front());
         assert_received(&self.name(), received, expected);
     }
 
-    /// The next stanzas that it received are these, in whatever order.
+    /// Asserts that the actor's next received stanzas match `expected`, in any order.
     ///
     /// # Panics
-    /// They are not.
+    /// If they do not match.
     #[track_caller]
     pub fn receives_in_any_order(&self, expected: &[&str]) {
         let name = self.name();
@@ -444,10 +445,10 @@ impl Actor<'_> {
         }
     }
 
-    /// It has received nothing that no `receives` has named.
+    /// Asserts that the actor has no unchecked stanza.
     ///
     /// # Panics
-    /// It has.
+    /// If it has one.
     #[track_caller]
     pub fn receives_nothing(&self) {
         if let Some(stanza) = self.with_bound(|bound| bound.inbox.pop_front()) {
@@ -455,20 +456,20 @@ impl Actor<'_> {
         }
     }
 
-    /// Takes the next stanza that it received, whatever it is.
+    /// Takes the actor's next received stanza without checking it.
     pub fn takes(&self) -> Option<Envelope> {
         let taken = self.with_bound(|bound| bound.inbox.pop_front());
         self.world.settle();
         taken
     }
 
-    /// The stream ends, in whatever way.
+    /// Ends the actor's stream.
     pub fn disconnects(&self) {
         self.world.ports.state().end(self.key, None);
         self.world.settle();
     }
 
-    /// The stream ends, and these stanzas turn out to have never reached the client: those that nobody has named yet.
+    /// Ends the actor's stream, and treats its unchecked stanzas as undelivered.
     pub fn is_lost(&self) {
         let undelivered: Vec<_> = self.with_bound(|bound| bound.inbox.drain(..).map(Arc::new).collect());
         let jid = self.with_bound(|bound| bound.session.jid.clone());
@@ -482,10 +483,10 @@ impl Actor<'_> {
         self.world.settle();
     }
 
-    /// [`Engine::send_again`]: a new leader sends it what an earlier one owed it.
+    /// Runs [`Engine::send_again`]: a new leader resends the stored messages that an earlier leader owed this session.
     ///
     /// # Errors
-    /// The store's.
+    /// The store query failed.
     pub fn is_repaid(&self, entries: &[LogId]) -> Result<(), StoreError> {
         let account = self.with_bound(|bound| bound.session.jid.to_bare());
         self.world.with_account(&account, |engine, account, ports| {
@@ -493,7 +494,7 @@ impl Actor<'_> {
         })
     }
 
-    /// The stream error that the server has ended it with.
+    /// The stream error with which the server ended the session.
     pub fn closed_with(&self) -> Option<StreamCondition> {
         self.with_bound(|bound| bound.closed.as_ref().map(|error| error.condition))
     }
@@ -522,7 +523,7 @@ fn assert_received(who: &str, received: Option<Envelope>, expected: &str) {
     assert!(matches(&stanza, expected), "{who} received\n  {}\nexpected\n  {expected}", printed(&stanza));
 }
 
-/// Runs a future that never waits: nothing in this world does.
+/// Runs a future that must be ready immediately, as all futures in the test world are.
 fn ready<T>(future: impl Future<Output = T>) -> T {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(value) => value,

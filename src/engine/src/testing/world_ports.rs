@@ -1,4 +1,4 @@
-//! The ports onto a [`World`](super::World).
+//! The engine's ports, implemented for a [`World`](super::World).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -22,23 +22,23 @@ use crate::{
     Account, DeliveryClass, DomainKind, Engine, Logged, RouteTable, Session, SessionChange, SessionKey, Timestamp,
 };
 
-/// The one leader there is.
+/// The fence of the world's only leader.
 pub(super) const FENCE: Fence = Fence { shard: 0, generation: 1, term: 1 };
 
-/// A bound session, and what it has received and not yet said so.
+/// A bound session, with the received stanzas that the test has not checked yet.
 pub(super) struct Bound {
-    /// The greatest [`Envelope::logged`] that it has got.
+    /// The highest [`Envelope::logged`] that the session has received.
     pub(super) logged: u64,
-    /// What that was when the shard got its leader.
+    /// The value of `logged` at the last leader change.
     pub(super) announced: u64,
-    /// The same of messages of rooms, by room.
+    /// The per-room high-water marks.
     pub(super) heard: BTreeMap<BareJid, u64>,
     pub(super) session: Arc<Session>,
     pub(super) inbox: VecDeque<Envelope>,
     pub(super) closed: Option<StreamError>,
 }
 
-/// What is to happen next.
+/// A pending event.
 pub(super) enum Event {
     Inbound(Arc<Envelope>, Option<Mark>),
     Ended(Arc<Session>),
@@ -55,22 +55,22 @@ pub(super) struct State {
     pub(super) bound: Vec<Bound>,
     pub(super) ended: Vec<Bound>,
     pub(super) events: VecDeque<Event>,
-    /// Of entities, by name.
+    /// Each entity's records, by name.
     pub(super) records: BTreeMap<BareJid, BTreeMap<String, Bytes>>,
     pub(super) routes: RouteTable,
     /// The stanzas sent to remote domains.
     pub(super) remote: VecDeque<Envelope>,
-    /// Whether the shard can't agree.
+    /// Whether the shard is unable to commit.
     pub(super) undecided: bool,
-    /// What the stanza of the event that is going on is recognised by.
+    /// The deduplication key of the current event's stanza.
     pub(super) ingress: Option<Mark>,
     /// Whether the current event is a client's stanza. As on a router, only what those route has an ingress id.
     pub(super) is_client_frame: bool,
-    /// How many stanzas clients have sent, and whether the next one is the last one again.
+    /// The number of stanzas that clients have sent. A retransmission does not increase it.
     pub(super) frames: u64,
-    /// How often keys were derived.
+    /// The number of key derivations.
     pub(super) derivations: u64,
-    /// Whether clients have to have read everything before there is room for what has waited.
+    /// Whether clients must have read everything before they have capacity for offline messages.
     pub(super) slow: bool,
     /// Whether new entries get opaque archive ids.
     pub(super) opaque_ids: bool,
@@ -79,7 +79,7 @@ pub(super) struct State {
 }
 
 impl State {
-    /// Takes out an account for whose sessions there is room, or that has none to take messages.
+    /// Removes and returns a flushing account whose sessions have capacity, or that has no session that accepts messages.
     pub(super) fn next_with_room(&mut self) -> Option<BareJid> {
         let has_capacity = |account: &&BareJid| {
             let is_its_taker =

@@ -14,7 +14,7 @@ impl Got {
         Self(Some(Box::new((entries, heard))))
     }
 
-    /// Records a received stanza. `entry` is its entry in its room's broadcast sequence.
+    /// Records a received stanza. `entry` is its entry in its room's message store, if it has one.
     pub(super) fn hear(&mut self, stanza: &Envelope, entry: Option<BroadcastEntry>) {
         if stanza.is_recognisable() {
             let (entries, heard) = &mut **self.0.get_or_insert_default();

@@ -79,7 +79,7 @@ enum Activity {
     Active,
     /// Active, and not yet reported to the router.
     BecameActive,
-    /// Inactive, and not yet reported to the router. `since_before` marks a repeated report.
+    /// Inactive, and not yet reported to the router. `since_before` means that the state is repeated after an announcement.
     BecameInactive {
         since_before: bool,
     },

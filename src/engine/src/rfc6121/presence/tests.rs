@@ -36,7 +36,7 @@ fn initial_presence_is_told_and_the_contacts_presence_is_learnt() {
     world.nobody_receives_anything();
 }
 
-/// §4.2.2: the account's own resources see each other; §4.4: they are not introduced again.
+/// §4.2.2: the account's own resources see each other. §4.4: an update does not resend their presence.
 #[test]
 fn resources_of_one_account_see_each_other() {
     let world = World::new(Vec::new());
@@ -55,7 +55,7 @@ fn resources_of_one_account_see_each_other() {
     world.nobody_receives_anything();
 }
 
-/// §4.5.2: at the client's word, and without it.
+/// §4.5.2: with an explicit unavailable presence, and on a lost connection.
 #[test]
 fn unavailability_is_told_in_every_way_of_leaving() {
     for lost in [false, true] {
@@ -91,7 +91,7 @@ fn the_status_of_an_unavailable_presence_reaches_the_contacts() {
         .receives("<presence type='unavailable' from='romeo@example.net/orchard'><status>banished</status></presence>");
 }
 
-/// §4.6: a stranger sees directed presence, and its end.
+/// §4.6: a non-contact receives directed presence, and later the unavailable presence.
 #[test]
 fn directed_presence_is_remembered_and_ended() {
     for lost in [false, true] {
@@ -116,7 +116,7 @@ fn directed_presence_is_remembered_and_ended() {
     }
 }
 
-/// §4.6: not told twice, though the presence went both ways.
+/// §4.6: a contact that got both directed and broadcast presence gets only one unavailable presence.
 #[test]
 fn a_contact_with_directed_presence_is_told_of_the_end_once() {
     let world = friends();
@@ -143,7 +143,7 @@ fn an_entity_that_answers_directed_presence_with_an_error_is_forgotten() {
     assert!(romeo.session().expect("bound").directed.is_empty());
 }
 
-/// §4.3.2, T31: matrix by relation.
+/// §4.3.2, T31: every subscription state.
 #[test]
 fn probes_are_answered_for_subscribers_only() {
     for subscription in [Subscription::None, Subscription::To, Subscription::From, Subscription::Both] {
@@ -157,7 +157,7 @@ fn probes_are_answered_for_subscribers_only() {
         if allowed {
             romeo.receives("<presence type='unavailable' from='juliet@example.com' to='romeo@example.net/orchard'/>");
         }
-        // The refusal, `unsubscribed`, changes nothing in a roster that knows of no subscription, and is not shown.
+        // The `unsubscribed` refusal does not change a roster without a subscription, and is not delivered.
         romeo.receives_nothing();
 
         let juliet = world.online("juliet@example.com/balcony");
@@ -243,7 +243,7 @@ fn presence_to_the_bare_jid_reaches_every_available_resource() {
     world.nobody_receives_anything();
 }
 
-/// A session's end is told even while the store is away and the roster is in doubt.
+/// Unavailable presence is broadcast even while the store is unavailable and the cached roster needs reloading.
 #[test]
 fn unavailability_is_told_while_the_store_is_away() {
     let world = friends();
@@ -257,7 +257,7 @@ fn unavailability_is_told_while_the_store_is_away() {
     world.nobody_receives_anything();
 }
 
-/// P7: every router of the shard keeps it, and so does every room.
+/// P7: presence size is limited, because every router of the shard and every room keeps a copy.
 #[test]
 fn a_presence_that_is_too_large_is_refused() {
     let world = friends();

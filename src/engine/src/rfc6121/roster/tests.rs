@@ -33,7 +33,7 @@ fn refusal(item: &str, kind: &str, condition: &str) -> String {
     )
 }
 
-/// Romeo and Juliet, online, strangers.
+/// Romeo and Juliet, online and without subscriptions.
 fn strangers(world: &World) -> (Actor<'_>, Actor<'_>) {
     let romeo = world.online("romeo@example.net/orchard");
     let juliet = world.online("juliet@example.com/balcony");
@@ -73,7 +73,7 @@ fn a_roster_set_is_stored_answered_and_pushed_to_interested_resources() {
     world.nobody_receives_anything();
 }
 
-/// T30, §2.1.2.5, §2.1.2.2: what the server alone says is not taken from a client.
+/// T30, §2.1.2.5, §2.1.2.2: server-controlled attributes in a client's roster set are ignored.
 #[test]
 fn a_client_can_not_set_subscription_ask_or_approved() {
     let world = World::new(Vec::new());
@@ -133,7 +133,7 @@ fn a_roster_has_a_version_that_grows_with_each_visible_change() {
     get("1");
     romeo.receives(&result("get"));
 
-    // A request that waits for Romeo's answer is no part of what he sees: the version stays.
+    // A pending inbound request is not visible in Romeo's roster, so the version does not change.
     world.online("nurse@example.com/hall").sends("<presence type='subscribe' to='romeo@example.net'/>");
     romeo.receives("<presence type='subscribe' from='nurse@example.com' to='romeo@example.net'/>");
     get("1");
@@ -170,7 +170,7 @@ fn a_subscription_is_asked_for_and_approved() {
     world.nobody_receives_anything();
 }
 
-/// §3.1.3: a request waits, hidden, and is shown at each login until it is answered; a denial ends it (§3.2).
+/// §3.1.3: a pending request is hidden from the roster, and redelivered at each login until it is answered. A denial removes it (§3.2).
 #[test]
 fn a_request_is_shown_at_each_login_until_it_is_denied() {
     let world = World::new(Vec::new());
@@ -201,7 +201,7 @@ fn a_request_is_shown_at_each_login_until_it_is_denied() {
     world.nobody_receives_anything();
 }
 
-/// §3.2, §3.3: both ways of ending it.
+/// §3.2, §3.3: both ways to end a subscription.
 #[test]
 fn a_subscription_is_cancelled_and_given_up() {
     let world = World::new(Vec::new());
@@ -242,7 +242,7 @@ fn removing_an_item_ends_both_subscriptions() {
     world.nobody_receives_anything();
 }
 
-/// §3.1.3: who may see already is told so at once.
+/// §3.1.3: the server approves a request from an existing subscriber immediately.
 #[test]
 fn a_request_of_somebody_who_may_see_already_is_answered_by_the_server() {
     let world = World::new(Vec::new());
@@ -257,7 +257,7 @@ fn a_request_of_somebody_who_may_see_already_is_answered_by_the_server() {
     world.nobody_receives_anything();
 }
 
-/// §3.4: Juliet approves before Romeo asks; and takes it back.
+/// §3.4: Juliet pre-approves Romeo, and then revokes the approval.
 #[test]
 fn a_subscription_can_be_approved_beforehand() {
     let world = World::new(Vec::new());
@@ -280,7 +280,7 @@ fn a_subscription_can_be_approved_beforehand() {
     world.nobody_receives_anything();
 }
 
-/// T30, §A.3: approvals that nobody asked for change nothing.
+/// T30, §A.3: unsolicited approvals change nothing.
 #[test]
 fn an_approval_that_was_not_asked_for_is_ignored() {
     let world = World::new(Vec::new());
@@ -294,7 +294,7 @@ fn an_approval_that_was_not_asked_for_is_ignored() {
     world.nobody_receives_anything();
 }
 
-/// T23: nobody writes into another's roster, and a forged push carries the forger's address.
+/// T23: a user cannot write to another user's roster, and a forged push carries the forger's address.
 #[test]
 fn a_roster_is_its_owners_alone() {
     let world = World::new(Vec::new());
@@ -313,7 +313,7 @@ fn a_roster_is_its_owners_alone() {
     world.nobody_receives_anything();
 }
 
-/// What can't be stored has not happened: nobody is shown anything.
+/// A change that cannot be stored has no effect, and nobody is notified of it.
 #[test]
 fn while_the_store_is_away_nothing_changes() {
     let world = World::new(Vec::new());
@@ -363,7 +363,8 @@ fn a_roster_is_bounded_for_its_owner_and_for_strangers() {
     assert_eq!(stored(&world, ROMEO).len(), 4);
 }
 
-/// The leader is lost when it has stored what a stanza changes: nobody has heard of it, and the stanza comes to the next one.
+/// Simulates losing the leader after it stored a stanza's changes but before it notified anyone. The stanza is retransmitted to the next
+/// leader.
 fn is_interrupted(world: &World, actor: &Actor<'_>, xml: &str) {
     actor.sends(xml);
     world.forget_received();

@@ -1,4 +1,4 @@
-//! Messages that have to be stored, while the store is slow: what waits for them and what does not, and who gets them in the end.
+//! Tests routing while the message store is slow: which stanzas wait for a pending write, and who finally receives the messages.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::data::log::LogId;
 use crate::data::writes::WRITES_MAX;
 use crate::testing::{Actor, World};
 
-/// Archives what has a body, but for the hint `no-permanent-store`, and lets everything wait that is not `no-store`.
+/// Archives messages with a body unless they have the `no-permanent-store` hint. Allows offline storage unless they have `no-store`.
 struct Keeper;
 
 impl Module for Keeper {
@@ -76,7 +76,7 @@ fn hears(actor: &Actor<'_>, from: &str, content: &str) {
     actor.receives(&format!("<message type='chat' from='{from}'>{content}</message>"));
 }
 
-/// As [`hears`], with the archive's id.
+/// Like [`hears`], but also expects the archive id.
 fn hears_logged(actor: &Actor<'_>, from: &str, content: &str) {
     let owner = actor.session().expect("it is there").jid.to_bare();
     hears(actor, from, &format!("{content}<stanza-id xmlns='urn:xmpp:sid:0' by='{owner}' id='*'/>"));
@@ -146,7 +146,7 @@ fn nothing_of_the_same_full_jid_overtakes() {
     hears_logged(&juliet, ORCHARD, "<body>2</body>");
     hears(&juliet, ORCHARD, COMPOSING);
     world.nobody_receives_anything();
-    // The line has ended.
+    // The queue behind the pending writes is now empty.
     world.hold_store();
     says(&romeo, JULIET, COMPOSING);
     hears(&juliet, ORCHARD, COMPOSING);
@@ -216,7 +216,7 @@ fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order()
     assert_eq!(entries(&world, JULIET), [(true, false); 3]);
 }
 
-/// RFC 6121 §8.5.2.2.1: a headline never waits, whatever waits.
+/// RFC 6121 §8.5.2.2.1: a headline is never stored offline, even if offline messages are pending.
 #[test]
 fn a_headline_comes_to_a_resource_that_is_only_connected() {
     let world = world();
@@ -229,7 +229,7 @@ fn a_headline_comes_to_a_resource_that_is_only_connected() {
     world.nobody_receives_anything();
 }
 
-/// What waits again is not durable at once: what comes meanwhile does not overtake it.
+/// Returning an undelivered message to offline storage takes time. A message that arrives meanwhile must not be delivered first.
 #[test]
 fn what_waits_again_is_not_overtaken_meanwhile() {
     let world = world();
@@ -265,7 +265,7 @@ fn messages_that_are_to_wait_and_are_not_durable_yet_are_handed_on_with_the_othe
     assert_eq!(entries(&world, JULIET), [(true, false)]);
 }
 
-/// Nothing is delivered that could not be stored, and a client that tries again is not taken for one that repeats itself.
+/// A message that could not be stored is not delivered, and the client's retry is not treated as a duplicate.
 #[test]
 fn what_can_not_be_stored_is_sent_back_and_may_be_tried_again() {
     let world = world();
@@ -279,7 +279,7 @@ fn what_can_not_be_stored_is_sent_back_and_may_be_tried_again() {
     says(&romeo, JULIET, message);
     world.store().set_away(true);
     world.release_store();
-    // The entries of both sides, for both.
+    // Two messages, each with a failed entry for the sender and one for the recipient.
     for _ in 0..4 {
         is_told(&romeo, JULIET, message, "resource-constraint");
     }
@@ -290,7 +290,7 @@ fn what_can_not_be_stored_is_sent_back_and_may_be_tried_again() {
     world.nobody_receives_anything();
 }
 
-/// P3: what a session is owed goes before all that comes now, so that a store that is away is waited for.
+/// P3: messages owed to a session precede all new ones, so the engine must wait for an unavailable store.
 #[test]
 fn what_a_session_is_owed_is_asked_for_also_while_the_store_is_away() {
     let world = world();
@@ -301,7 +301,8 @@ fn what_a_session_is_owed_is_asked_for_also_while_the_store_is_away() {
     assert_eq!(world.store().take_asked(), ["log_page"]);
 }
 
-/// P1: the sender learns it also while messages from the other side are under way, which nothing of that address overtakes.
+/// P1: the sender gets the error even while messages from the recipient are pending, although other stanzas from that address queue behind
+/// them.
 #[test]
 fn who_could_not_send_is_told_whatever_is_under_way() {
     const TYBALT: &str = "tybalt@montague.example/square";
@@ -317,7 +318,7 @@ fn who_could_not_send_is_told_whatever_is_under_way() {
     world.nobody_receives_anything();
 }
 
-/// The sender's own entry is made beside routing, not before it; where it can't be made, the sender is told.
+/// The sender's own entry is stored concurrently with routing. If storing it fails, the sender gets an error.
 #[test]
 fn a_message_is_routed_while_its_senders_entry_is_under_way() {
     let world = world();
@@ -334,7 +335,7 @@ fn a_message_is_routed_while_its_senders_entry_is_under_way() {
     world.nobody_receives_anything();
 }
 
-/// P2, for each kind of stanza that can be under way.
+/// P2, for each kind of stanza that can be in flight.
 #[test]
 fn what_comes_again_while_the_first_is_under_way_is_done_once() {
     let world = world();
@@ -358,7 +359,7 @@ fn what_comes_again_while_the_first_is_under_way_is_done_once() {
     assert_eq!(entries(&world, "romeo@example.net").len(), 1);
 }
 
-/// A message that is not stored is recognised by its origin id in memory.
+/// A message that is not stored is deduplicated in memory by its origin id.
 #[test]
 fn a_message_that_is_not_stored_is_recognised_as_well() {
     let world = world();
@@ -372,7 +373,8 @@ fn a_message_that_is_not_stored_is_recognised_as_well() {
     juliet.receives_nothing();
 }
 
-/// A message comes again from a router that does not know that it waits: counted twice, it would be looked for with every other message.
+/// An offline message is retransmitted by a router that does not know it was stored. If it were counted twice, every later message would
+/// query the store for it.
 #[test]
 fn when_all_is_handed_on_the_store_is_not_asked_for_more() {
     let world = world();
@@ -413,7 +415,7 @@ fn only_so_many_entries_are_under_way() {
     world.nobody_receives_anything();
 }
 
-/// The next leader of a shard goes on with greater ids, whatever its clock says.
+/// A shard's next leader continues with greater ids, regardless of its clock.
 #[test]
 fn ids_grow_from_leader_to_leader() {
     let world = world();

@@ -2,7 +2,7 @@
 
 use crate::testing::{Actor, World};
 
-/// What a row of §8.5.4 promises.
+/// The expected outcome in a row of §8.5.4.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Fate {
     /// Delivered to the matching resource alone.
@@ -11,7 +11,7 @@ enum Fate {
     All,
     /// `service-unavailable`.
     Error,
-    /// Nothing at all.
+    /// No delivery and no error.
     Silence,
 }
 use Fate::{All, Deliver, Error, Silence};
@@ -31,8 +31,8 @@ const BARE: &str = "juliet@example.com";
 const MATCH: &str = "juliet@example.com/balcony";
 const NO_MATCH: &str = "juliet@example.com/chamber";
 
-/// §8.5.4, row by row. Without offline storage "offline" means `service-unavailable`; of the choices that the RFC leaves,
-/// silence for headlines, all resources of non-negative priority for the bare JID.
+/// §8.5.4, row by row. Without offline storage, "offline" means `service-unavailable`. Where the RFC leaves a choice, headlines are
+/// dropped silently, and the bare JID means all resources of non-negative priority.
 #[rustfmt::skip]
 const SUMMARY: &[(Juliet, &str, [Fate; 4])] = &[
     //                         normal   chat     groupchat  headline
@@ -99,7 +99,7 @@ fn connect(world: &World, juliet: Juliet) -> (Option<Actor<'_>>, Vec<Actor<'_>>)
         }
         HasNegative => (Some(available("balcony", -1)), Vec::new()),
         HasOne => {
-            // Neither a negative resource nor one that is merely connected takes what is for the bare JID.
+            // Stanzas for the bare JID reach neither a resource of negative priority nor one that is only connected.
             available("cellar", -5);
             world.connect("juliet@example.com/attic");
             (Some(available("balcony", 0)), Vec::new())
@@ -254,7 +254,7 @@ fn a_message_that_a_lost_session_did_not_take_goes_to_another_or_back() {
     world.nobody_receives_anything();
 }
 
-/// RFC 6121 §8.5.3.2.1: what was for a resource that had gone went to all the others.
+/// RFC 6121 §8.5.3.2.1: a message for a resource that had gone was already delivered to all the others.
 #[test]
 fn a_message_to_a_resource_that_had_gone_comes_to_each_of_the_others_once() {
     let world = World::new(Vec::new());
@@ -268,7 +268,7 @@ fn a_message_to_a_resource_that_had_gone_comes_to_each_of_the_others_once() {
     world.nobody_receives_anything();
 }
 
-/// T14, T31: whoever may not know can't tell an account that is absent from one that does not exist.
+/// T14, T31: an unauthorized sender cannot distinguish an offline account from a nonexistent one.
 #[test]
 fn absent_and_unknown_accounts_answer_alike() {
     let stanzas = [

@@ -1,4 +1,4 @@
-//! What an administrator asks in the service's name.
+//! Tests of requests that a server administrator makes in the service's name.
 
 use vesta_engine::engine::AdminError;
 use vesta_xmpp::stanza_error::Condition;
@@ -12,7 +12,7 @@ fn asked(world: &vesta_engine::testing::World, address: &str, is_set: bool, payl
     answer.map(|answer| String::from_utf8_lossy(&answer.to_bytes("")).into_owned()).unwrap_or_default()
 }
 
-/// A room is made for somebody, is found though it is hidden, and ends.
+/// An administrator creates a room for a user, finds it although it is hidden, and destroys it.
 #[test]
 fn an_administrator_makes_a_room_and_ends_it() {
     let world = world();
@@ -36,7 +36,7 @@ fn an_administrator_makes_a_room_and_ends_it() {
     assert!(!asked(&world, "rooms.example.com", false, items).contains("<item"));
 }
 
-/// Who is removed by an administrator is removed by nobody in the room.
+/// A kick by a server administrator names no occupant as the actor.
 #[test]
 fn an_administrator_removes_an_occupant() {
     let world = world();

@@ -1,8 +1,8 @@
-//! What was said in a room, for those who come later (XEP-0045 §7.9, XEP-0313).
+//! Tests of room history and the room archive (XEP-0045 §7.9, XEP-0313).
 
 use super::{HAG, ID, NO_SUBJECT, ROOM, configure, coven, enter, error, say, world};
 
-/// §7.9: history of a conversation that an owner has brought along has the time at which it was said, and no other one.
+/// §7.9: history imported by an owner carries only its original timestamp.
 #[test]
 fn history_that_an_owner_has_brought_along_is_stamped_once() {
     let world = world();
@@ -19,16 +19,16 @@ fn history_that_an_owner_has_brought_along_is_stamped_once() {
     for (others, nick) in [(2, "secondwitch"), (3, "hecate")] {
         let newcomer = world.online(&format!("{nick}@example.com/broom"));
         enter(&newcomer, nick);
-        // The others, and oneself.
+        // Skip the presence of the other occupants and the self-presence.
         (0..=others).for_each(|_| drop(newcomer.takes()));
         newcomer.receives(&said);
         newcomer.receives(NO_SUBJECT);
-        // The next one gets it from the archive.
+        // The next newcomer gets the history from the archive.
         world.forget_caches();
     }
 }
 
-/// XEP-0313 §6.1.2: where all see real addresses, the archive tells them too; never to those who may not see them.
+/// XEP-0313 §6.1.2: the archive of a non-anonymous room includes real JIDs, but never for users who may not see them.
 #[test]
 fn the_archive_tells_who_has_said_it_where_all_may_know() {
     let world = world();
@@ -48,7 +48,7 @@ fn the_archive_tells_who_has_said_it_where_all_may_know() {
     assert!(told.contains("Thrice") && !told.contains("crone1@example.com"), "{told}");
 }
 
-/// XEP-0313: who may enter may read what was said, and nobody else.
+/// XEP-0313: only users who may join the room may read its archive.
 #[test]
 fn the_archive_is_read_by_those_who_may_enter() {
     let world = world();

@@ -1,4 +1,4 @@
-//! What is built around XEP-0045: retractions, pictures, slow mode, limits, large rooms.
+//! Tests of extensions to XEP-0045: retractions, avatars, slow mode, limits and large rooms.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use super::super::{Config, Limits, Rooms};
 use super::{HAG, ID, ROOM, WISE, affiliated, configure, coven, enter, present, rooms, say, world};
 use crate::xep0313_archive;
 
-/// The next thing that somebody gets, as XML.
+/// The next stanza that `who` received, as XML.
 fn next(who: &Actor<'_>) -> String {
     let stanza = who.takes().expect("something comes").to_element().expect("XML");
     String::from_utf8_lossy(&stanza.to_bytes("")).into_owned()
@@ -21,19 +21,19 @@ fn stanza_id(message: &str) -> String {
     rest.split('\'').next().unwrap_or_default().to_owned()
 }
 
-/// All that the archive shows to somebody.
+/// The archive's full response to a query by `who`.
 pub(super) fn archive(who: &Actor<'_>) -> String {
     who.sends(&format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>"));
     rest(who)
 }
 
-/// All that has come to somebody.
+/// All remaining stanzas that `who` received, as XML.
 pub(super) fn rest(who: &Actor<'_>) -> String {
     let written = |it: vesta_xmpp::Envelope| it.to_element().expect("XML").to_bytes("");
     std::iter::from_fn(|| who.takes()).map(|it| String::from_utf8_lossy(&written(it)).into_owned()).collect()
 }
 
-/// XEP-0425 §3, §4: all are told, and the archive forgets what it was.
+/// XEP-0425 §3, §4: all occupants are notified, and the archive drops the content.
 #[test]
 fn a_moderator_takes_a_message_back() {
     let world = world();
@@ -75,7 +75,7 @@ fn a_moderator_takes_a_message_back() {
     }
 }
 
-/// XEP-0424 §5: who has said something may take it back, and nobody else may.
+/// XEP-0424 §5: only the author may retract a message.
 #[test]
 fn somebody_takes_back_what_they_have_said() {
     let world = world();
@@ -134,7 +134,7 @@ fn a_moderator_may_use_version_0_2() {
     assert!(archive.contains("<reason>Spam</reason></moderated>"), "{archive}");
 }
 
-/// What is said in a room is kept for as long as what users write to each other, also where these have no archives.
+/// Room messages have the same retention as one-to-one messages, even if user archives are disabled.
 #[test]
 fn a_room_forgets_what_is_older_than_its_host_keeps() {
     const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -150,7 +150,7 @@ fn a_room_forgets_what_is_older_than_its_host_keeps() {
     assert!(!told.contains("brinded cat") && told.contains("Harpier"), "{told}");
 }
 
-/// XEP-0486: an owner gives the room a picture, whose hash everybody finds.
+/// XEP-0486: an owner sets the room's avatar, and everybody can discover its hash.
 #[test]
 fn a_room_has_a_picture() {
     let world = world();
@@ -181,7 +181,7 @@ fn a_room_has_a_picture() {
     hag.receives(&format!("<iq type='result' id='v' from='{ROOM}'>{empty}</iq>"));
 }
 
-/// XEP-0500 §5: between two messages of one speaker there is time; not for those who look after the room.
+/// XEP-0500 §5: an occupant must wait between messages. The room's owners and admins are exempt.
 #[test]
 fn speakers_wait_in_slow_mode() {
     let world = world();
@@ -207,7 +207,7 @@ fn speakers_wait_in_slow_mode() {
     assert!(next(&crone).contains("set of sun"));
 }
 
-/// T38: who floods a room is refused, and the others hear nothing of it.
+/// T38: stanzas over the rate limit are refused, and do not reach the other occupants.
 #[test]
 fn a_flood_is_refused() {
     let limits = Limits { messages_per_minute: 3, presences_per_minute: 4, ..Limits::default() };
@@ -221,7 +221,7 @@ fn a_flood_is_refused() {
     assert_eq!(heard.len(), 3 + 3, "she entered, too");
 }
 
-/// P7, T38: what a room keeps of people, and what it says at once, has its bounds.
+/// P7, T38: the data that a room stores about users, and the data that it sends at once, have size limits.
 #[test]
 fn what_is_too_long_is_refused() {
     let world = world();
@@ -246,7 +246,7 @@ fn what_is_too_long_is_refused() {
     assert!(ask("get", "<item affiliation='owner'/>").contains("crone1@example.com"), "the room goes on");
 }
 
-/// §10.1.1: rooms that have ended make room for others.
+/// §10.1.1: destroyed rooms no longer count against the limit.
 #[test]
 fn an_account_has_so_many_rooms_and_no_more() {
     let limits = Limits { rooms_per_account: 2, ..Limits::default() };
@@ -270,7 +270,7 @@ fn an_account_has_so_many_rooms_and_no_more() {
     assert!(enters(&crone, "tower").contains("code='201'"));
 }
 
-/// §7.2.18: a client that takes itself for an occupant learns that it is none.
+/// §7.2.18: a client that wrongly assumes it is an occupant is told that it is not.
 #[test]
 fn a_stranger_is_told_so() {
     let world = world();
@@ -285,7 +285,7 @@ fn a_stranger_is_told_so() {
     world.nobody_receives_anything();
 }
 
-/// §10.5, §10.7: the form has lists of those who look after the room.
+/// §10.5, §10.7: the configuration form lists the room's owners and admins.
 #[test]
 fn administrators_are_named_in_the_form() {
     let world = world();
@@ -302,7 +302,7 @@ fn administrators_are_named_in_the_form() {
     hag.receives(&made("thirdwitch", "affiliation='owner' jid='hag66@example.com/pda' role='moderator'", &[110]));
 }
 
-/// §9.3: who looks after the room hears of those who are not there.
+/// §9.3: an absent user's new affiliation is announced to the occupants who may see it.
 #[test]
 fn an_absent_one_gets_an_affiliation() {
     let world = world();
