@@ -1,23 +1,23 @@
-//! From a transcript's text to its steps.
+//! Parses a transcript's text into steps.
 
 use vesta_xmpp::{Element, ns};
 
 use crate::deployment::DOMAIN;
 
-/// A transcript.
+/// A parsed transcript.
 #[derive(Debug)]
 pub struct Transcript {
-    /// The file's name without its ending.
+    /// The file name without its extension.
     pub name: String,
-    /// What is shown, and the section that it comes from.
+    /// The tested behaviour and the section that specifies it.
     pub title: String,
-    /// The virtual host that it has to itself.
+    /// The transcript's own virtual host.
     pub host: String,
     pub(super) actors: Vec<Actor>,
     pub(super) steps: Vec<Step>,
 }
 
-/// Whoever plays a part.
+/// A client in a transcript.
 #[derive(Debug)]
 pub(super) struct Actor {
     pub name: String,
@@ -28,9 +28,9 @@ pub(super) struct Actor {
 /// Something that an actor does or sees.
 #[derive(Debug)]
 pub(super) struct Step {
-    /// The line in the file.
+    /// The step's line number in the file.
     pub line: usize,
-    /// Who, as an index.
+    /// The actor's index.
     pub actor: usize,
     pub action: Action,
 }
@@ -52,14 +52,14 @@ pub(super) enum Action {
     ReceiveEnd,
     Leave,
     Vanish,
-    /// Is subscribed to the other; the other to this one, too, if `mutual`.
+    /// The actor is subscribed to `other`, and vice versa if `mutual`.
     Subscribe {
         other: usize,
         mutual: bool,
     },
 }
 
-/// How what comes is compared with what is expected.
+/// How received elements are compared with the expected ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Manner {
     Equal,
@@ -68,10 +68,10 @@ pub(super) enum Manner {
 }
 
 impl Transcript {
-    /// Reads a transcript.
+    /// Parses a transcript.
     ///
     /// # Errors
-    /// What is wrong, and in which line.
+    /// A message that describes the error and gives its line.
     pub fn parse(name: &str, text: &str) -> Result<Self, String> {
         let host = format!("{}.{DOMAIN}", name.replace('_', "-"));
         let text = text.replace(DOMAIN, &host);
@@ -153,7 +153,7 @@ impl Transcript {
     }
 }
 
-/// Elements as they stand in a stream of a client.
+/// Parses a block of XML as the children of a client's stream.
 fn elements(block: &[&str]) -> Result<Vec<Element>, String> {
     let stream = format!(
         "<stream:stream xmlns='{}' xmlns:stream='{}'>{}</stream:stream>",

@@ -1,4 +1,4 @@
-//! A transcript, performed on a deployment.
+//! Runs a transcript against a deployment.
 
 use std::panic::AssertUnwindSafe;
 
@@ -11,10 +11,10 @@ use super::parse::{Action, Manner, Step, Transcript};
 use crate::deployment::Access;
 use crate::player::{Incoming, Player, subscribe};
 
-/// Performs a transcript. Its virtual host is served.
+/// Runs a transcript. The deployment must serve its virtual host.
 ///
 /// # Panics
-/// Something else happens than it says. The message names file and line.
+/// The server's behaviour differs from the transcript. The message names the file and the line.
 pub async fn perform(transcript: &Transcript, access: &Access) -> Bindings {
     for account in transcript.accounts() {
         access.add_user(account).await;
@@ -37,7 +37,7 @@ pub async fn continue_with(transcript: &Transcript, access: &Access, bindings: B
     performance.bindings
 }
 
-/// Where in a transcript we are: told when a step panics.
+/// The current position in a transcript, printed when a step panics.
 struct Place(String);
 
 impl Place {
@@ -127,10 +127,10 @@ impl Performance {
         self.settle(actor, unwanted).await;
     }
 
-    /// Reads until all has come to an actor that anybody has sent by now; `unwanted` is told what that is.
+    /// Reads everything that has been sent to an actor so far, and passes each such item to `unwanted`.
     ///
-    /// Whoever is online sends something, each account is asked something, and so is the actor's own: what was sent before has
-    /// come when that has. The order between two addresses is promised (RFC 6120 §10.1).
+    /// Every online actor sends a marker, and every account, including the actor's own, is sent a request. Order between two addresses is
+    /// guaranteed (RFC 6120 §10.1), so all earlier stanzas have arrived once the markers and responses have.
     async fn settle(&mut self, actor: usize, unwanted: impl Fn(&str, &Incoming)) {
         self.markers += 1;
         let address = self.players[actor].address().to_owned();
@@ -165,7 +165,7 @@ impl Performance {
     }
 }
 
-/// Writes out `{plain:USER:PASSWORD}` and `{text*COUNT}`.
+/// Expands `{plain:USER:PASSWORD}` and `{text*COUNT}`.
 fn expand(text: &str) -> String {
     let Some((before, rest)) = text.split_once('{') else { return text.to_owned() };
     let Some((inside, after)) = rest.split_once('}') else { return text.to_owned() };

@@ -1,4 +1,4 @@
-//! Subscriptions that are under way when a router stops or dies come to their end, and everybody is told (P5).
+//! Tests that subscriptions in progress complete, and that both sides are notified, when a router stops or dies (P5).
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -12,7 +12,7 @@ use vesta_tests::run;
 
 use crate::verona::{address, online};
 
-/// They sit in a ring.
+/// The number of users. They are arranged in a ring.
 const GUESTS: usize = 24;
 
 fn guest(seat: usize) -> String {
@@ -40,7 +40,7 @@ fn subscriptions_come_about_while_routers_are_stopped_and_killed() {
     });
 }
 
-/// Everybody subscribes to those who are so many seats further on. The fault strikes when the first request is approved.
+/// Each user subscribes to the users at `distances` ahead in the ring. The fault is injected when the first request is approved.
 async fn all_subscribe(guests: &mut [Player], distances: Range<usize>, fault: impl Future<Output = ()>) {
     let approved = Notify::new();
     let all =
@@ -51,7 +51,8 @@ async fn all_subscribe(guests: &mut [Player], distances: Range<usize>, fault: im
     });
 }
 
-/// Asks once, approves whoever asks, and reads until roster pushes and presence have told of all.
+/// Sends each subscription request once, approves all incoming requests, and reads until roster pushes and presence have confirmed them
+/// all.
 async fn subscribes(player: &mut Player, seat: usize, distances: Range<usize>, approved: &Notify) {
     let mut open = BTreeSet::new();
     for distance in distances {
@@ -74,7 +75,7 @@ async fn subscribes(player: &mut Player, seat: usize, distances: Range<usize>, a
                 let is_told = |what| state == Some(what) || (state == Some("both") && what != "presence");
                 open.retain(|(what, whose)| contact != Some(whose) || !is_told(*what));
             }
-            // Leaderships may have moved while its roster was asked for.
+            // Leadership may have moved while the roster was being requested.
             ("iq", Some("result")) => {}
             _ => panic!("{} has received {stanza:?}", player.name),
         }

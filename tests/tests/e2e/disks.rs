@@ -1,5 +1,5 @@
-//! Disks that fail under a router's log: what can't be trusted is never used, and the others go on. What the log itself detects is
-//! shown in `src/router/src/raft/tests/damage.rs`. And disks that are slow.
+//! Tests slow disks, and disk failures under a router's Raft log: untrustworthy data is never used, and the other routers keep working.
+//! `src/router/src/raft/tests/damage.rs` tests the log's own corruption detection.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -18,7 +18,7 @@ use crate::verona::{A, B, login_works, message_arrives, online, verona};
 /// The router whose disk fails.
 pub const ROUTER: usize = 1;
 
-/// A cluster with a database of its own in the test's namespace, and two who talk to each other.
+/// Starts a cluster with its own database in the test's namespace, and logs in two users.
 pub async fn stage() -> (postgres::Server, Cluster, Player, Player) {
     let (database, url) = postgres::Server::start().await;
     let cluster = Cluster::start_on(&Options::default(), &url).await;
@@ -33,7 +33,7 @@ pub async fn shell(line: &str, arguments: &[&Path]) {
     assert!(status.success(), "{line} {arguments:?}");
 }
 
-/// What syncs do in processes with [`Syncs::environment`]: see `failing_disk.c`.
+/// Controls how syncs behave in processes started with [`Syncs::environment`]. See `failing_disk.c`.
 struct Syncs(TempDir);
 
 impl Syncs {
@@ -56,18 +56,18 @@ impl Syncs {
         files.map(|(variable, name)| (variable.to_owned(), value(name))).into()
     }
 
-    /// From now on they `fail`, take so many milliseconds more, or, if this is empty, do what they should.
+    /// Sets the behaviour of further syncs: `fail`, an extra delay in milliseconds, or an empty string for normal operation.
     fn tell(&self, how: &str) {
         fs::write(self.file("syncs"), how).expect("a writable directory");
     }
 
-    /// Waits until one takes longer.
+    /// Waits until a sync has been delayed.
     async fn are_slow(&self) {
         prove("something is written to a slow disk", async || self.file("syncs.felt").exists().then_some(())).await;
     }
 }
 
-/// F13, P7. What has to be stored waits for the database's disk, and nothing else does. A router whose disk is slow holds nobody up.
+/// F13, P7: only operations that must be stored wait for the database's disk. A router with a slow disk delays no client.
 #[test]
 fn f13_slow_disks_hold_up_only_what_is_written_there() {
     run(async {
@@ -117,7 +117,7 @@ fn f13_slow_disks_hold_up_only_what_is_written_there() {
     });
 }
 
-/// Ends a router and moves its log to a small disk of its own, where it goes on. Gives the place of the log.
+/// Stops a router, moves its Raft log to a small dedicated disk, and restarts it. Returns the log's path.
 async fn move_to_small_disk(cluster: &mut Cluster) -> PathBuf {
     let router = &mut cluster.routers[ROUTER];
     assert_eq!(router.process.terminate().await.code(), Some(0), "{}", router.process.log());
@@ -129,7 +129,8 @@ async fn move_to_small_disk(cluster: &mut Cluster) -> PathBuf {
     log
 }
 
-/// Has entries written until the router ends on one: each login is an entry in the log of a shard. Gives what it has said.
+/// Logs in repeatedly until the router exits on a failed write. Each login writes an entry to a shard's Raft log. Returns the router's
+/// diagnostic output.
 pub async fn ends_writing(cluster: &mut Cluster) -> String {
     let mut logins = 0;
     while cluster.routers[ROUTER].process.runs() {
@@ -139,7 +140,7 @@ pub async fn ends_writing(cluster: &mut Cluster) -> String {
     cluster.routers[ROUTER].process.log()
 }
 
-/// F14, and F15 as far as a disk can be made read-only by its mount.
+/// F14, and the part of F15 that a read-only mount can simulate.
 #[test]
 fn f14_a_router_whose_disk_is_full_ends_and_comes_back_when_there_is_room() {
     sandbox::run(async {
@@ -161,14 +162,14 @@ fn f14_a_router_whose_disk_is_full_ends_and_comes_back_when_there_is_room() {
         shell("mount -o remount,rw \"$1\"", &[&log]).await;
         cluster.routers[ROUTER].restart();
         cluster.ready().await;
-        // Without it there is no majority now.
+        // The quorum now depends on the recovered router.
         cluster.routers[0].process.kill().await;
         message_arrives(&mut romeo, &mut juliet).await;
         message_arrives(&mut juliet, &mut romeo).await;
     });
 }
 
-/// F15: after a failed fsync nobody knows what is on the disk.
+/// F15: after a failed fsync, the disk's contents are unknown.
 #[test]
 fn f15_a_router_whose_disk_does_not_sync_ends_at_once() {
     sandbox::run(async {
@@ -192,7 +193,7 @@ fn f15_a_router_whose_disk_does_not_sync_ends_at_once() {
     });
 }
 
-/// F17: it neither votes nor leads any more, and says what to do.
+/// F17: the router no longer votes or leads, and its error names the remedy.
 #[test]
 fn f17_a_router_with_a_damaged_log_refuses_to_start_and_the_others_go_on() {
     sandbox::run(async {

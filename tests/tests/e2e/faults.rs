@@ -1,5 +1,5 @@
-//! Faults on a cluster of real processes: what the others notice, and that it goes on. A fault is judged by events, not by
-//! times; how long it took is printed for the record.
+//! Injects faults into a cluster of real processes, and tests that the other nodes notice and keep working. The tests assert on events,
+//! not on durations, which are only printed.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -18,7 +18,7 @@ use vesta_tests::{http, postgres, run, sandbox, until};
 use crate::recovery::report;
 use crate::verona::{A, B, address, login_works, message_arrives, online, record, verona};
 
-/// What a router's log says of a connection manager whose sessions are in danger.
+/// The message that a router logs when it loses a connection manager, whose sessions are then at risk.
 const LOST: &str = "connection manager lost";
 
 #[test]
@@ -43,9 +43,9 @@ fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
         let is_told_of = |node: &Node| node.process.log().contains(LOST);
         assert!(cluster.routers.iter().any(is_told_of), "no router's log tells of the loss");
 
-        // Those of the other connection manager go on.
+        // Sessions on the other connection manager continue.
         message_arrives(&mut romeo, &mut tybalt).await;
-        // Juliet comes back through it.
+        // Juliet reconnects through the surviving manager.
         let back = record("until a login works after a connection manager was killed");
         let mut juliet = login_works(&cluster, "juliet", "balcony", A).await;
         back();
@@ -53,7 +53,7 @@ fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
         romeo.wait_for("Juliet's presence", |it| it.attribute("from") == Some(&from_juliet)).await;
         message_arrives(&mut romeo, &mut juliet).await;
 
-        // The lost one comes back.
+        // The killed manager restarts.
         cluster.managers[B].restart();
         cluster.managers[B].ready().await;
         let mut phone = online(&cluster, "juliet", "phone", B).await;
@@ -81,14 +81,14 @@ fn f3_each_router_in_turn_is_killed_and_comes_back_and_sessions_stay_bound() {
             cluster.routers[number].restart();
             cluster.ready().await;
         }
-        // The same sessions as in the beginning: nobody was logged out.
+        // These are still the original sessions: no user was logged out.
         romeo.ping().await;
         juliet.ping().await;
         message_arrives(&mut romeo, &mut juliet).await;
     });
 }
 
-/// Asks its server one thing after the other, and counts the answers.
+/// Pings the server in a loop and counts the responses.
 async fn keep_asking(mut player: Player, answers: Arc<AtomicUsize>) {
     loop {
         player.try_send("<iq type='get' id='still'><ping xmlns='urn:xmpp:ping'/></iq>").await;
@@ -104,9 +104,9 @@ fn f6_a_minority_answers_nobody_and_the_majority_goes_on() {
     sandbox::run(cut_minority_off(1));
 }
 
-/// Cuts a router and a connection manager off from all others, so many times, and says how soon nobody is answered there.
+/// Partitions a router and a connection manager from all other nodes, `times` times, and reports how soon they stop answering clients.
 pub async fn cut_minority_off(times: usize) {
-    /// Enough that each router leads the shard of one of them.
+    /// Enough clients that each router leads the shard of at least one.
     const ASKING: usize = 12;
     let mut network = Network::build();
     let (_database, url) = postgres::Server::start_on(network.host("database")).await;
@@ -185,19 +185,19 @@ fn f11_without_its_database_a_cluster_answers_with_errors_and_comes_back() {
         let mut juliet = online(&cluster, "juliet", "balcony", B).await;
         database.crash().await;
 
-        // What needs the database is refused for now.
+        // A request that needs the database gets a temporary error.
         let answer = romeo.ask("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
         assert_eq!(answer.attribute("type"), Some("error"), "{answer:?}");
         let error = answer.children().find(|child| child.name() == "error").expect("an error");
         assert_eq!(error.attribute("type"), Some("wait"), "{answer:?}");
-        // And so is a message that has to be stored.
+        // So does a message that has to be stored.
         let id = romeo.fresh_id();
         let to = juliet.address().to_owned();
         romeo.send(&format!("<message to='{to}' type='chat' id='{id}'><body>Hark</body></message>")).await;
         let refused = romeo.wait_for("an error", |it| it.attribute("id") == Some(&id)).await;
         let error = refused.children().find(|child| child.name() == "error").expect("an error");
         assert_eq!(error.attribute("type"), Some("wait"), "{refused:?}");
-        // What needs it not, goes on.
+        // Stanzas that do not need the database still work.
         let hint = "<no-store xmlns='urn:xmpp:hints'/>";
         romeo.send(&format!("<message to='{to}' type='chat' id='fleeting'><body>Hark</body>{hint}</message>")).await;
         juliet.wait_for("a message that nobody stores", |it| it.attribute("id") == Some("fleeting")).await;
@@ -244,10 +244,10 @@ fn f11_a_database_that_comes_back_soon_is_waited_for() {
     });
 }
 
-/// P7: what is sent to others meanwhile does not wait for all of it.
+/// P7: messages to other accounts do not wait for the whole storm to be processed.
 #[test]
 fn a_storm_of_messages_for_one_account_keeps_others_from_nothing() {
-    /// Who writes to the one account, and how much each of them may have open at a server.
+    /// The number of senders to the one account, and how many unacked messages each may have.
     const WRITERS: usize = 8;
     const OPEN: usize = 256;
     run(async {
@@ -290,7 +290,7 @@ async fn write_without_end(client: Client, to: String) {
 
 async fn count(mut events: Events, counted: Arc<AtomicUsize>) {
     while let Some(event) = events.next().await {
-        // Stored, or refused where too much is under way for the account.
+        // The message was stored, or refused because too many are in flight for the account.
         if let Event::Acknowledged(_) = event {
             counted.fetch_add(1, Relaxed);
         }

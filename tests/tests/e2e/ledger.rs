@@ -1,6 +1,7 @@
-//! The ledger: nothing acknowledged is lost, nothing comes twice, nothing is overtaken, whatever dies meanwhile.
+//! The ledger tests, which check that no acked message is lost, duplicated or reordered, whichever process dies meanwhile.
 //!
-//! `VESTA_LEDGER_SEED` chooses another order of faults, `VESTA_LEDGER_ROUNDS` more of them, `VESTA_LEDGER_FAULT` one alone.
+//! `VESTA_LEDGER_SEED` selects another order of faults, `VESTA_LEDGER_ROUNDS` adds rounds of faults, and `VESTA_LEDGER_FAULT` selects a
+//! single fault.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -19,15 +20,15 @@ use vesta_tests::process::Place;
 use vesta_tests::redis::Redis;
 use vesta_tests::{http, postgres, run, sandbox, until};
 
-/// A run with less traffic has shown nothing: messages counted in a second, on average.
+/// The minimum average rate of acked messages per second for a run to be valid.
 const TRAFFIC_MIN: f64 = 50.0;
-/// Messages that are to come through between two faults.
+/// How many messages must get through between two faults.
 pub const BETWEEN: usize = 300;
 
 /// The pause between two messages of one client.
 pub const PACE: Duration = Duration::from_millis(125);
 
-/// Where clients connect: relays before the connection managers.
+/// Starts a relay in front of each connection manager, for clients to connect to.
 async fn relayed(access: &Access) -> (Vec<Relay>, Access) {
     let mut relays = Vec::new();
     for manager in &access.starttls {
@@ -37,7 +38,7 @@ async fn relayed(access: &Access) -> (Vec<Relay>, Access) {
     (relays, Access { starttls, ..access.clone() })
 }
 
-/// Counts what comes through from its making to its end.
+/// Measures throughput from its creation until `end` is called.
 struct Traffic {
     begun: Instant,
     counted: usize,
@@ -48,7 +49,7 @@ impl Traffic {
         Self { begun: Instant::now(), counted: crew.counted() }
     }
 
-    /// Messages in a second.
+    /// Returns the rate in messages per second, and fails if it is too low.
     fn end(self, crew: &Crew) -> f64 {
         let seconds = self.begun.elapsed().as_secs_f64();
         let rate = (crew.counted() - self.counted) as f64 / seconds;
@@ -58,7 +59,7 @@ impl Traffic {
     }
 }
 
-/// Tells how long everything took: for people, nothing is decided by it.
+/// Prints how long each phase took. No assertion depends on it.
 struct Clock(Instant);
 
 impl Clock {
@@ -68,15 +69,15 @@ impl Clock {
     }
 }
 
-/// Says what was seen, and fails if a rule is broken.
+/// Prints the history's summary, and fails if a rule is violated.
 fn judge(history: &History) {
     let violations = tell(history);
     assert!(violations == 0, "rules are broken, see above: {violations}");
 }
 
-/// Says what was seen. Gives how often rules are broken.
+/// Prints the history's summary and violations. Returns the number of violations.
 fn tell(history: &History) -> usize {
-    /// So many violations of a rule are shown.
+    /// How many violations of each rule are printed.
     const SHOWN: usize = 8;
     println!("{:#?}", summary(history));
     let violations = check(history);
@@ -88,7 +89,7 @@ fn tell(history: &History) -> usize {
     violations.len()
 }
 
-/// What happens, in its order; told so that a run can be repeated.
+/// Plans the sequence of faults, and prints it so that the run can be repeated.
 fn planned<F: Copy + Debug>(faults: &[F]) -> Vec<F> {
     let (seed, rounds) = (setting("VESTA_LEDGER_SEED", 4), setting("VESTA_LEDGER_ROUNDS", 1));
     let mut faults = nemesis::plan(faults, seed, rounds);
@@ -109,19 +110,19 @@ pub async fn scene(cluster: Cluster, database: postgres::Server, url: String, pa
     Scene { cluster, database, url, redis: None, relays, crew, excused: 0 }
 }
 
-/// Lets everybody write while one fault after the other happens, and checks the books.
+/// Runs client traffic while injecting the faults one at a time, then checks the ledger's rules.
 pub async fn live_through<F: Copy + Debug>(
     scene: Scene,
     faults: &[F],
     suffer: impl AsyncFnMut(&mut Scene, F),
 ) -> Summary {
-    // On the heap, as all that it takes is much for a stack.
+    // Boxed because the future is too large for the stack.
     let history = Box::pin(history_of(scene, Archives::Kept, faults, suffer)).await;
     judge(&history);
     summary(&history)
 }
 
-/// Lets everybody write while one fault after the other happens, and gives what they have seen.
+/// Runs client traffic while injecting the faults one at a time, and returns the clients' history.
 async fn history_of<F: Copy + Debug>(
     mut scene: Scene,
     archives: Archives,
@@ -155,7 +156,8 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
     run(async {
         let faults = planned(&Fault::ALL);
         let (database, url) = postgres::Server::start().await;
-        // So that all waits again which a client had been sent that reads nothing: else the rest were in its archive alone.
+        // Raise the quota so that all messages sent to a client that reads nothing become offline messages again. Otherwise the rest would
+        // only be in its archive.
         let roomy = Options::with_overrides("modules.offline.messages_max = 100_000");
         let cluster = Cluster::start_on(&roomy, &url).await;
         let seen = live_through(scene(cluster, database, url, PACE).await, &faults, Scene::suffer).await;
@@ -176,7 +178,7 @@ fn short_run_of_kills() {
     });
 }
 
-/// P1 where nothing is stored for those who are there: two nodes hold each message.
+/// P1 when messages for online users are not stored: two nodes hold each message.
 #[test]
 fn nothing_acknowledged_is_lost_without_archives() {
     run(async {
@@ -204,24 +206,24 @@ fn short_run_with_a_partition() {
     sandbox::run(live_through_partitions(3, &[Partition::Minority]));
 }
 
-/// F7. Whichever three routers hold a shard, two of them reach each other: everybody is served.
+/// F7: of any three routers that hold a shard, two can reach each other, so all clients are served.
 #[test]
 fn nothing_acknowledged_is_lost_when_routers_reach_only_their_neighbours() {
     sandbox::run(live_through_partitions(5, &[Partition::Ring]));
 }
 
-/// Lets everybody write while the network between so many routers and all others fails, and checks the books.
+/// Runs client traffic while partitioning the network of a cluster with `routers` routers, then checks the ledger's rules.
 async fn live_through_partitions(routers: usize, partitions: &[Partition]) {
     let mut network = Network::build();
     let (database, url) = postgres::Server::start_on(network.host("database")).await;
     let redis = Redis::start_on(network.host("redis")).await;
-    // However slow this machine is, no fault lasts for so long that messages are given up.
+    // Long timeouts, so that no fault lasts long enough for messages to be abandoned, even on a slow machine.
     let patience = "storage.patience = '5 min'\nclients.leader_patience = '5 s'";
     let patient = Options::with_overrides(&format!("{patience}\nredis.url = '{}'", redis.url()));
     let place = |name: &str| Place { host: Some(network.host(name)), ..Place::default() };
     let cluster = Cluster::start_at(routers, &patient, &url, place).await;
     let suffer = async |scene: &mut Scene, partition| scene.suffer_partition(&network, partition).await;
-    // Slower: these faults last longer, and what was held up by one has to be made up for before the next.
+    // Use a slower pace: these faults last longer, and each one's backlog must clear before the next.
     let scene = Scene { redis: Some(redis), ..scene(cluster, database, url, 3 * PACE).await };
     live_through(scene, partitions, suffer).await;
 }
@@ -231,7 +233,7 @@ fn nothing_acknowledged_is_lost_when_the_database_fails_over() {
     run(async { judge(&fail_over(true).await) });
 }
 
-/// F12 as far as it is promised: with a standby that nobody waits for, nothing is (D4). What that costs is told.
+/// The limit of F12: an asynchronous standby gives no guarantee (D4). This test prints how much is lost.
 #[test]
 #[ignore = "judges nothing: by hand"]
 fn what_an_asynchronous_standby_had_not_got_is_counted() {
@@ -241,8 +243,8 @@ fn what_an_asynchronous_standby_had_not_got_is_counted() {
     });
 }
 
-/// F12. The address leads to the standby before that is a primary, and the old primary comes back as if nothing had happened.
-/// `is_synchronous`: whether commits wait for the standby.
+/// F12: the address leads to the standby before it is promoted, and the old primary later returns unaware of the fail-over.
+/// `is_synchronous` says whether commits wait for the standby.
 async fn fail_over(is_synchronous: bool) -> History {
     let (primary, standby, url) = postgres::Server::start_pair().await;
     if !is_synchronous {

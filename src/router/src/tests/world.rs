@@ -170,7 +170,7 @@ impl Wires {
         (near, far)
     }
 
-    /// Carries frames in one direction, from the end that `speaks`, until an end is gone.
+    /// Relays frames in one direction, from the end with index `speaks`, until either end closes.
     async fn carry<T>(&self, ends: &[String; 2], speaks: usize, mut from: mpsc::Receiver<T>, to: mpsc::Sender<T>) {
         while let Some(frame) = from.recv().await {
             let dead_at = tokio::time::Instant::now() + KEEPALIVE_TIMEOUT;

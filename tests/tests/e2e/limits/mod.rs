@@ -1,11 +1,11 @@
-//! Goes through the table in `docs/operators/limits.md` (P7). Just past each limit comes the documented refusal, while the server stays
-//! under a memory cap and another user's round trips go on.
+//! Tests each limit in the table of `docs/operators/limits.md` (P7). Just past each limit, the server must give the documented refusal,
+//! stay under a memory cap, and keep serving another user's round trips.
 //!
 //! | file | limits |
 //! |---|---|
-//! | `stanzas` | those that a client reaches with stanzas |
-//! | `connections` | those of streams and of the web listener |
-//! | `outboxes` | those on unacknowledged stanzas |
+//! | `stanzas` | limits that a client reaches with stanzas |
+//! | `connections` | limits of streams and of the web listener |
+//! | `outboxes` | limits on unacknowledged stanzas |
 
 mod connections;
 mod outboxes;
