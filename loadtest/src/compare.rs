@@ -1,5 +1,5 @@
-//! `compare`: two files of runs side by side, say before and after a change: medians, what they differ by, and whether that is more
-//! than runs of the same kind differ by themselves.
+//! The `compare` command: shows two files of runs side by side, such as before and after a change. It prints the medians, their
+//! difference, and whether that exceeds the variation between runs of the same kind.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -23,10 +23,10 @@ pub struct Compare {
 }
 
 impl Compare {
-    /// Prints the comparison, for people.
+    /// Prints the comparison in human-readable form.
     ///
     /// # Errors
-    /// A file can't be read or has no runs.
+    /// A file cannot be read or has no runs.
     pub fn run(&self) -> Result<(), Error> {
         let [before, after] = [&self.before, &self.after].map(|path| read_all(std::slice::from_ref(path)));
         let text = compare(&before?, &after?);
@@ -34,7 +34,7 @@ impl Compare {
     }
 }
 
-/// Medians side by side, by scenario and figure; then what only one side has.
+/// Formats the medians side by side, by scenario and figure, followed by the series that only one file has.
 fn compare(before: &[Run], after: &[Run]) -> String {
     let labels = Labels::of(before, after);
     let (before, after) = (gather(before), gather(after));
@@ -58,11 +58,11 @@ fn compare(before: &[Run], after: &[Run]) -> String {
     out
 }
 
-/// Which labels of both files mean the same.
+/// How labels are matched between the two files.
 enum Labels {
-    /// Those that are the same.
+    /// Equal labels match.
     Same,
-    /// Each file has one: whatever they are called (`main`, `faster-scan`), they are to be compared.
+    /// Each file has one label, so the two match regardless of their names (such as `main` and `faster-scan`).
     One,
 }
 
@@ -120,7 +120,7 @@ fn row(figure: &str, before: &Spread, after: &Spread) -> String {
     format!("  {name:<42} {before:>12} {after:>12} {change:>10}{mark}")
 }
 
-/// In per cent of what was before.
+/// Formats the change as a percentage of `before`.
 fn change(before: f64, after: f64) -> String {
     match (before, after) {
         _ if before == after => "0.0 %".into(),

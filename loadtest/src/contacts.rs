@@ -1,7 +1,7 @@
-//! Users with rosters: they form circles, and everybody in one has all others of it as contacts, with a subscription both ways.
+//! Builds rosters for load tests. Users form circles, in which every user has a mutual subscription with every other.
 //!
-//! The rosters are made by the subscription stanzas of RFC 6121 §3, only what is missing of them: a run may be broken off and begun
-//! again. A circle never spans two processes.
+//! Missing subscriptions are created with the stanzas of RFC 6121 §3, so an interrupted run can be restarted. A circle never spans two
+//! processes.
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -23,7 +23,7 @@ use crate::login::log_in;
 use crate::progress::Progress;
 use crate::target::Target;
 
-/// How long the server may be silent while rosters are made.
+/// The timeout for each read from the server while rosters are built.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// Asks for the roster (RFC 6121 §2.2).
 pub const ROSTER_GET: &str = "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>";
@@ -48,14 +48,14 @@ pub struct Circles {
     target: Target,
     accounts: Vec<Account>,
     mechanism: Mechanism,
-    /// Of one circle: a user and the contacts.
+    /// The number of users in a circle: one user and their contacts.
     size: usize,
     at_once: usize,
 }
 
-/// Somebody who is logged in.
+/// A logged-in user.
 pub struct User {
-    /// Which account, counted from 0.
+    /// The account's index, from 0.
     pub number: usize,
     /// The address.
     pub jid: FullJid,
@@ -64,7 +64,7 @@ pub struct User {
 }
 
 impl Circles {
-    /// Of as many of the accounts as are wanted.
+    /// Divides the requested number of accounts into circles.
     ///
     /// # Errors
     /// There are too few accounts for a circle.
@@ -87,19 +87,19 @@ impl Circles {
         self.size - 1
     }
 
-    /// The users whose circles are a process's.
+    /// The users in the circles of one process's share.
     pub fn users(&self, share: Share) -> Range<usize> {
         let circles = share.range(self.accounts.len() / self.size);
         circles.start * self.size..circles.end * self.size
     }
 
-    /// All users of this one's circle.
+    /// All users in this user's circle.
     pub fn circle(&self, user: usize) -> Range<usize> {
         let first = user - self.position(user);
         first..first + self.size
     }
 
-    /// The user's place in the circle, from 0.
+    /// The user's position in the circle, from 0.
     pub fn position(&self, user: usize) -> usize {
         user % self.size
     }
@@ -107,7 +107,7 @@ impl Circles {
     /// The address of a user's account.
     ///
     /// # Errors
-    /// The name of the account is none.
+    /// The account's name does not form a valid JID.
     pub fn jid(&self, user: usize) -> Result<BareJid, Error> {
         let jid = format!("{}@{}", self.accounts[user].name, self.target.domain());
         BareJid::parse(&jid).map_err(|error| Error::Usage(format!("{jid}: {error}")))
@@ -122,15 +122,15 @@ impl Circles {
         Ok(User { number, jid, stream })
     }
 
-    /// Logs in, makes available, and makes contacts of those who are not yet.
+    /// Logs the users in, makes them available, and creates any missing subscriptions.
     ///
     /// # Errors
-    /// A login fails, or the server does not do what RFC 6121 §3 says.
+    /// A login fails, or the server does not follow RFC 6121 §3.
     pub async fn gather(&self, users: Range<usize>, resource: &str, progress: &Progress) -> Result<Vec<User>, Error> {
         progress.begin("logging in", users.len() as u64);
         let gathered = for_each(users, self.at_once, progress, |user| self.log_in(user, resource)).await?;
         progress.begin("making rosters", gathered.len() as u64);
-        // All at once: users wait for each other.
+        // Run all users concurrently, because they wait for each other.
         let all = gathered.len();
         let befriend = |mut user: User| async move {
             self.befriend(&mut user).await?;
@@ -160,16 +160,16 @@ impl Circles {
     }
 }
 
-/// Makes a session available, and waits until the server has it so.
+/// Sends initial presence and waits for the server to echo it.
 ///
 /// # Errors
-/// The connection broke, or nothing comes back.
+/// The connection broke, or the echo does not arrive.
 pub async fn appear(stream: &mut Stream, jid: &FullJid) -> Result<(), Error> {
     stream.send_raw(b"<presence/>").await?;
     settle(stream, jid, HashSet::new()).await
 }
 
-/// Goes on until all of `missing` are contacts both ways and the own presence has come back: then the server has it (RFC 6121
+/// Processes stanzas until all of `missing` have mutual subscriptions and the server has echoed the session's own presence (RFC 6121
 /// §4.2.2).
 async fn settle(stream: &mut Stream, jid: &FullJid, mut missing: HashSet<BareJid>) -> Result<(), Error> {
     let mut is_available = false;
@@ -204,7 +204,7 @@ async fn fetch_roster(stream: &mut Stream) -> Result<Roster, Error> {
     }
 }
 
-/// The next stanza; anything else than stanzas is passed over.
+/// Returns the next stanza, skipping all other items.
 async fn next_stanza(stream: &mut Stream) -> Result<Envelope, Error> {
     loop {
         let item =

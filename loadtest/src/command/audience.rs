@@ -78,11 +78,11 @@ pub(super) struct Participant {
     window: u64,
     /// The messages due so far.
     said: u64,
-    /// How many have come, or are not waited for any more.
+    /// The number of messages received or no longer expected.
     came: u64,
-    /// Of those who have spoken, by their places.
+    /// Tracks the message order of each speaker, by position.
     orders: HashMap<u64, Order>,
-    /// All numbers in the order in which they came.
+    /// A hash of all message numbers in order of arrival.
     heard: DefaultHasher,
     writer: Writer,
     reader: Reader,
@@ -143,7 +143,7 @@ impl Participant {
         Ok(())
     }
 
-    /// Counts what came. Returns the numbers of the new messages.
+    /// Counts the messages in the received bytes. Returns the numbers of the new ones.
     fn take(&mut self, bytes: &[u8]) -> Result<Vec<u64>, Error> {
         if bytes.is_empty() {
             return Err(vesta_client::Error::Closed.into());

@@ -1,11 +1,12 @@
-//! `chat`: one-to-one messages between pairs.
+//! The `chat` command: measures one-to-one messages between pairs.
 //!
-//! Closed loop: one of each pair sends, and never has more than a window of messages under way; what the other receives makes room
-//! for as many. Open loop (`--rate`): messages are sent at a fixed rate, and latencies count from when each was meant to be sent.
-//! With `--acknowledge` both use XEP-0198: the sender asks behind every message (in the closed loop: behind those that it writes at
-//! once), as clients do that mark each message as sent, and the time to the answer that covers it is taken, too.
+//! In the closed loop, one user of each pair sends, with at most one window of messages in flight. Each received message frees a slot. In
+//! the open loop (`--rate`), messages are sent at a fixed rate, and latency is measured from each message's scheduled time.
 //!
-//! With `--relay` the same connections and bytes go through a bare relay.
+//! With `--acknowledge`, both users enable XEP-0198. The sender requests an ack after every message (in the closed loop, after every
+//! batch), like a client that marks each message as sent. The time until the covering ack is also measured.
+//!
+//! With `--relay`, the same connections and bytes go through a bare relay.
 
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -37,11 +38,11 @@ use crate::tally::Tally;
 use crate::target::Target;
 use crate::ticker::Ticker;
 
-/// Pairs that are connected at once, in each process.
+/// The number of pairs that each process connects concurrently.
 const AT_ONCE: usize = 16;
-/// How long the open loop is measured where nothing else is said.
+/// The default duration of an open-loop measurement.
 const OPEN_LOOP_SECONDS: u64 = 20;
-/// A run that has a length in time is warmed up for this part of it.
+/// The warm-up of a timed run, as a fraction of its duration.
 const WARM_UP_PART: f64 = 0.2;
 
 /// See the module's documentation.
@@ -94,7 +95,7 @@ enum To {
     Full,
 }
 
-/// A pair's connections, and what its messages are addressed to.
+/// A pair's connections and the recipient's address.
 struct Ends {
     sender: Stream,
     receiver: Stream,
@@ -157,7 +158,7 @@ impl Chat {
         }
         tokio::select! {
             measured = self.measure(worker, &shared.recorder) => measured?,
-            // Before the end only an error ends a pair, or a server that has lost all messages under way.
+            // A pair ends early only on an error, or if the server has lost all its messages in flight.
             Some(ended) = tasks.join_next() => {
                 join(ended)?;
                 return Err(Error::TimedOut("a message"));
@@ -173,9 +174,9 @@ impl Chat {
         Ok(tally)
     }
 
-    /// The open loop's plan for one process, which has so many pairs.
+    /// The open-loop schedule for a process with this many pairs.
     fn schedule(&self, worker: &Worker, pairs: u64) -> Option<Schedule> {
-        // The least rate of all processes together is one message a second for each of them.
+        // Each process sends at least one message per second, even if the total rate is lower.
         let rate = worker.share.count(self.rate?).max(1);
         Some(Schedule { start_us: 0, tick_us: self.tick_us, rate, pairs })
     }
@@ -235,10 +236,10 @@ impl Chat {
     }
 }
 
-/// The accounts of pairs with these numbers, two for each.
+/// Returns the accounts of the given pairs, two for each.
 ///
 /// # Errors
-/// There are too few, or no pairs for this process.
+/// There are too few accounts, or this process has no pairs.
 pub fn couples(accounts: &[Account], pairs: Range<usize>) -> Result<&[Account], Error> {
     if pairs.is_empty() {
         return Err(Error::Usage("there are more processes than pairs".into()));
@@ -247,9 +248,9 @@ pub fn couples(accounts: &[Account], pairs: Range<usize>) -> Result<&[Account], 
     accounts.get(2 * pairs.start..2 * pairs.end).ok_or_else(too_few)
 }
 
-/// The same two connections, joined by a line each.
+/// Opens a pair's two connections to the relay. Each sends one line that lets the relay match them.
 async fn connect_to_relay(target: &Target, number: usize) -> Result<Ends, Error> {
-    // Several processes, and runs one after the other, use one relay.
+    // The process id keeps pair ids unique across the processes and successive runs that share a relay.
     let pair = u64::from(std::process::id()) << 32 | number as u64;
     let (mut sender, mut receiver) = (target.dial().await?, target.dial().await?);
     sender.send_raw(Hello { pair, side: Side::A }.to_string().as_bytes()).await?;
@@ -257,7 +258,7 @@ async fn connect_to_relay(target: &Target, number: usize) -> Result<Ends, Error>
     Ok(Ends { sender, receiver, to: format!("load{}@{}/chat", 2 * number + 1, target.domain()) })
 }
 
-/// Waits for this process's share of so many messages, or for so many seconds where they are given.
+/// Runs a stage for `seconds` if given, and otherwise until this process's share of `messages` is done.
 async fn stage(worker: &Worker, name: &str, messages: u64, seconds: Option<f64>) {
     match seconds {
         Some(seconds) => {
@@ -271,7 +272,7 @@ async fn stage(worker: &Worker, name: &str, messages: u64, seconds: Option<f64>)
     }
 }
 
-/// Wakes the pairs whose next message is due, as long as it is polled. Ends only by an error.
+/// Wakes each pair when its next message is due. Returns only on an error.
 async fn pace(schedule: Option<Schedule>, recorder: &Recorder, wakes: &[Arc<Notify>]) -> Error {
     let Some(schedule) = schedule else { return std::future::pending().await };
     let period = Duration::from_micros(schedule.tick_us);
@@ -283,7 +284,7 @@ async fn pace(schedule: Option<Schedule>, recorder: &Recorder, wakes: &[Arc<Noti
     loop {
         ticker.tick().await;
         let due = schedule.due(recorder.now_us());
-        // After a pause each pair has several, and sends them at once.
+        // After a stall, a pair has several messages due and sends them all on one wake-up.
         for number in woken..due.min(woken + schedule.pairs) {
             wakes[(number % schedule.pairs) as usize].notify_one();
         }

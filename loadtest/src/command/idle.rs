@@ -1,4 +1,4 @@
-//! `idle`: sessions that do nothing. What does each cost in memory, and all of them in CPU?
+//! The `idle` command: measures the memory per idle session and the CPU use of all of them.
 
 use std::time::Duration;
 
@@ -95,7 +95,7 @@ impl Scenario for Idle {
     }
 }
 
-/// Whether the server has closed the connection meanwhile. What it sent (presence, spaces) is passed over.
+/// Whether the server has closed the connection. Discards any data received, such as presence or whitespace.
 fn is_lost(stream: &mut Stream) -> Option<()> {
     loop {
         match stream.read_raw().now_or_never() {

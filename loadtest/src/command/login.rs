@@ -1,4 +1,4 @@
-//! `login`: connects, authenticates, binds a resource, ends the stream; again and again.
+//! The `login` command: repeatedly connects, authenticates, binds a resource and closes the stream.
 
 use std::ops::Range;
 
@@ -66,14 +66,14 @@ impl Scenario for Login {
     }
 }
 
-/// Who logs in, and where.
+/// The accounts that log in, and the target server.
 struct Crowd {
     target: Target,
     accounts: Vec<Account>,
 }
 
 impl Login {
-    /// One login for each number. Its time lasts until the resource is bound.
+    /// Performs one login for each number, timed until the resource is bound.
     async fn round(
         &self,
         crowd: &Crowd,
@@ -93,7 +93,7 @@ impl Login {
     }
 }
 
-/// Ends the stream and waits for the server's end, however it comes.
+/// Closes the stream and waits until the connection ends, cleanly or not.
 pub async fn log_out(mut stream: Stream) -> Result<(), Error> {
     stream.end().await?;
     while stream.read_raw().await.is_ok_and(|bytes| !bytes.is_empty()) {}

@@ -1,5 +1,6 @@
-//! `mixed`: a common day in short. Some users only are there; the others write to contacts, change their presence, log out and in
-//! again, each at random moments that a seed decides. Times count from when something was to be done until a contact had it.
+//! The `mixed` command: simulates a typical day in a short time. Some users are idle. The others message their contacts, change their
+//! presence, and log out and in again, at seeded random times. Latency is measured from an action's scheduled time until a contact
+//! receives it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,7 @@ use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
 
-/// Bytes of a message as it is sent.
+/// The size of a sent message, in bytes.
 const MESSAGE_BYTES: usize = 300;
 
 /// See the module's documentation.
@@ -60,7 +61,7 @@ struct Habits {
     away_s: u64,
 }
 
-/// What a user does next.
+/// A user's next action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Act {
     Write,
@@ -115,7 +116,7 @@ impl Scenario for Mixed {
 }
 
 impl Habits {
-    /// When a user does something next, and what. `None`: never anything.
+    /// Returns the delay until a user's next action, and that action. Returns `None` if all rates are zero.
     fn next(&self, random: &mut Random) -> Option<(Duration, Act)> {
         let Habits { messages_per_minute, presences_per_minute, logouts_per_minute, .. } = *self;
         let per_minute = messages_per_minute + presences_per_minute + logouts_per_minute;
@@ -133,14 +134,14 @@ impl Habits {
     }
 }
 
-/// One user's day.
+/// The state of one simulated user.
 struct Life {
     user: User,
     circles: Arc<Circles>,
     habits: Habits,
     random: Random,
     recorder: Arc<Recorder>,
-    /// What was sent before is history, and comes late for a reason.
+    /// The time of the last login. Probes sent before it are not measured, because they were delayed while the user was offline.
     logged_in_us: u64,
     messages: Reader,
     presences: Reader,
@@ -167,7 +168,7 @@ impl Life {
     async fn live(mut self, end: Instant) -> Result<Tally, Error> {
         let mut now = Instant::now();
         while let Some((wait, act)) = self.habits.next(&mut self.random) {
-            // From when the last thing was meant to be done: being slow does not make users patient.
+            // Schedule from the previous action's planned time, so that a slow server does not reduce the load.
             now += wait;
             self.listen(now.min(end)).await?;
             if now >= end {
@@ -186,7 +187,7 @@ impl Life {
         Ok(self.tally)
     }
 
-    /// Takes what comes until then.
+    /// Processes incoming data until `until`.
     async fn listen(&mut self, until: Instant) -> Result<(), Error> {
         loop {
             let bytes = tokio::select! {
@@ -226,7 +227,7 @@ impl Life {
         self.send(&Writer::presences(), due).await
     }
 
-    /// Each probe carries its sender's number, since nobody counts what is one's own, and the time at which it was `due`.
+    /// Sends a probe with the time at which it was `due` and its sender's number, which lets users ignore their own probes.
     async fn send(&mut self, writer: &Writer, due: Instant) -> Result<(), Error> {
         let mut out = Vec::new();
         let sent_us = self.recorder.now_us().saturating_sub(due.elapsed().as_micros() as u64);

@@ -1,4 +1,4 @@
-//! The command line: one scenario a file.
+//! The load generator's command line, with one file per scenario.
 
 mod accounts;
 mod archive;
@@ -123,7 +123,7 @@ impl Common {
 }
 
 impl Command {
-    /// Does what was asked. `None`: there is nothing to report.
+    /// Runs the command. Returns `None` if it produces no report.
     ///
     /// # Errors
     /// See [`Error`].
@@ -149,7 +149,7 @@ impl Command {
     }
 }
 
-/// A mechanism without channel binding: that would cost this side more than it shows.
+/// Parses a mechanism without channel binding. Binding would cost the load generator more than the measurement is worth.
 fn mechanism(name: &str) -> Result<Mechanism, String> {
     let known = Mechanism::from_name(name).filter(|mechanism| !mechanism.is_plus());
     known.ok_or_else(|| "one of SCRAM-SHA-1, SCRAM-SHA-256, SCRAM-SHA-512, PLAIN".into())
@@ -163,7 +163,7 @@ mod tests {
 
     use crate::relay;
 
-    /// What a scenario reports that runs against a bare relay.
+    /// Runs a scenario against a bare relay and returns its report.
     fn run_against_relay(arguments: &[&str]) -> serde_json::Value {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("threads");

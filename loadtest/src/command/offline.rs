@@ -1,8 +1,7 @@
-//! `offline`: messages to accounts that nobody uses just then (XEP-0160); then all log in and get them. How fast are messages taken
-//! and handed out, what does that cost, and does each come once and in order?
+//! The `offline` command: sends messages to offline accounts (XEP-0160), which then log in and receive them. It measures the rate and cost
+//! of storing and delivering them, and checks that each arrives once and in order.
 //!
-//! Senders use XEP-0198, each with a window of messages that are not acknowledged, so that what is timed is how long the server takes
-//! to have stored them.
+//! Senders use XEP-0198 with a window of unacknowledged messages, so the measured time is the time until the server has stored a message.
 
 use std::ops::Deref;
 use std::time::Duration;
@@ -29,7 +28,7 @@ use crate::report::{Cost, Report};
 use crate::tally::Tally;
 use crate::target::Target;
 
-/// How long the server may be silent while something is waited for.
+/// The timeout for each read from the server.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 /// See the module's documentation.
@@ -54,20 +53,20 @@ pub struct Offline {
     at_once: usize,
 }
 
-/// Somebody who writes to somebody who is not there.
+/// A sender's stream and its offline recipient.
 struct Sender<'a> {
     stream: Stream,
     to: &'a Account,
 }
 
-/// Whom messages wait for.
+/// An account with offline messages.
 struct Recipient<'a> {
     account: &'a Account,
-    /// Messages that came back with an error.
+    /// The number of messages that bounced with an error.
     refused: u64,
 }
 
-/// What a process's tasks share.
+/// State shared by a process's tasks.
 struct Surroundings<'a> {
     target: Target,
     recorder: Recorder,
@@ -122,7 +121,7 @@ impl Scenario for Offline {
     }
 }
 
-/// Rate and CPU of one part of a run.
+/// Adds the rate and CPU cost of one phase of a run to the report.
 pub(super) fn with_stretch(report: Report, name: &str, events: u64, cost: &Cost) -> Report {
     let (events, seconds) = (events as f64, cost.elapsed.as_secs_f64());
     report
@@ -173,7 +172,7 @@ impl Offline {
         Ok(Recipient { account: to, refused })
     }
 
-    /// Logs in, takes what comes, and logs out: what comes twice comes before the stream's end.
+    /// Logs in, receives the offline messages and logs out. It reads to the end of the stream, so it also sees duplicates.
     async fn fetch(&self, around: &Surroundings<'_>, recipient: Recipient<'_>) -> Result<Tally, Error> {
         let Surroundings { target, recorder, progress } = around;
         let Recipient { account, refused } = recipient;
@@ -194,7 +193,7 @@ impl Offline {
         while is_waiting {
             match read(&mut stream, "a message").await {
                 Ok(bytes) => is_waiting = take(&bytes) < expected,
-                // They are lost.
+                // The remaining messages are lost.
                 Err(Error::TimedOut(_)) => is_waiting = false,
                 Err(error) => return Err(error),
             }
@@ -212,7 +211,7 @@ impl Offline {
     }
 }
 
-/// What comes next: never nothing.
+/// Reads the next bytes. The result is never empty: a closed connection is an error.
 async fn read(stream: &mut Stream, what: &'static str) -> Result<impl Deref<Target = [u8]>, Error> {
     let bytes = timeout(SILENCE_MAX, stream.read_raw()).await.map_err(|_| Error::TimedOut(what))??;
     match bytes.is_empty() {

@@ -1,6 +1,6 @@
-//! `presence`: users with contacts change their presence in rounds; what arrives at contacts is counted.
+//! The `presence` command: users change their presence in rounds, and the updates that reach their contacts are counted.
 //!
-//! A user goes on to the next round when the presences of the last one have come from all contacts: each has one change under way.
+//! A user starts the next round after receiving the previous round's presence from all contacts, so each user has one change in flight.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,9 +21,9 @@ use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
 
-/// How long presences under way may be silent before they count as lost.
+/// Presence in flight counts as lost after this long without incoming data.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// Bits of a probe's number that say which round it is; those above say whose presence it is.
+/// The number of low bits of a probe's number that hold the round. The higher bits identify the sender.
 const ROUND_BITS: u32 = 24;
 
 /// See the module's documentation.
@@ -83,7 +83,7 @@ impl Scenario for Presence {
     }
 }
 
-/// Lets everybody change presence so many times more.
+/// Runs `count` more rounds of presence changes.
 async fn rounds(members: Vec<Member>, count: u32, stage: &str, progress: &Arc<Progress>) -> Result<Vec<Member>, Error> {
     progress.begin(stage, members.iter().map(|member| member.contacts * u64::from(count)).sum());
     let mut tasks = JoinSet::new();
@@ -100,14 +100,14 @@ async fn rounds(members: Vec<Member>, count: u32, stage: &str, progress: &Arc<Pr
 /// A user that changes presence and counts those of contacts.
 struct Member {
     user: User,
-    /// The user's place in the circle.
+    /// The user's position in the circle.
     position: u64,
     contacts: u64,
-    /// Changes of the own presence.
+    /// The number of this user's own presence changes.
     rounds: u64,
-    /// Presences that have come, or are not waited for any more.
+    /// The number of presences received or no longer expected.
     came: u64,
-    /// By the senders' places in the circle.
+    /// Tracks the presence order of each sender, by position in the circle.
     orders: Vec<Order>,
     writer: Writer,
     reader: Reader,
@@ -147,7 +147,7 @@ impl Member {
         Ok(self)
     }
 
-    /// Counts what came; presences of one's own come back, too, and are passed over. Returns how many there were.
+    /// Counts the presences in the received bytes and returns their number. Echoes of the user's own presence are ignored.
     fn take(&mut self, bytes: &[u8]) -> Result<u64, Error> {
         if bytes.is_empty() {
             return Err(vesta_client::Error::Closed.into());

@@ -1,4 +1,5 @@
-//! `relay`: the physical reference, a process of its own so that its use can be taken like a server's.
+//! The `relay` command: a bare relay that serves as the baseline. It is a separate process, so its resource use can be measured like a
+//! server's.
 
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;

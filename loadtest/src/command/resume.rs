@@ -1,7 +1,7 @@
-//! `resume`: managed sessions (XEP-0198) lose their connections, all at once, and all come back and go on with their streams. Times
-//! count from the cut, however long a session had to wait to be let in.
+//! The `resume` command: managed sessions (XEP-0198) all lose their connections at once, and then resume. Times are measured from the
+//! disconnection, so they include any wait for login admission.
 //!
-//! With several endpoints each session comes back at the next one: not where it was.
+//! With several endpoints, each session resumes at the endpoint after its original one.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -28,7 +28,7 @@ use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::Target;
 
-/// How long the server may be silent while sessions come up.
+/// The timeout for each wait on the server while sessions are established.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
 /// See the module's documentation.
@@ -56,16 +56,16 @@ pub struct Resume {
 /// A session that can be resumed.
 struct Session {
     number: usize,
-    /// The stream's id for resumption.
+    /// The stream's resumption id.
     id: String,
-    /// Stanzas that were sent since the stream is managed.
+    /// The number of stanzas sent since stream management was enabled.
     sent: u32,
-    /// Stanzas that came.
+    /// The number of stanzas received.
     handled: u32,
     token: Option<vesta_xmpp::sasl::fast::Token>,
 }
 
-/// Where sessions live.
+/// The accounts and endpoints that the sessions use.
 struct Place {
     accounts: Vec<Account>,
     /// One for each endpoint.
@@ -152,7 +152,7 @@ impl Resume {
         Ok((Session { number, id, sent: 1, handled, token }, stream))
     }
 
-    /// Comes back at the next endpoint.
+    /// Resumes the session at the next endpoint.
     async fn resume(&self, place: &Place, session: &Session) -> Result<Stream, Error> {
         let Session { number, id, sent, handled, token } = session;
         let account = &place.accounts[number % place.accounts.len()];
@@ -184,7 +184,7 @@ impl Place {
     }
 }
 
-/// How many stanzas come until one's own presence has come back (RFC 6121 §4.2.2).
+/// Counts the incoming stanzas up to and including the echo of the session's own presence (RFC 6121 §4.2.2).
 async fn stanzas_until_presence(stream: &mut Stream, jid: &FullJid) -> Result<u32, Error> {
     let mut stanzas = 0;
     loop {
@@ -198,7 +198,7 @@ async fn stanzas_until_presence(stream: &mut Stream, jid: &FullJid) -> Result<u3
                 }
             }
             Item::Close => return Err(vesta_client::Error::Closed.into()),
-            // What the server asks meanwhile the count of the resumption will tell.
+            // Ack requests are ignored, because the resumption reports the count.
             _ => {}
         }
     }

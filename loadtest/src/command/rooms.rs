@@ -1,8 +1,8 @@
-//! `rooms`: occupants of rooms talk, and what arrives at each of them is counted.
+//! The `rooms` command: occupants send messages to rooms, and the messages that reach each occupant are counted.
 //!
-//! The messages of a room are numbered, and its occupants say them in turn: whoever hears one says the one that is a window behind it, if
-//! that is theirs. So each room has as many messages under way all the time, and nobody has to conduct.
-//! In a very large room some speak, and all hear it.
+//! A room's messages are numbered, and its occupants send them in turn. On receiving message n, an occupant sends message n + window if
+//! that one is theirs. Each room thus has a constant number of messages in flight without a coordinator. In a very large room, only some
+//! occupants send, and all receive.
 
 use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -33,7 +33,7 @@ use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::Target;
 
-/// Rooms that are filled at once, in each process, and people who enter one of them at once.
+/// The number of rooms that each process fills concurrently, and of occupants that join one room concurrently.
 const AT_ONCE: usize = 8;
 
 /// See the module's documentation.
@@ -113,7 +113,7 @@ impl Scenario for Rooms {
             .with_timeline(&run.tally);
         let entered = (self.rooms * self.occupants) as u64;
         let report = with_stretch(report, "entered", entered, &run.cost_between(Gate::Start, Gate::Connected));
-        // Runs without them stay comparable with earlier ones.
+        // Omit `speakers` unless it is set, so that reports stay comparable with those that lack the field.
         let report = match self.speakers {
             Some(_) => report.with("speakers", self.speakers()),
             None => report,
@@ -124,12 +124,12 @@ impl Scenario for Rooms {
 }
 
 impl Rooms {
-    /// How many speak in each room: those in the first places.
+    /// The number of speakers in each room. They are the first occupants.
     fn speakers(&self) -> usize {
         self.speakers.map_or(self.occupants, |speakers| speakers.get().min(self.occupants))
     }
 
-    /// Makes a room, and lets its occupants enter.
+    /// Creates a room and joins its occupants.
     async fn fill(
         &self,
         target: &Target,
@@ -171,7 +171,7 @@ impl Rooms {
     }
 }
 
-/// Takes what an occupant is told while others enter: who reads nothing for long loses the connection.
+/// Reads an occupant's stream while the others join, because the server disconnects a client that stops reading.
 async fn listen(
     place: usize,
     mut stream: Stream,
@@ -189,7 +189,7 @@ async fn listen(
     }
 }
 
-/// Enters, without what was said before. The subject is the last thing that is told (XEP-0045 §7.2.15).
+/// Joins a room without history, and waits for the subject, which the room sends last (XEP-0045 §7.2.15).
 async fn enter(stream: &mut Stream, room: &BareJid, nick: &str) -> Result<(), Error> {
     let address = room.with_resource(nick).map_err(|error| Error::Usage(error.to_string()))?;
     let mut presence = Envelope::new(StanzaType::Presence(PresenceType::Available)).with_to(address);
@@ -201,7 +201,7 @@ async fn enter(stream: &mut Stream, room: &BareJid, nick: &str) -> Result<(), Er
     .await
 }
 
-/// Opens a room that was made just now (XEP-0045 §10.1.2).
+/// Unlocks a newly created room (XEP-0045 §10.1.2).
 async fn open(stream: &mut Stream, room: &BareJid) -> Result<(), Error> {
     let query = Query::Configure(Some(Form::new(FormKind::Submit))).to_element();
     stream.send(&Envelope::iq(IqType::Set, "open", Some(&query)).with_to(room.clone())).await?;

@@ -1,5 +1,5 @@
-//! `storm`: all users log in at once, as after a power cut; each fetches the roster, becomes available, and is done when presence has
-//! come from all contacts. Times count from the beginning of the storm, however long a user had to wait to be let in.
+//! The `storm` command: all users log in at once, as after a power cut. Each fetches the roster, becomes available, and is done once it
+//! has presence from all contacts. Times are measured from the start of the storm, so they include any wait for login admission.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
 
-/// How long a user waits for a contact's presence when nothing comes.
+/// How long a user waits for contacts' presence without receiving anything.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 /// The resource of all users in the storm: presence of other sessions does not count.
 const RESOURCE: &str = "storm";
@@ -51,7 +51,7 @@ impl Scenario for Storm {
         let (target, accounts) = self.common.open()?;
         let circles = Arc::new(Circles::new(target, accounts, self.common.mechanism, &self.contacts)?);
         let (numbers, progress) = (circles.users(worker.share), worker.progress.clone());
-        // Rosters first: those that are there already cost a login.
+        // Build the rosters first. This costs one login even for a user whose roster exists.
         let users = circles.gather(numbers.clone(), "before-storm", &progress).await?;
         progress.begin("logging out", users.len() as u64);
         for_each(users, self.contacts.at_once, &progress, |user| log_out(user.stream)).await?;
@@ -70,7 +70,7 @@ impl Scenario for Storm {
             recorder.take(recorder.now_us(), [began_us]);
             progress.add(1);
             unseen += missing as u64;
-            // The connection stays: others are still waiting to see this user.
+            // Keep the connection open, because other users are still waiting for this user's presence.
             arrived.push(user);
         }
         worker.meet(Gate::End).await?;
@@ -93,7 +93,7 @@ impl Scenario for Storm {
     }
 }
 
-/// Logs in and waits for the contacts. Returns how many did not show up.
+/// Logs in and waits for the contacts' presence. Also returns the number of contacts that were not seen.
 async fn arrive(circles: Arc<Circles>, number: usize, gate: Arc<Semaphore>) -> Result<(User, usize), Error> {
     let others = circles.circle(number).filter(|other| *other != number);
     let mut missing = others.map(|other| circles.jid(other)).collect::<Result<HashSet<_>, _>>()?;
@@ -122,7 +122,7 @@ fn is_roster(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Iq(IqType::Result) && stanza.id.as_deref() == Some("roster")
 }
 
-/// Whose presence this is, if it is of a session in the storm.
+/// The sender of an available presence, if it comes from a session in the storm.
 fn arrived_contact(stanza: &Envelope) -> Option<BareJid> {
     let from = stanza.from.as_ref().filter(|from| from.resource() == Some(RESOURCE))?;
     (stanza.kind == StanzaType::Presence(PresenceType::Available)).then(|| from.to_bare())
